@@ -60,6 +60,7 @@ nav:
   - docs/reference/comparisons.md
   - docs/reference/volcano.md
   - docs/reference/kueue.md
+  - docs/reference/kueue-topology.md
   - docs/reference/choices.md
   - docs/reference/performance.md
   - docs/reference/api.md

@@ -31,7 +31,7 @@ rules:
   - {apiGroups: [batch.volcano.sh], resources: [jobs], verbs: [list]}
   - {apiGroups: [topology.volcano.sh], resources: [hypernodes], verbs: [list]}
   - apiGroups: [kueue.x-k8s.io]
-    resources: [workloads, localqueues, clusterqueues, cohorts, resourceflavors, workloadpriorityclasses]
+    resources: [workloads, localqueues, clusterqueues, cohorts, resourceflavors, topologies, workloadpriorityclasses]
     verbs: [list]
   - {apiGroups: [jobset.x-k8s.io], resources: [jobsets], verbs: [list]}
   - {apiGroups: [leaderworkerset.x-k8s.io], resources: [leaderworkersets], verbs: [list]}

@@ -73,3 +73,42 @@ def cluster(*objects, gpus=64, **options):
     engine = Engine(**options)
     engine.apply(node(gpus=gpus), flavor(), *objects)
     return engine
+
+
+# --- topology ---------------------------------------------------------------------------------------------------------
+
+BLOCK, RACK, HOST = "example.com/block", "example.com/rack", "kubernetes.io/hostname"
+
+
+def host(name, gpus=4, pool="a", **spec):
+    """A node whose name is block-rack-host."""
+    manifest, (block, rack, _) = node(name, gpus, pool), name.split("-")
+    manifest["metadata"]["labels"] |= {BLOCK: block, RACK: rack, HOST: name}
+    return {**manifest, "spec": spec}
+
+
+def topology(levels=(BLOCK, RACK, HOST)):
+    return kueue("Topology", "hall", levels=[{"nodeLabel": label} for label in levels])
+
+
+def placing_flavor(name="a"):
+    return kueue("ResourceFlavor", name, nodeLabels={"pool": name}, topologyName="hall")
+
+
+def asking(manifest, **annotations):
+    """The Job or pod template with topology annotations, such as ``required_topology=RACK``."""
+    metadata = manifest["spec"].get("template", manifest)["metadata"]
+    for name, value in annotations.items():
+        metadata["annotations"][f"kueue.x-k8s.io/podset-{name.replace('_', '-')}"] = str(value)
+    return manifest
+
+
+def places(engine, *objects):
+    """The sorted nodes of each job's bound pods, once the objects are applied."""
+    engine.apply(*objects)
+    engine.run_until(engine.now + 20 * 10**9)
+    found = {}
+    for view in engine.cluster.nodes.values():
+        for pod in view.pods:
+            found.setdefault(pod.workload[1] if pod.workload else pod.name, []).append(view.name)
+    return {name: sorted(nodes) for name, nodes in found.items()}

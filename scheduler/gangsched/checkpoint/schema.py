@@ -104,15 +104,20 @@ STATE = _keys(
         loops=_keys("evictions replacements current seen"),
     ),
     kueue=_keys(
-        "elsewhere named_queues gone starting admissions is_stale parked preemptors to_judge to_wake",
+        "elsewhere named_queues gone starting admissions is_stale parked preemptors to_judge to_wake lacks_topologies",
         members=_keys(
             "changed submitted serial dumped own_keys",
             workloads=[
                 _keys(
                     "key namespace timestamp serial owner local_queue priority_class pod_priority priority min_count "
                     "runs_surplus admitted_by admission size usage unready was_ready timer timeouts is_active "
-                    "is_dumped is_evicted group_size",
-                    pod_sets=[_keys("role spec requests pods declared admitted pods_per_job flavors minimum deleted")],
+                    "is_dumped is_evicted group_size placements lost_hosts is_requeued",
+                    pod_sets=[
+                        _keys(
+                            "role spec requests pods declared admitted pods_per_job flavors minimum deleted "
+                            "topology placement pins"
+                        )
+                    ],
                 )
             ],
         ),

@@ -17,6 +17,7 @@ _DEFAULT_TIMEOUT = 30 * 60 * SECOND
 _NOT_MODELLED = (
     *("admissionFairSharing", "featureGates", "manageJobsWithoutQueueName", "managedJobsNamespaceSelector"),
     *("resources.transformations", "resources.deviceClassMappings", "resources.quotaCheckStrategy"),
+    "waitForPodsReady.unscheduledTimeout",
 )
 _ALLOWED: Mapping[type, str] = {bool: "true or false", int: "a whole number", str: "text", list: "a list"}
 

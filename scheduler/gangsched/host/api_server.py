@@ -275,7 +275,7 @@ class ApiServer:
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
             if not _is_kept(obj, plan):
                 self._put(obj, replace=replace)
-            elif (wanted := plan.kept[identity_of(obj)]) and (pod := self._core.pod(wanted.key)):
+            elif (wanted := plan.kept[identity_of(obj)]) and (pod := self.admission.pod(wanted.key)):
                 self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
         for warning in plan.warnings:
             self._decoder.tell(warning)

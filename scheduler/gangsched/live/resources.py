@@ -91,6 +91,7 @@ SNAPSHOT = (
     Resource("HyperNode", "hypernodes", "topology.volcano.sh", ("v1alpha1",)),
     Resource("ResourceQuota", "resourcequotas"),
     Resource("LimitRange", "limitranges"),
+    Resource("Topology", "topologies", *_KUEUE),
     Resource("ResourceFlavor", "resourceflavors", *_KUEUE),
     Resource("Cohort", "cohorts", *_KUEUE),
     Resource("WorkloadPriorityClass", "workloadpriorityclasses", *_KUEUE),

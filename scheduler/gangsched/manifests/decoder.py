@@ -15,8 +15,9 @@ from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.kinds import CLASS_KINDS, GROUP_WORKLOAD, KIND_NAMES, Kind, kind_of
 from gangsched.manifests.kueue import store as kueue
+from gangsched.manifests.kueue.topology import asks, check_requests
 from gangsched.manifests.lists import flattened, is_list
-from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, warn_of_marks
+from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.observations import observe, warn_of_edit
 from gangsched.manifests.odd_objects import read_odd, summable
@@ -275,6 +276,8 @@ class Decoder:
         pod = self._pods.read(manifest, meta, now, current)
         if not pod.node_name:
             warn_of_marks(context, "Pod", meta.labels, meta.annotations)
+            if self.expansions is not None and asks(pod) and is_queued_in_kueue(context, meta.namespace, meta.labels):
+                check_requests(context, {(): [pod]}, is_whole=False)
         elif (capped := summable(context, pod, manifest)) is not None:
             pod = self._pods.read(capped, meta, now, current)
         return pod

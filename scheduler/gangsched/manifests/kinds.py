@@ -150,7 +150,7 @@ WORKLOAD_KINDS = frozenset(key for key, kind in _BY_API.items() if kind.expand)
 
 CLASS_KINDS = frozenset(
     {"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime", "Workload"}
-    | {"ClusterQueue", "Cohort", "LocalQueue", "ResourceFlavor"}
+    | {"ClusterQueue", "Cohort", "LocalQueue", "ResourceFlavor", "Topology"}
 )
 """Kinds that other objects refer to; they are made known before the objects of the same read."""
 

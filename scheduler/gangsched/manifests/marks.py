@@ -10,6 +10,7 @@ from functools import lru_cache
 
 from gangsched.documents.errors import printable
 from gangsched.manifests.context import KUEUE_IN_USE, Context
+from gangsched.manifests.kueue.topology import ANNOTATIONS as TOPOLOGY_REQUESTS
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
@@ -23,11 +24,12 @@ _SIMULATED = tuple(
         *("queue-name", "priority-class", "job-min-parallelism", "job-completions-equal-parallelism", "managed"),
         *("cluster-queue-name", "local-queue-name", "podset", "workload", "role-hash", "job-uid", "admission"),
         *("pod-group-name", "pod-group-total-count", "pod-group-serving", "pod-suspending-parent"),
+        *("pod-group-pod-index", "pod-group-pod-index-label", "pod-index-offset", "tas", "topology"),
     )
 )
 """The labels and annotations that the simulation of Kueue reads, or that Kueue itself writes."""
 _KUEUE_PREFIXES = ("kueue.x-k8s.io/", "provreq.kueue.x-k8s.io/")
-_LEFT_OUT_OF_KUEUE = "some features of Kueue are not modelled, such as topology, admission checks and elastic jobs"
+_LEFT_OUT_OF_KUEUE = "some features of Kueue are not modelled, such as admission checks and elastic jobs"
 NO_KUEUE_QUEUES = "Kueue's queues are not in the input"
 _KUEUE_OUTSIDE_ENGINE = (
     "Kueue's objects are skipped here, and its jobs are read as admitted, "
@@ -61,7 +63,12 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
         for key in keys:
             if kind == "Pod" and key in (TOPOLOGY_MODE, TOPOLOGY_TIER):
                 continue
-            if is_mark_of_kueue(key):
+            if key in TOPOLOGY_REQUESTS and has_kueue(context):
+                if kind != "Pod":
+                    context.warn_per_object(
+                        f"misplaced {key}", f"{key}: has no effect here; move it to the pod template"
+                    )
+            elif is_mark_of_kueue(key):
                 if key not in _SIMULATED or not has_kueue(context):
                     context.warn_not_heeded(_missing_of_kueue(context), printable(key))
             elif missing := missing_for(key):

@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 
 from gangsched import Engine, GangschedError, replay_trace
+from gangsched.host.kueue.line import Line
+from gangsched.host.kueue.workload import Workload
 from gangsched.manifests import read_files
 from tests.kueue_manifests import (
     GPU,
@@ -203,3 +205,16 @@ def test_fair_sharing_stays_with_one_of_two_queues_with_equal_shares():
 
     # b-big, the newest, is tried first and refused. The next candidate is then b's, although c-small is newer.
     assert after(engine).keys() == {"a-first", "a-second", "b-big", "c-big", "c-small"}
+
+
+def test_an_evicted_job_is_not_parked_with_its_like():
+    line = Line()
+    parked, arrived = Workload("Job/a/parked", "a", 1, 1), Workload("Job/a/arrived", "a", 2, 2)
+    for workload in (parked, Workload("Job/a/evicted-before", "a", 3, 3, is_requeued=True)):
+        line.add(workload)
+        line.park(workload)
+    line.add(arrived)
+    assert line.head() is None
+    line.add(evicted := Workload("Job/a/evicted", "a", 0, 0, is_requeued=True))
+    assert line.head() is evicted
+    assert line.is_parked(parked)

@@ -6,35 +6,63 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from attrs import evolve
+
+from gangsched.manifests.kueue.objects import ClusterQueue, Quota, read_cluster_queue
 from gangsched_framework.objects import Node
+from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 
-_FLAVOR, _COHORT = "default", "cluster"
+FLAVOR, _COHORT = "default", "cluster"
 
 
-def objects_by_weight(weights: Mapping[str, int], nodes: Iterable[Node]) -> list[dict[str, Any]]:
+def objects_by_weight(weights: Mapping[str, int], nodes: Iterable[Node], topology: str = "") -> list[dict[str, Any]]:
     """One flavor, and a ClusterQueue and a LocalQueue per queue. The ClusterQueues borrow and reclaim in one cohort."""
+    manifests = [_manifest("ResourceFlavor", FLAVOR, {"topologyName": topology} if topology else {})]
+    for queue, quotas in _quotas(weights, nodes).items():
+        manifests.append(_manifest("ClusterQueue", queue, _queue_spec(weights[queue], quotas)))
+        manifests.append(_manifest("LocalQueue", queue, {"clusterQueue": queue}))
+    return manifests
+
+
+def queues_by_weight(weights: Mapping[str, int], nodes: Iterable[Node]) -> list[ClusterQueue]:
+    """The ClusterQueues of ``objects_by_weight``, as read.
+
+    Each new queue changes the quotas of all. They differ in little else, so only one manifest is parsed.
+    """
+    quotas = _quotas(weights, nodes)
+    first = read_cluster_queue("", _queue_spec(1, next(iter(quotas.values()), {})))
+    return [
+        evolve(
+            first,
+            name=queue,
+            weight=weights[queue] * UNIT,
+            quotas={(FLAVOR, resource): Quota(amount, None, None) for resource, amount in own.items()},
+        )
+        for queue, own in quotas.items()
+    ]
+
+
+def _quotas(weights: Mapping[str, int], nodes: Iterable[Node]) -> dict[str, dict[str, int]]:
+    """By queue, in name order: its part of each resource."""
     capacity: Counter[str] = Counter()
     for node in nodes:
         for name in (CPU, MEMORY, EPHEMERAL_STORAGE, *node.allocatable.scalars):
             capacity[name] += node.allocatable.get(name)
     parts = {name: _divided(amount, weights) for name, amount in sorted(capacity.items()) if amount}
-    manifests = [_manifest("ResourceFlavor", _FLAVOR, {})]
-    for queue in sorted(weights):
-        quotas = [
-            {"name": name, "nominalQuota": f"{part[queue]}m" if name == CPU else part[queue]}
-            for name, part in parts.items()
-        ]
-        group = {"coveredResources": list(parts), "flavors": [{"name": _FLAVOR, "resources": quotas}]}
-        spec = {
-            "cohortName": _COHORT,
-            "namespaceSelector": {},
-            "preemption": {"reclaimWithinCohort": "Any"},
-            "fairSharing": {"weight": weights[queue]},
-            "resourceGroups": [group] if parts else [],
-        }
-        manifests += [_manifest("ClusterQueue", queue, spec), _manifest("LocalQueue", queue, {"clusterQueue": queue})]
-    return manifests
+    return {queue: {name: part[queue] for name, part in parts.items()} for queue in sorted(weights)}
+
+
+def _queue_spec(weight: int, quotas: Mapping[str, int]) -> dict[str, Any]:
+    resources = [{"name": name, "nominalQuota": f"{part}m" if name == CPU else part} for name, part in quotas.items()]
+    group = {"coveredResources": list(quotas), "flavors": [{"name": FLAVOR, "resources": resources}]}
+    return {
+        "cohortName": _COHORT,
+        "namespaceSelector": {},
+        "preemption": {"reclaimWithinCohort": "Any"},
+        "fairSharing": {"weight": weight},
+        "resourceGroups": [group] if quotas else [],
+    }
 
 
 def _divided(amount: int, weights: Mapping[str, int]) -> dict[str, int]:

@@ -3,26 +3,35 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Any
 
+from attrs import evolve
+
+from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig, read_kueue_configuration
 from gangsched.host.controller import GateQueue
-from gangsched.manifests.facts import items_at, text_at
+from gangsched.host.kueue.by_weight import FLAVOR, queues_by_weight
+from gangsched.host.kueue.workload import Workload
+from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, Flavor, LocalQueue
+from gangsched.manifests.kueue.objects import DYNAMIC_QUOTA, ClusterQueue, Cohort, Flavor, LocalQueue, Topology
 from gangsched.manifests.kueue.store import CONFIGURATION, READERS
 from gangsched.manifests.server import is_from_server
+from gangsched_framework.objects import Node
 
 _NAMESPACE_MISMATCH = "namespace doesn't match ClusterQueue selector"
 """A part of Kueue's message."""
 
 
 class Catalog:
-    """``table`` has each manifest as JSON under ``Kind/namespace/name``. Objects are held by name."""
+    """``table`` has each manifest as JSON under ``Kind/namespace/name``. Objects are held by name.
 
-    def __init__(self, table: Mapping[str, str]) -> None:
+    ``lacks_topologies`` says that the table was filled by a release that skipped Topology objects.
+    """
+
+    def __init__(self, table: Mapping[str, str], *, lacks_topologies: bool = False) -> None:
         self._table = table
         self.config: KueueConfig | None = None
         self.flavors: dict[str, Flavor] = {}
@@ -32,32 +41,71 @@ class Catalog:
         """By namespace and name."""
         self._namespaces_of: dict[str, set[str]] = {}  # by the name of a LocalQueue
         self.priorities: dict[str, int] = {}
+        self.topologies: dict[str, Topology] = {}
+        self._topology_exists: dict[str, bool] = {}  # by flavor: whether a dump suggests that the cluster has it
         self._has_flavors = any(key.startswith("ResourceFlavor/") for key in table)
         for key, text in table.items():
             if key == CONFIGURATION:
                 self.config = read_kueue_configuration(json.loads(text))
             elif not key.startswith("Workload/"):
-                self.add(_parsed(text))
+                self._add(_parsed(text))
+        for name, flavor in self.flavors.items():
+            if flavor.topology:
+                may_be_left_out = self._topology_exists.get(name, lacks_topologies)
+                self.flavors[name] = self._with_levels(flavor, may_be_left_out=may_be_left_out)
 
-    def add(self, manifest: Raw) -> None:
+    def _with_levels(self, flavor: Flavor, *, may_be_left_out: bool) -> Flavor:
+        if (topology := self.topologies.get(flavor.topology)) is not None:
+            return evolve(flavor, levels=topology.levels, not_modelled=topology.not_modelled)
+        return evolve(flavor, unknown_topology=may_be_left_out)
+
+    def share_by_weight(self, weights: Mapping[str, int], nodes: Iterable[Node]) -> None:
+        """Add the objects of ``objects_by_weight``. Their flavor has the first Topology by name, if there is one."""
+        topology = min(self.topologies, default="")
+        flavor = Flavor(FLAVOR, {}, (), (), topology=topology)
+        self.flavors[FLAVOR] = self._with_levels(flavor, may_be_left_out=True)
+        for queue in queues_by_weight(weights, nodes):
+            self.cluster_queues[queue.name] = queue
+            self._add_local_queue("default", queue.name, LocalQueue(queue.name, ""))
+
+    def _add_local_queue(self, namespace: str, name: str, queue: LocalQueue) -> None:
+        self.local_queues[namespace, name] = queue
+        self._namespaces_of.setdefault(name, set()).add(namespace)
+
+    def _add(self, manifest: Raw) -> None:
         kind, name = manifest["kind"], manifest["metadata"].get("name", "")
         if kind == "WorkloadPriorityClass":
             self.priorities[name] = manifest["value"]
             return
         read = READERS[kind](name, manifest.get("spec") or {})
         if kind == "LocalQueue":
-            namespace = manifest["metadata"].get("namespace") or "default"
-            self.local_queues[namespace, name] = read
-            self._namespaces_of.setdefault(name, set()).add(namespace)
+            self._add_local_queue(manifest["metadata"].get("namespace") or "default", name, read)
+        elif kind == "Topology":
+            self.topologies[name] = read
         elif kind == "ResourceFlavor":
             self.flavors[name] = read
+            if is_from_server(manifest):
+                self._topology_exists.setdefault(name, True)
         elif kind == "Cohort":
             self.cohorts[name] = read
         else:
-            self.cluster_queues[name] = read
-            if self._are_flavors_left_out(manifest):
-                for flavor, _ in read.quotas:
-                    self.flavors.setdefault(flavor, Flavor(flavor, {}, (), (), ()))
+            self._add_cluster_queue(read, manifest)
+
+    def _add_cluster_queue(self, queue: ClusterQueue, manifest: Raw) -> None:
+        if dig(manifest, "status", "effectiveQuotas"):
+            queue = evolve(queue, not_modelled=(*queue.not_modelled, DYNAMIC_QUOTA))
+        self.cluster_queues[queue.name] = queue
+        active = next((each for each in items_at(manifest, "status", "conditions") if each.get("type") == "Active"), {})
+        is_active = active.get("status") == "True"
+        # A dump may lack flavors and Topologies that the real cluster has.
+        has_flavors_in_cluster = is_active if active else is_from_server(manifest) and not self._has_flavors
+        for flavor, _ in queue.quotas:
+            if has_flavors_in_cluster:
+                self.flavors.setdefault(flavor, Flavor(flavor, {}, (), (), unknown_topology=True))
+            if is_active:
+                self._topology_exists[flavor] = True
+            elif active.get("reason") == "TopologyNotFound":
+                self._topology_exists[flavor] = False
 
     def queue_named(self, namespace: str, name: str, *, by_name: bool) -> GateQueue:
         """The LocalQueue that a job of this namespace means by ``name``. It need not exist.
@@ -72,12 +120,8 @@ class Catalog:
             return GateQueue(namespace, name, local.cluster_queue, len(namespaces) > 1)
         return GateQueue(namespace, name, name if by_name and name in self.cluster_queues else "", bool(namespaces))
 
-    def _are_flavors_left_out(self, queue: Raw) -> bool:
-        """True if the dumped ClusterQueue's flavors exist in the real cluster, though the dump may lack them."""
-        for condition in items_at(queue, "status", "conditions"):
-            if condition.get("type") == "Active":
-                return condition.get("status") == "True"
-        return is_from_server(queue) and not self._has_flavors
+    def flavors_of(self, queue: ClusterQueue) -> list[Flavor]:
+        return [self.flavors[name] for group in queue.groups for name in group.flavors if name in self.flavors]
 
     def shown_match(self, namespace: str, local_queue: str, queue: str) -> bool | None:
         """Whether the dumped Workloads show that the ClusterQueue selects the namespace. None if they do not tell."""
@@ -95,8 +139,21 @@ class Catalog:
 
     def not_modelled(self, queue: ClusterQueue) -> list[str]:
         """Describe the settings of the ClusterQueue and of its flavors that are not modelled."""
-        flavors = (self.flavors[name] for group in queue.groups for name in group.flavors if name in self.flavors)
-        return list(dict.fromkeys((*queue.not_modelled, *(text for each in flavors for text in each.not_modelled))))
+        of_flavors = (text for flavor in self.flavors_of(queue) for text in flavor.not_modelled)
+        return list(dict.fromkeys((*queue.not_modelled, *of_flavors)))
+
+    def unknown_topologies(self, queue: ClusterQueue, workload: Workload) -> list[str]:
+        """Describe the flavors in which Kueue may place the Workload, but where quota alone decides here."""
+        texts = []
+        for flavor in self.flavors_of(queue):
+            if flavor.unknown_topology and (flavor.topology or any(each.topology for each in workload.pod_sets)):
+                name = printable(flavor.topology) or "for the jobs that ask for one"
+                texts.append(f"the input has no Topology {name}, so quota alone decides in flavor {flavor.name}")
+        return texts
+
+    def missing_topology(self, queue: ClusterQueue) -> str:
+        lacking = (each for each in self.flavors_of(queue) if each.topology and not each.levels)
+        return next((each.topology for each in lacking if not each.unknown_topology), "")
 
     def missing_flavor(self, queue: ClusterQueue) -> str:
         return next((name for group in queue.groups for name in group.flavors if name not in self.flavors), "")

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import heappop, heappush
 
 from attrs import evolve
@@ -20,10 +20,9 @@ from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
-from gangsched.host.kueue.by_weight import objects_by_weight
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.cycle import run_cycle
-from gangsched.host.kueue.flavors import Assigner, Assignment, Progress, mismatch
+from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.members import Members
 from gangsched.host.kueue.pod_sets import (
     POD_GROUP_COUNT,
@@ -34,6 +33,8 @@ from gangsched.host.kueue.pod_sets import (
 )
 from gangsched.host.kueue.queues import Queues
 from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.topology.controller import TopologyController
+from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
 from gangsched.host.owners import expansion_key
@@ -49,7 +50,7 @@ from gangsched_framework import objects
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Namespace, Node, Pod
 from gangsched_framework.saved_state import State, detached
 
-_GATE = "kueue.x-k8s.io/admission"
+_GATE, _TOPOLOGY_GATE = "kueue.x-k8s.io/admission", "kueue.x-k8s.io/topology"
 
 
 class Kueue(Gate):
@@ -74,8 +75,9 @@ class Kueue(Gate):
         self._admissions = 0
         self._evictions: Counter[str] = Counter()  # how often each Workload was evicted in the current `reconcile`
         self._is_stale = True
+        self._lacks_topologies = False  # True in a checkpoint of a release that skipped them
         self._read_catalog()
-        self.queues = Queues(self.catalog, {})
+        self._build_queues()
 
     # --- Kueue's objects ----------------------------------------------------------------------------------------------
 
@@ -116,19 +118,24 @@ class Kueue(Gate):
         workload.timestamp, workload.is_dumped = self._core.now, False
         self.members.changed[workload] = None
         if workload.admitted_by:
-            self._evict(workload, _local_queue_key(workload))
+            self._evict(workload, _local_queue_key(workload), is_requeued=False)
 
     def _read_catalog(self) -> None:
-        self.catalog = Catalog(self._context.facts.get(KUEUE_OBJECTS, {}))
+        self.catalog = Catalog(self._context.facts.get(KUEUE_OBJECTS, {}), lacks_topologies=self._lacks_topologies)
         self._shares_by_weight = self._takes_all and not self.catalog.cluster_queues
         if self._shares_by_weight:
             world = self._core.world
             weights = dict.fromkeys(self._named_queues, 1) | {name: each.weight for name, each in world.queues.items()}
-            for manifest in objects_by_weight(weights, world.nodes.values()):
-                self.catalog.add(manifest)
+            self.catalog.share_by_weight(weights, world.nodes.values())
         self.config = self._given_config or self.catalog.config or KueueConfig()
         self.assigner = Assigner(self.catalog.flavors, self.config, oracle=self._core.accelerators is None)
         self.members.use(self.catalog, self.config)
+
+    def _build_queues(self) -> None:
+        world = self._core.world
+        ledger = Ledger(world.nodes, world.pods, self.members.is_placed)
+        self.queues = Queues(self.catalog, world.namespaces, ledger, by_name=self._takes_all)
+        self._topology = TopologyController(self._api, self.members, self.queues)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
         """Rebuild the queues and requeue the pending Workloads.
@@ -138,7 +145,7 @@ class Kueue(Gate):
         self._is_stale = False
         if self._shares_by_weight:
             self._read_catalog()
-        self.queues = Queues(self.catalog, self._core.world.namespaces, by_name=self._takes_all)
+        self._build_queues()
         for name, usage in self.elsewhere.items():
             if name in self.queues.all:
                 self.queues.all[name].charge(usage)
@@ -156,6 +163,11 @@ class Kueue(Gate):
     def applied(self, obj: ClusterObject) -> None:
         if isinstance(obj, Namespace) or (self._shares_by_weight and isinstance(obj, Node | objects.Queue)):
             self._is_stale = True
+        if self.queues.placing:
+            if isinstance(obj, Node):
+                self._topology.node_changed(obj, is_deleted=obj.name not in self._core.world.nodes)
+            elif isinstance(obj, Pod):
+                self._topology.pod_changed(obj.key, may_free_room=bool(obj.node_name))
 
     def deleted(self, obj: ClusterObject) -> None:
         self.applied(obj)
@@ -186,6 +198,8 @@ class Kueue(Gate):
             if self._shares_by_weight and joined.local_queue not in self._named_queues:
                 self._named_queues[joined.local_queue] = None
                 self._is_stale = True
+        elif not has_server_uid(pod):
+            self.members.read_request_again(pod)
         workload, pod_set = self.members.of_pod[pod.key]
         if pod.node_name:
             self.pod_bound(pod.key)
@@ -202,8 +216,12 @@ class Kueue(Gate):
         """
         if key in self.members.of_pod:
             self._gone[key] = None
+        if self.queues.placing:
+            self._topology.pod_changed(key, may_free_room=True)
 
     def pod_bound(self, key: str) -> None:
+        if self.queues.placing:
+            self._topology.pod_changed(key, may_free_room=False)
         if key in self.members.of_pod:
             workload = self.members.of_pod[key][0]
             workload.unready.pop(key, None)
@@ -240,7 +258,9 @@ class Kueue(Gate):
         if pod_set.pods[pod.key]:
             return None
         text = "Kueue has not admitted its job"
-        if workload.admitted_by:
+        if pod.key in workload.unready:
+            text = "Kueue has admitted its job, but gives no place to the pods beyond the last whole slice"
+        elif workload.admitted_by:
             text = f"Kueue has admitted its job with only {pod_set.admitted:,} of {pod_set.count:,} pods at a time"
         return Obstacle("kueue", text, waits_for=workload.key)
 
@@ -272,7 +292,7 @@ class Kueue(Gate):
         # Kueue requeues parked Workloads a second after quota is released, so evaluate the current heads first.
         while (queues.to_judge or queues.to_wake) and not self.is_blocked and not self._api.admits_later:
             if queues.to_judge:
-                self._run_cycles(min(queues.to_judge, key=lambda root: root.name))
+                self._run_cycles(queues.next_to_judge())
             else:
                 queues.wake()
 
@@ -317,7 +337,7 @@ class Kueue(Gate):
     def _note_caveats(self, workload: Workload) -> None:
         """Attach the unmodelled settings to the job as caveats, so that every answer about it lists them."""
         texts = self.not_modelled(workload)
-        if assumed := self.queues.assumed.get((workload.namespace, workload.local_queue)):
+        for assumed in self._assumed(workload, self.queues.route(workload)[0]) if texts else ():
             self._context.tell(assumed)
         for text in texts:
             for key in {workload_key(pod) or f"Pod/{pod.key}": None for pod in self._each_pod(workload.pod_keys())}:
@@ -328,8 +348,13 @@ class Kueue(Gate):
         queue = self.queues.route(workload)[0]
         of_queue = () if queue is None else self.catalog.not_modelled(queue.spec)
         of_config = (f"{name} of Kueue's Configuration is not modelled" for name in self.config.not_modelled)
-        assumed = self.queues.assumed.get((workload.namespace, workload.local_queue))
-        return [*of_queue, *of_config, *filter(None, [assumed])]
+        return [*of_queue, *of_config, *self._assumed(workload, queue)]
+
+    def _assumed(self, workload: Workload, queue: Queue | None) -> list[str]:
+        """Describe what was assumed about the Workload, because the input lacks an object."""
+        texts = [] if queue is None else self.catalog.unknown_topologies(queue.spec, workload)
+        of_namespace = self.queues.assumed.get((workload.namespace, workload.local_queue))
+        return [*texts, of_namespace] if of_namespace else texts
 
     def _enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
         if not self.refusal(workload):
@@ -360,16 +385,20 @@ class Kueue(Gate):
         self.queues.dequeue(workload)
         self.queues.release(workload)
         self._starting.pop(workload, None)
+        for key in workload.pod_keys() if self.queues.placing else ():
+            self.queues.ledger.note_pod(key)  # a pod that outlives its Workload takes room as any other
         self.members.remove(workload)
         self._admission.wake(workload.key)
 
     # --- cycles -------------------------------------------------------------------------------------------------------
 
-    def _run_cycles(self, root: QuotaNode) -> None:
-        """Run cycles on the cohort tree until they stop admitting, preempting or parking Workloads."""
+    def _run_cycles(self, roots: Sequence[QuotaNode]) -> None:
+        """Run cycles on the cohort trees until they stop admitting, preempting or parking Workloads."""
         progress: dict[Workload, Progress] = {}
         idle_cycles = 0
-        while (heads := self.queues.heads(root)) and idle_cycles <= len(self.catalog.flavors):
+        has_tried_first_flavors = False  # since the last move; a StrictFIFO head starts over after its last flavor
+        while (heads := self.queues.heads(roots)) and idle_cycles <= len(self.catalog.flavors):
+            has_tried_first_flavors |= not progress
             decisions = run_cycle(heads, self.assigner, progress, is_fair=bool(self.config.fair_strategies))
             unplaced = (*decisions.failed, *decisions.skipped)
             progress = {entry.workload: entry.progress for entry in unplaced if entry.progress}
@@ -386,10 +415,14 @@ class Kueue(Gate):
             self._catch_up()
             if self.is_blocked:
                 return
-            if not has_moved and not progress:
+            if has_moved:
+                idle_cycles, has_tried_first_flavors = 0, False
+            elif progress or not has_tried_first_flavors:
+                idle_cycles += 1
+            else:
                 break
-            idle_cycles = 0 if has_moved else idle_cycles + 1
-        self.queues.to_judge.pop(root, None)
+        for root in roots:
+            self.queues.to_judge.pop(root, None)
 
     def _admit(self, entry: Assignment) -> None:
         workload = entry.workload
@@ -400,6 +433,8 @@ class Kueue(Gate):
         for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
             pod_set.admitted, pod_set.flavors = count, flavors
             pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
+        if self.queues.placing:
+            self._topology.assign(workload, entry.placements)
         self.queues.charge(workload)
         self._let_pods_in(workload)
         self._admission.retry_refused()  # also retry pods that the dump showed as suspended
@@ -428,6 +463,8 @@ class Kueue(Gate):
         has_grown = has_new_role or workload.count > workload.size
         if has_grown or self.queues.is_drained(workload):
             self._evict(workload, _local_queue_key(workload))
+        elif workload.placements and (failed_node := self._topology.replace_failed_node(workload)):
+            self._evict(workload, failed_node)
         else:
             self._drop_surplus(workload)
             self._return_quota(workload)
@@ -467,12 +504,15 @@ class Kueue(Gate):
         for pod_set in workload.pod_sets:
             outside = [key for key, is_in in pod_set.pods.items() if not is_in]
             room = pod_set.admitted - (len(pod_set.pods) - len(outside))
-            for pod in self._pods(outside[:room]):
+            entering: Sequence[Pod] = self._pods(outside[:room])
+            if workload.placements:
+                entering = self._topology.with_places(workload, pod_set, entering)
+            for pod in entering:
                 pod_set.pods[pod.key] = True
                 if not pod.node_name or pod.deleting:
                     workload.unready[pod.key] = None
                 if _GATE in pod.scheduling_gates and pod.key not in self._admission.held:
-                    gates = tuple(gate for gate in pod.scheduling_gates if gate != _GATE)
+                    gates = tuple(gate for gate in pod.scheduling_gates if gate not in (_GATE, _TOPOLOGY_GATE))
                     self._api.put(evolve(self.members.as_admitted(pod), scheduling_gates=gates))
         self._admission.wake(workload.key)
         self._watch_readiness(workload)
@@ -483,8 +523,8 @@ class Kueue(Gate):
     def _each_pod(self, keys: Iterable[str]) -> Iterator[Pod]:
         return filter(None, map(self._admission.pod, keys))
 
-    def _evict(self, workload: Workload, by: EntityKey) -> None:
-        """Evict the Workload.
+    def _evict(self, workload: Workload, by: EntityKey, *, is_requeued: bool = True) -> None:
+        """Evict the Workload. Without ``is_requeued``, it comes back as a new one.
 
         Its quota is released at once, because Kueue does not count terminating pods as active.
         """
@@ -492,10 +532,11 @@ class Kueue(Gate):
         self.queues.release(workload)
         self._starting.pop(workload, None)
         workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
-        workload.is_evicted = False
+        workload.is_evicted, workload.is_requeued = False, is_requeued
         workload.expect_no_replacement()
         for pod_set in workload.pod_sets:
             pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
+            pod_set.pins = {}
         self.members.changed[workload] = None
         self._api.suspend(self._pods(admitted), by)
 
@@ -561,6 +602,7 @@ class Kueue(Gate):
                     self.members.find_flavors(workload, pod_set, pod)
                     if workload in self._starting and not pod.node_name:
                         workload.unready[pod.key] = None
+            self._topology.take_over(workload, pod_set)
             pod_set.admitted = max(pod_set.admitted, sum(pod_set.pods.values()) or pod_set.declared)
             if outside or not pod_set.pods_per_job:
                 pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
@@ -583,10 +625,14 @@ class Kueue(Gate):
             pod_set.admitted = pod_set.count
             for resource in self.assigner.requests_of(pod_set, queue):
                 names = queue.group_of[resource].flavors if resource in queue.group_of else ()
-                suiting = [name for name in names if name in flavors and not mismatch(flavors[name], pod_set.spec)]
+                suiting = [
+                    name for name in names if name in flavors and not self.assigner.mismatch(name, pod_set, queue)
+                ]
                 if suiting:
                     pod_set.flavors[resource] = suiting[0]
         workload.usage = self._usage_of(workload, queue)
+        if queue.ledger is not None:
+            self._topology.infer_placements(workload)
 
     def _measure_dumped_queues(self) -> None:
         """Charge each dumped ClusterQueue for reported usage that no known Workload explains.
@@ -619,6 +665,7 @@ class Kueue(Gate):
             "starting": [workload.key for workload in self._starting],
             "admissions": self._admissions,
             "is_stale": self._is_stale,
+            "lacks_topologies": self._lacks_topologies,
             "parked": [each.key for each, queue in queues.line_of.items() if queue.line.is_parked(each)],
             "preemptors": [queue.line.preemptor.key for queue in queues.all.values() if queue.line.preemptor],
             "to_judge": [name for name, queue in queues.all.items() if queue.root in queues.to_judge],
@@ -632,7 +679,9 @@ class Kueue(Gate):
         workloads = self.members.workloads
         self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]
         self._starting = dict.fromkeys(workloads[key] for key in state["starting"])
-        self._admissions = state["admissions"]
+        self._admissions, self._lacks_topologies = state["admissions"], state.get("lacks_topologies", True)
+        if self._lacks_topologies:
+            self._read_catalog()
         self._timers = sorted((each.timer, key) for key, each in workloads.items() if each.timer is not None)
         self._rebuild(judged=state["parked"])
         self._is_stale = state["is_stale"]

@@ -10,7 +10,8 @@ from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.kueue.pod_sets import requests_of
-from gangsched.host.kueue.workload import PodSet, Usage, Workload
+from gangsched.host.kueue.topology.dumped import leaves_of, request_of
+from gangsched.host.kueue.workload import Placement, PodSet, Usage, Workload
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import dig, items_at, key_of, text_at
@@ -50,6 +51,9 @@ def read_workload(context: Context, key: str, manifest: Raw, serial: int) -> Wor
         workload.admission = reserved - 2**63  # before every admission of the simulation
         workload.usage, workload.size, workload.was_ready = _usage(manifest, workload), workload.count, True
         workload.is_evicted = "Evicted" in holding
+        workload.placements = _placements(manifest, workload)
+        for pod_set in workload.pod_sets:
+            pod_set.placement = pod_set.role if pod_set.role in workload.placements else ""
     return workload
 
 
@@ -89,7 +93,20 @@ def _pod_sets(manifest: Raw) -> Iterable[PodSet]:
         with suppress(InputError):
             (pod,) = Decoder(strict=False).decode(template)
             assert isinstance(pod, Pod)
-            yield PodSet(text_at(raw, "name"), pod.spec, requests_of(pod.spec), declared=_whole(raw.get("count"), 1))
+            name, count = text_at(raw, "name"), _whole(raw.get("count"), 1)
+            yield PodSet(name, pod.spec, requests_of(pod.spec), request_of(raw), declared=count)
+
+
+def _placements(manifest: Raw, workload: Workload) -> dict[str, Placement]:
+    declared = {pod_set.role: pod_set.requests for pod_set in workload.pod_sets}
+    placements = {}
+    for raw in items_at(manifest, "status", "admission", "podSetAssignments"):
+        name, flavors = text_at(raw, "name"), raw.get("flavors")
+        if isinstance(flavors, Mapping) and flavors and (leaves := leaves_of(raw.get("topologyAssignment"))):
+            count = max(1, _whole(raw.get("count"), sum(leaves.values())))
+            charged = {each: _amount(each, dig(raw, "resourceUsage", each)) // count for each in flavors}
+            placements[name] = Placement(str(next(iter(flavors.values()))), declared.get(name, charged), leaves)
+    return placements
 
 
 def _usage(manifest: Raw, workload: Workload) -> Usage:
@@ -123,9 +140,13 @@ def is_in_flavor(spec: PodSpec, flavor: Flavor) -> bool:
     return flavor.node_labels.items() <= (spec.node_selector or {}).items()
 
 
-def without_flavors(spec: PodSpec, flavors: Iterable[Flavor], own_keys: Iterable[str]) -> PodSpec:
-    """The spec without the flavors' node labels. ``own_keys``, the nodeSelector keys that the user wrote, are kept."""
-    added = {key for flavor in flavors for key in flavor.node_labels}.difference(own_keys)
+def without_flavors(spec: PodSpec, flavors: Iterable[Flavor], workload: Workload, own_keys: Iterable[str]) -> PodSpec:
+    """The spec without the node labels of the flavors and of the Workload's leaves.
+
+    ``own_keys``, the nodeSelector keys that the user wrote, are kept.
+    """
+    of_leaves = (key for each in workload.placements.values() for key, _ in next(iter(each.leaves), ()))
+    added = {key for flavor in flavors for key in flavor.node_labels}.union(of_leaves).difference(own_keys)
     if not added:
         return spec
     selector = {key: value for key, value in (spec.node_selector or {}).items() if key not in added}

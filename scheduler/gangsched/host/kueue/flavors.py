@@ -1,4 +1,4 @@
-"""Chooses one Workload's flavors, its size under partial admission, and its victims (flavorassigner.go)."""
+"""Chooses one Workload's flavors, its size under partial admission, its place and its victims (flavorassigner.go)."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from attrs import define, evolve, field
 
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.kueue.fair_sharing import fair_victims
-from gangsched.host.kueue.preemption import Preemptor, Victim, classic_victims, restore
+from gangsched.host.kueue.preemption import Preemptor, Victim, classic_victims, restore, without
 from gangsched.host.kueue.quota import Queue
-from gangsched.host.kueue.workload import PodSet, Usage, Workload
+from gangsched.host.kueue.topology.placing import Misfit, Placements, Placer, topology_mismatch
+from gangsched.host.kueue.workload import PodSet, Together, Usage, Workload
 from gangsched.manifests.kueue.objects import NEVER, Flavor, FlavorResource, ResourceGroup
 from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, Requirement
 from gangsched_framework.resources import PODS
@@ -21,6 +22,9 @@ from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 Progress = dict[tuple[int, str], int]
 """Where the flavor search resumes: (pod set index, first resource of the group) -> index of the next flavor."""
+
+Chosen = Sequence[Mapping[str, str]]
+"""For each pod set: resource -> its flavor."""
 
 
 class Mode(IntEnum):
@@ -58,7 +62,9 @@ class Assignment:
     short: dict[FlavorResource, None] = field(factory=dict)
     reach: int = 0
     is_possible: bool = True
-    """False if some pod set has no usable flavor, even with preemption."""
+    """False if some pod set has no usable flavor or no place, even with preemption."""
+    placements: Placements = field(factory=dict)
+    """Its place once the victims are gone. If it needs victims and has none, its place on an empty cluster."""
     victims: Sequence[Victim] = ()
     progress: Progress = field(factory=dict)
 
@@ -74,30 +80,51 @@ class Assigner:
     """
 
     def __init__(self, flavors: Mapping[str, Flavor], config: KueueConfig, *, oracle: bool) -> None:
-        self._flavors, self._config, self._oracle = flavors, config, oracle
+        self.flavors, self._config, self._oracle = flavors, config, oracle
 
-    def judge(self, workload: Workload, queue: Queue, progress: Progress) -> Assignment:
-        """Assign flavors at the full size or, failing that, at the largest size that partial admission allows."""
-        full = self._at_size(workload, queue, [pod_set.count for pod_set in workload.pod_sets], progress)
+    def judge(self, workload: Workload, queue: Queue, progress: Progress, only: Chosen | None = None) -> Assignment:
+        """Assign flavors at the full size or, failing that, at the largest size that partial admission allows.
+
+        ``only`` has the flavors of an earlier assignment, and rules out all others.
+        """
+        full = self._at_size(workload, queue, [pod_set.count for pod_set in workload.pod_sets], progress, only)
         if full.succeeds:
             return full
         for index, pod_set in enumerate(workload.pod_sets):
             if workload.smallest_size(pod_set) < pod_set.count:
-                return self._shrunk(full, index, progress)
+                return self._shrunk(full, index, progress, only)
         return full
 
-    def _shrunk(self, full: Assignment, index: int, progress: Progress) -> Assignment:
+    def _shrunk(self, full: Assignment, index: int, progress: Progress, only: Chosen | None) -> Assignment:
         """The assignment with the most pods of the pod set ``index`` that succeeds, or else ``full``."""
         best, workload, counts = full, full.workload, full.counts
         smallest, largest = workload.smallest_size(workload.pod_sets[index]), counts[index] - 1
         while smallest <= largest:
             size = (smallest + largest + 1) // 2
-            attempt = self._at_size(workload, full.queue, [*counts[:index], size, *counts[index + 1 :]], progress)
+            attempt = self._at_size(workload, full.queue, [*counts[:index], size, *counts[index + 1 :]], progress, only)
             if attempt.succeeds:
                 best, smallest = attempt, size + 1
             else:
                 largest = size - 1
         return best
+
+    def can_admit(self, workload: Workload, queue: Queue) -> bool:
+        """Whether the Workload succeeds in the next cycle, or in a later one that resumes at a later flavor."""
+        progress: Progress = {}
+        for _ in range(len(self.flavors) + 1):
+            attempt = self.judge(workload, queue, progress)
+            if attempt.succeeds or not attempt.progress:
+                return attempt.succeeds
+            progress = attempt.progress
+        return False
+
+    def mismatch(self, flavor: str, pod_set: PodSet, queue: Queue) -> str:
+        """Why the flavor is ruled out for the pod set, or ''."""
+        known = self.flavors[flavor]
+        if known.topology or pod_set.topology is not None:
+            if reason := topology_mismatch(known, pod_set.topology, is_implied=queue.implies_topology):
+                return reason
+        return mismatch(known, pod_set.spec)
 
     def requests_of(self, pod_set: PodSet, queue: Queue) -> dict[str, int]:
         """What one pod is charged. A request of 0 counts only if the queue covers the resource."""
@@ -111,36 +138,78 @@ class Assigner:
             requests[PODS] = 1
         return requests
 
-    def _at_size(self, workload: Workload, queue: Queue, counts: Sequence[int], progress: Progress) -> Assignment:
-        result = Assignment(workload, queue, counts)
-        for index, pod_set in enumerate(workload.pod_sets):
-            requests = self.requests_of(pod_set, queue)
-            flavors: dict[str, str] = {}
-            result.flavors.append(flavors)
-            for resource in requests:
+    def totals_of(self, workload: Workload, queue: Queue, counts: Sequence[int], together: Together) -> dict[str, int]:
+        """What these pod sets are charged in all."""
+        totals: dict[str, int] = {}
+        for index in together:
+            for resource, amount in self.requests_of(workload.pod_sets[index], queue).items():
+                totals[resource] = totals.get(resource, 0) + amount * counts[index]
+        return totals
+
+    def _at_size(
+        self, workload: Workload, queue: Queue, counts: Sequence[int], progress: Progress, only: Chosen | None
+    ) -> Assignment:
+        result = Assignment(workload, queue, counts, [{} for _ in counts])
+        for together in workload.groups():
+            totals, flavors = self.totals_of(workload, queue, counts, together), result.flavors[together[0]]
+            for resource in totals:
                 if resource in flavors:
                     continue
                 group = queue.group_of.get(resource)
                 covered = () if group is None else group.resources
-                amounts = {name: requests[name] * counts[index] for name in covered if name in requests}
-                if group is None or not self._assign_group(result, index, group, amounts, progress):
+                amounts = {name: totals[name] for name in covered if name in totals}
+                allowed = None if only is None else only[together[0]].get(resource)
+                if group is None or not self._assign_group(result, together, group, amounts, progress, allowed):
                     result.is_possible = False
                     return result
-        if result.short:
+        if queue.ledger is not None and (placer := self.placer(workload, queue, counts, result.flavors)).has_work:
+            self._place(result, placer)
+        elif result.short:
             result.victims = self._victims(Preemptor(workload, queue, result.usage, result.short))
         return result
 
+    def placer(self, workload: Workload, queue: Queue, counts: Sequence[int], chosen: Chosen) -> Placer:
+        """The placer for a Workload in a queue that has a flavor with a Topology."""
+        assert queue.ledger is not None
+        flavors = [[self.flavors[name] for name in each.values()] for each in chosen]
+        return Placer(queue.ledger, workload, counts, flavors, is_implied=queue.implies_topology)
+
+    def _place(self, result: Assignment, placer: Placer) -> None:
+        """Add the Workload's place to ``result``, and the victims that its quota and its place need."""
+        if not result.short and not isinstance(at_once := placer.place(), Misfit):
+            result.placements = at_once
+            return
+        if isinstance(if_empty := placer.place(is_empty=True), Misfit):
+            result.is_possible = False
+            return
+        # Any Workload in the same flavors may be in the way, whether or not their quota is short.
+        for index in if_empty:
+            result.short.update({(flavor, resource): None for resource, flavor in result.flavors[index].items()})
+        preemptor = Preemptor(result.workload, result.queue, result.usage, result.short, placer.can_place)
+        result.placements, result.victims = if_empty, self._victims(preemptor)
+        if result.victims:
+            with without(result.victims):
+                after_evictions = placer.place()
+            assert not isinstance(after_evictions, Misfit)
+            result.placements = after_evictions
+
     def _assign_group(
-        self, result: Assignment, index: int, group: ResourceGroup, amounts: Mapping[str, int], progress: Progress
+        self,
+        result: Assignment,
+        together: Together,
+        group: ResourceGroup,
+        amounts: Mapping[str, int],
+        progress: Progress,
+        allowed: str | None,
     ) -> bool:
-        """Add the best flavor of the group to ``result``. False if there is none."""
-        queue, spec = result.queue, result.workload.pod_sets[index].spec
-        place = index, group.resources[0]
+        """Add the best flavor of the group to ``result``. False if there is none. ``allowed`` rules out all others."""
+        queue, pod_sets = result.queue, result.workload.pod_sets
+        place = together[0], group.resources[0]
         best_flavor, best = "", _NO_FIT
         best_verdicts: dict[str, _Verdict] = {}
         for position in range(progress.get(place, 0), len(group.flavors)):
             flavor = group.flavors[position]
-            if mismatch(self._flavors[flavor], spec):
+            if allowed not in (None, flavor) or any(self.mismatch(flavor, pod_sets[at], queue) for at in together):
                 continue
             verdicts = self._verdicts(result, flavor, amounts)
             worst = min(verdicts.values(), key=lambda verdict: _merit(verdict, queue), default=_NO_FIT)
@@ -153,7 +222,8 @@ class Assigner:
                 break
         for resource, verdict in best_verdicts.items():
             key = best_flavor, resource
-            result.flavors[index][resource] = best_flavor
+            for index in together:
+                result.flavors[index][resource] = best_flavor
             if amounts[resource]:
                 result.usage[key] = result.usage.get(key, 0) + amounts[resource]
             result.reach = max(result.reach, verdict.reach)

@@ -47,12 +47,18 @@ class Line:
         return iter(sorted(self._alike_of, key=_rank))
 
     def add(self, workload: Workload) -> None:
-        """Add a Workload. Its rank must not change until it is removed."""
-        shape = workload.shape()
+        """Add a Workload. Its rank must not change until it is removed.
+
+        An evicted Workload is judged at once, even if others of its shape are parked.
+        """
+        shape = workload.shape(), workload.is_requeued
         alike = self._by_shape.get(shape) or self._by_shape.setdefault(shape, _Alike(shape))
         self._alike_of[workload] = alike
         insort(alike.workloads, workload, key=_rank)
-        if alike.workloads[0] is workload:
+        if workload.is_requeued and alike.is_parked:
+            alike.is_parked = False
+            self._offer(alike)
+        elif alike.workloads[0] is workload:
             self._offer(alike)
 
     def remove(self, workload: Workload) -> None:

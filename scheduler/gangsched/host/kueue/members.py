@@ -12,6 +12,7 @@ from gangsched.host.kueue import dumps, elastic
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.flavors import with_flavors
 from gangsched.host.kueue.pod_sets import (
+    DEFAULT_PRIORITY_CLASS,
     Marks,
     group_size_of,
     is_group,
@@ -21,13 +22,16 @@ from gangsched.host.kueue.pod_sets import (
     pod_set_for,
     workload_key_of,
 )
-from gangsched.host.kueue.workload import PodSet, Workload
+from gangsched.host.kueue.topology.pins import with_leaf
+from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload
 from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.kueue.topology import TopologyRequest, request_in
 from gangsched.manifests.marks import KUEUE_DEFAULT_QUEUE, KUEUE_QUEUE
 from gangsched.manifests.own_annotations import JOB
+from gangsched.manifests.server import is_from_server
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.saved_state import State, detached
@@ -35,6 +39,10 @@ from gangsched_framework.saved_state import State, detached
 _UNMANAGED_NAMESPACES = ("kube-system", "kueue-system")
 """The default of ``managedJobsNamespaceSelector``."""
 _NO_MARKS = Marks()
+_DEFAULT_CLASS_APPLIES = (
+    f"jobs without a priority-class label get the WorkloadPriorityClass {DEFAULT_PRIORITY_CLASS}, as in Kueue 0.20;"
+    " Kueue 0.19 does that only with the feature gate WorkloadPriorityClassDefaulting"
+)
 
 
 class Members:
@@ -66,7 +74,7 @@ class Members:
         self._dumped: dict[str, str] = {}  # owner key -> the key of its dumped Workload
         self._own_keys: dict[str, list[str]] = {}  # Workload key -> the nodeSelector keys in its dump
         self._marks: dict[str, Marks | None] = {}
-        self._with_flavors: dict[tuple[PodSpec, tuple[str, ...]], PodSpec] = {}
+        self._with_flavors: dict[tuple[PodSpec, tuple[str, ...], Leaf], PodSpec] = {}
 
     def use(self, catalog: Catalog, config: KueueConfig) -> None:
         self.catalog = catalog
@@ -129,8 +137,28 @@ class Members:
             workload.pod_priority = priority
             workload.group_size = group_size_of(pod, key)
             marks.give_to(workload)
+            if queued is not None and DEFAULT_PRIORITY_CLASS in self.catalog.priorities:
+                self._give_default_class(workload, pod)
             self.workloads[key] = workload
         return self.workloads[key]
+
+    def _give_default_class(self, workload: Workload, pod: Pod) -> None:
+        """Do what Kueue's webhook does to a new job. One from a cluster has passed that webhook already."""
+        manifest = self._manifest_of(workload.owner) if workload.owner else None
+        if not (workload.priority_class or has_server_uid(pod) or (manifest and is_from_server(manifest))):
+            workload.priority_class = DEFAULT_PRIORITY_CLASS
+            self._context.tell(_DEFAULT_CLASS_APPLIES)
+
+    def read_request_again(self, pod: Pod) -> None:
+        """Follow an edit of the topology annotations of a pod whose Workload is pending."""
+        workload, pod_set = self.of_pod[pod.key]
+        if not workload.admitted_by and (request := request_in(pod.annotations)) != pod_set.topology:
+            pod_set.topology = request
+            self.changed[workload] = None
+
+    def is_placed(self, key: str) -> bool:
+        """Whether Kueue has chosen the node of this pod, so that an assignment counts in its stead."""
+        return key in self.of_pod and bool(self.of_pod[key][1].placement)
 
     def allow_partial_admission(self, workload: Workload) -> None:
         """If the pending Workload is a group, let it be admitted with as few pods as the group's minimum."""
@@ -214,6 +242,8 @@ class Members:
     def leave(self, key: str) -> None:
         workload, pod_set = self.of_pod.pop(key)
         del pod_set.pods[key]
+        if key in pod_set.pins:
+            del pod_set.pins[key]
         workload.unready.pop(key, None)
         self.changed[workload] = None
 
@@ -230,13 +260,15 @@ class Members:
         return evolve(pod, spec=self.submitted[pod.spec]) if pod.spec in self.submitted else pod
 
     def as_admitted(self, pod: Pod) -> Pod:
-        """The pod with its flavors added. Pods that shared a spec still share one, which keeps the scheduler fast."""
+        """The pod with its flavors and its leaf added. Equal pods share a spec, which keeps the scheduler fast."""
         spec = self.submitted.get(pod.spec, pod.spec)
-        names = tuple(dict.fromkeys(self.of_pod[pod.key][1].flavors.values()))
-        if (spec, names) not in self._with_flavors:
-            flavors = self.catalog.flavors
-            self._with_flavors[spec, names] = with_flavors(spec, (flavors[name] for name in names if name in flavors))
-        admitted = self._with_flavors[spec, names]
+        pod_set = self.of_pod[pod.key][1]
+        names = tuple(dict.fromkeys(pod_set.flavors.values()))
+        leaf = pod_set.pins.get(pod.key, ()) if pod_set.pins else ()
+        if (spec, names, leaf) not in self._with_flavors:
+            flavors = (self.catalog.flavors[name] for name in names if name in self.catalog.flavors)
+            self._with_flavors[spec, names, leaf] = with_leaf(with_flavors(spec, flavors), leaf)
+        admitted = self._with_flavors[spec, names, leaf]
         if admitted is not spec:
             self.submitted[admitted] = spec
         return pod if admitted is pod.spec else evolve(pod, spec=admitted)
@@ -272,7 +304,7 @@ class Members:
         pod_set.flavors = pod_set.flavors or {resource: flavor for flavor, resource in (*workload.usage, *pairs)}
         if pod.spec not in self.submitted:
             own_keys = self._own_keys.get(workload.key, ())
-            pod_set.spec = dumps.without_flavors(pod.spec, (known[flavor] for flavor, _ in pairs), own_keys)
+            pod_set.spec = dumps.without_flavors(pod.spec, (known[flavor] for flavor, _ in pairs), workload, own_keys)
             if pod_set.spec is not pod.spec:
                 self.submitted[pod.spec] = pod_set.spec
 
@@ -290,7 +322,7 @@ class Members:
 
     def restore_state(self, state: State) -> None:
         for fields in state["workloads"]:
-            workload = Workload(**{**fields, "pod_sets": [PodSet(**each) for each in fields["pod_sets"]]})
+            workload = _restored(fields)
             self.workloads[workload.key] = workload
             for pod_set in workload.pod_sets:
                 self.of_pod.update(dict.fromkeys(pod_set.pods, (workload, pod_set)))
@@ -300,6 +332,21 @@ class Members:
 
 
 def _exported(workload: Workload) -> State:
-    pod_sets = [asdict(pod_set, recurse=False) for pod_set in workload.pod_sets]
-    state: State = detached({**asdict(workload, recurse=False), "pod_sets": pod_sets})
+    pod_sets = [
+        {**asdict(each, recurse=False), "topology": each.topology and tuple(each.topology)}
+        for each in workload.pod_sets
+    ]
+    placements = {
+        name: (each.flavor, dict(each.requests), dict(each.leaves)) for name, each in workload.placements.items()
+    }
+    state: State = detached({**asdict(workload, recurse=False), "pod_sets": pod_sets, "placements": placements})
     return state
+
+
+def _restored(fields: State) -> Workload:
+    pod_sets = [
+        PodSet(**{**each, "topology": TopologyRequest(*each["topology"]) if each.get("topology") else None})
+        for each in fields["pod_sets"]
+    ]
+    placements = {name: Placement(*each) for name, each in fields.get("placements", {}).items()}
+    return Workload(**{**fields, "pod_sets": pod_sets, "placements": placements})

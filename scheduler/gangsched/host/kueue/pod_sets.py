@@ -13,6 +13,7 @@ from attrs import frozen
 from gangsched.host.kueue.workload import PodSet, Workload, placement_of
 from gangsched.manifests.facts import dig, text_at
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.kueue.topology import request_in
 from gangsched.manifests.marks import KUEUE_QUEUE
 from gangsched.manifests.own_annotations import JOB, JOB_SIZE
 from gangsched.manifests.uncreated import is_suspended
@@ -22,6 +23,8 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 from gangsched_framework.task_minimums import task_of
 
 POD_GROUP_COUNT = "kueue.x-k8s.io/pod-group-total-count"
+DEFAULT_PRIORITY_CLASS = "default"
+"""A WorkloadPriorityClass of this name is that of the jobs that name none."""
 _POD_GROUP_NAME = "kueue.x-k8s.io/pod-group-name"
 _PRIORITY_CLASS = "kueue.x-k8s.io/priority-class"
 _MIN_PARALLELISM = "kueue.x-k8s.io/job-min-parallelism"
@@ -59,7 +62,8 @@ class Marks:
 
     def give_to(self, workload: Workload) -> None:
         workload.local_queue = self.local_queue or workload.local_queue
-        workload.priority_class = self.priority_class
+        if self.priority_class or workload.priority_class != DEFAULT_PRIORITY_CLASS:
+            workload.priority_class = self.priority_class
         workload.min_count, workload.runs_surplus = self.min_count, self.runs_surplus
 
 
@@ -132,7 +136,7 @@ def pod_set_for(workload: Workload, pod: Pod, spec: PodSpec, marks: Marks) -> Po
     for pod_set in workload.pod_sets:
         if pod_set.role == role and (pod_set.spec is spec or _are_alike(workload, pod_set, spec)):
             return pod_set
-    added = PodSet(role, spec, requests_of(spec))
+    added = PodSet(role, spec, requests_of(spec), request_in(pod.annotations))
     workload.pod_sets.append(added)
     if _KUBEFLOW_ROLE in pod.labels:
         workload.pod_sets.sort(key=lambda each: _KUBEFLOW_ORDER.get(each.role, len(_KUBEFLOW_ORDER)))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import NamedTuple
 
 from attrs import frozen
@@ -18,22 +19,28 @@ class Victim(NamedTuple):
 
     def release(self) -> None:
         self.queue.charge(self.workload.usage, -1)
+        if self.queue.ledger is not None:
+            self.queue.ledger.release(self.workload)
 
     def restore(self) -> None:
         self.queue.charge(self.workload.usage)
+        if self.queue.ledger is not None:
+            self.queue.ledger.hold(self.workload, self.workload.placements.values())
 
 
 @frozen
 class Preemptor:
     """A Workload that needs ``usage`` in its queue.
 
-    ``short`` lists the (flavor, resource) pairs that need preemption.
+    ``short`` lists the (flavor, resource) pairs that need preemption. If the Workload also needs a place in a
+    Topology, ``can_place`` says whether it has one now.
     """
 
     workload: Workload
     queue: Queue
     usage: Usage
     short: Collection[FlavorResource]
+    can_place: Callable[[], bool] | None = None
 
     def candidates_in(self, queue: Queue) -> list[Victim]:
         """The Workloads in ``queue`` that use a pair in ``short`` and that the policy allows to be evicted."""
@@ -49,7 +56,8 @@ class Preemptor:
         return not workload.is_evicted, victim.queue is self.queue, workload.priority, -workload.admission
 
     def fits(self, *, may_borrow: bool) -> bool:
-        return (may_borrow or self.queue.holds(self.usage)) and self.queue.fits(self.usage)
+        has_quota = (may_borrow or self.queue.holds(self.usage)) and self.queue.fits(self.usage)
+        return has_quota and (self.can_place is None or self.can_place())
 
     def fewest_of(self, released: list[Victim], *, may_borrow: bool) -> list[Victim]:
         """Reduce ``released`` to the victims that are needed, trying to spare the later ones first.
@@ -75,6 +83,16 @@ def may_evict(policy: str, preemptor: Workload, other: Workload) -> bool:
 def restore(victims: Iterable[Victim]) -> None:
     for victim in victims:
         victim.restore()
+
+
+@contextmanager
+def without(victims: Sequence[Victim]) -> Iterator[None]:
+    for victim in victims:
+        victim.release()
+    try:
+        yield
+    finally:
+        restore(victims)
 
 
 class _Candidate(NamedTuple):

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from gangsched.documents.columns import listed
+from gangsched.documents.errors import printable
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.quota import Queue, QuotaNode, build_trees
+from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, LocalQueue
 from gangsched_framework.objects import Namespace
@@ -18,7 +20,9 @@ _NAME_LABEL = "kubernetes.io/metadata.name"
 class Queues:
     """The ClusterQueues, rebuilt whenever a Kueue object changes. With ``by_name``, namespaces are ignored."""
 
-    def __init__(self, catalog: Catalog, namespaces: Mapping[str, Namespace], *, by_name: bool = False) -> None:
+    def __init__(
+        self, catalog: Catalog, namespaces: Mapping[str, Namespace], ledger: Ledger, *, by_name: bool = False
+    ) -> None:
         self._catalog, self._namespaces, self._by_name = catalog, namespaces, by_name
         self.all = build_trees(catalog.cluster_queues.values(), catalog.cohorts)
         self.line_of: dict[Workload, Queue] = {}
@@ -31,6 +35,15 @@ class Queues:
         self._open: dict[QuotaNode, dict[Queue, None]] = {}  # by root: the queues that may have a head
         self._parked: dict[QuotaNode, dict[Queue, None]] = {}  # by root: the queues that have parked a Workload
         self._routes: dict[tuple[str, str], tuple[Queue | None, str]] = {}
+        self.ledger = ledger
+        self.placing: dict[QuotaNode, None] = {}
+        """The roots of the trees that have a flavor with a Topology. These trees compete for nodes."""
+        for queue in self.all.values() if any(flavor.topology for flavor in catalog.flavors.values()) else ():
+            flavors = catalog.flavors_of(queue.spec)
+            queue.implies_topology = bool(flavors) and all(flavor.topology for flavor in flavors)
+            if any(flavor.levels for flavor in flavors):
+                queue.ledger = ledger
+                self.placing[queue.root] = None
 
     # --- where a Workload belongs -------------------------------------------------------------------------------------
 
@@ -61,6 +74,9 @@ class Queues:
             return f"ClusterQueue {queue.name} admits nothing: its stopPolicy is {queue.spec.stop_policy}"
         if flavor := self._catalog.missing_flavor(queue.spec):
             return f"ClusterQueue {queue.name} is inactive: {_absent('ResourceFlavor', flavor, self._catalog.flavors)}"
+        if topology := self._catalog.missing_topology(queue.spec):
+            absent = _absent("Topology", printable(topology), self._catalog.topologies)
+            return f"ClusterQueue {queue.name} is inactive: {absent}"
         if self._by_name:
             return ""
         if queue.spec.namespaces is None:
@@ -135,14 +151,29 @@ class Queues:
                 self.to_judge[root] = None
         self.to_wake = {}
 
-    def heads(self, root: QuotaNode) -> dict[Queue, Workload]:
-        heads = {queue: head for queue in self._open.get(root, ()) if (head := queue.line.head()) is not None}
-        self._open[root] = dict.fromkeys(heads)
+    def wake_for_room(self) -> None:
+        """Room in a Topology may have become free."""
+        self.to_judge.update(self.placing)
+        self.to_wake.update(self.placing)
+
+    def next_to_judge(self) -> list[QuotaNode]:
+        """The roots of the trees whose heads meet in the next cycle."""
+        root = min(self.to_judge, key=lambda root: root.name)
+        return list(self.placing) if root in self.placing else [root]
+
+    def heads(self, roots: Iterable[QuotaNode]) -> dict[Queue, Workload]:
+        heads: dict[Queue, Workload] = {}
+        for root in roots:
+            own = {queue: head for queue in self._open.get(root, ()) if (head := queue.line.head()) is not None}
+            self._open[root] = dict.fromkeys(own)
+            heads |= own
         return heads
 
     # --- quota --------------------------------------------------------------------------------------------------------
 
     def charge(self, workload: Workload) -> None:
+        if workload.placements:
+            self.ledger.hold(workload, workload.placements.values())
         if (queue := self.all.get(workload.admitted_by)) is not None and workload not in queue.admitted:
             queue.admitted[workload] = None
             queue.charge(workload.usage)
@@ -160,6 +191,10 @@ class Queues:
         if (queue := self.all.get(workload.admitted_by)) is not None:
             queue.admitted.pop(workload, None)
         workload.admitted_by = ""
+        if workload.placements:
+            self.ledger.release(workload)
+            self.wake_for_room()
+            workload.placements, workload.lost_hosts = {}, {}
 
 
 def _absent(kind: str, name: str, others: Iterable[str]) -> str:

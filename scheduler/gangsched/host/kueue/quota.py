@@ -9,6 +9,7 @@ from functools import cached_property
 from math import lcm
 
 from gangsched.host.kueue.line import Line
+from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, FlavorResource
 
@@ -176,6 +177,10 @@ class Queue(QuotaNode):
         self.line = Line()
         self.admitted: dict[Workload, None] = {}
         self.group_of = {resource: group for group in spec.groups for resource in group.resources}
+        self.ledger: Ledger | None = None
+        """Set if one of its flavors has a Topology. All such queues share one ledger."""
+        self.implies_topology = False
+        """True if all its flavors have a Topology, so that Kueue places the jobs that do not ask for it too."""
 
     def queues(self) -> Iterator[Queue]:
         yield self

@@ -4,12 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Mapping
 
-from attrs import define, field
+from attrs import define, field, frozen
 
 from gangsched.manifests.kueue.objects import FlavorResource
+from gangsched.manifests.kueue.topology import TopologyRequest
 from gangsched_framework.pod_spec import PodSpec
 
 Usage = dict[FlavorResource, int]
+
+Leaf = tuple[tuple[str, str], ...]
+"""A lowest domain of a Topology, as the node labels that select it: the hostname alone, or else all levels."""
+
+Together = tuple[int, ...]
+"""The indexes of the pod sets that get their flavors and their place together: one, or a leader and its workers."""
+
+
+@frozen(eq=False)
+class Placement:
+    """The room of one pod set in a Topology (its ``topologyAssignment``)."""
+
+    flavor: str
+    requests: Mapping[str, int]
+    """The requests of one pod."""
+    leaves: Mapping[Leaf, int]
+    """The number of pods in each leaf, in the order of their ranks."""
 
 
 @define(eq=False)
@@ -20,6 +38,11 @@ class PodSet:
     spec: PodSpec
     requests: Mapping[str, int]
     """The requests of one pod."""
+    topology: TopologyRequest | None = None
+    placement: str = ""
+    """Its key in ``Workload.placements``, or ''. It outlasts an eviction, as do the pods that were placed."""
+    pins: dict[str, Leaf] = field(factory=dict)
+    """Pod key -> its leaf, while the Workload is admitted."""
     pods: dict[str, bool] = field(factory=dict)
     """Pod key -> whether the pod is among the admitted ones."""
     declared: int = 0
@@ -74,6 +97,10 @@ class Workload:
     size: int = 0
     """How many pods it had when it was admitted."""
     usage: Usage = field(factory=dict)
+    placements: dict[str, Placement] = field(factory=dict)
+    """The room that it holds in Topologies. A pod that ends returns none of it."""
+    lost_hosts: dict[Leaf, None] = field(factory=dict)
+    """The hosts of its placements that were deleted, until the controller has replaced them."""
     unready: dict[str, None] = field(factory=dict)
     """The admitted pods that have no node."""
     was_ready: bool = False
@@ -81,6 +108,8 @@ class Workload:
     """A deadline: the waitForPodsReady timeout while it is admitted, and otherwise the end of its backoff."""
     timeouts: int = 0
     is_active: bool = True
+    is_requeued: bool = False
+    """Whether it has come back to its queue after an eviction."""
 
     is_dumped: bool = False
     """True while its admission, or its wait, is a real cluster's decision. The same rules hold for it.
@@ -117,6 +146,20 @@ class Workload:
         minimum = pod_set.minimum or (self.min_count if len(self.pod_sets) == 1 else 0)
         return min(pod_set.count, minimum or pod_set.count)
 
+    def groups(self) -> list[Together]:
+        """The pod sets in order, each leader with its workers."""
+        if len(self.pod_sets) == 1:
+            return [(0,)]
+        by_request: dict[Hashable, list[int]] = {}
+        for index, pod_set in enumerate(self.pod_sets):
+            request = pod_set.topology
+            by_request.setdefault(request if request is not None and request.group else index, []).append(index)
+        groups: list[Together] = []
+        for indexes in by_request.values():
+            has_leader = len(indexes) == 2 and any(self.pod_sets[index].count == 1 for index in indexes)
+            groups += [tuple(indexes)] if has_leader else [(index,) for index in indexes]
+        return groups
+
     def pod_keys(self) -> list[str]:
         return [key for pod_set in self.pod_sets for key in pod_set.pods]
 
@@ -126,7 +169,7 @@ class Workload:
 
 
 def _shape_of(pod_set: PodSet) -> Hashable:
-    return pod_set.count, pod_set.minimum, tuple(pod_set.requests.items()), placement_of(pod_set.spec)
+    return pod_set.count, pod_set.minimum, tuple(pod_set.requests.items()), placement_of(pod_set.spec), pod_set.topology
 
 
 def placement_of(spec: PodSpec) -> Hashable:

@@ -1,4 +1,4 @@
-"""Kueue's queues, cohorts and flavors, read from manifests whose shape is checked. Readers raise InputError."""
+"""Kueue's queues, cohorts, flavors and Topologies, from manifests whose shape is checked. Readers raise InputError."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ from attrs import frozen
 from gangsched.documents.errors import found, invalid, missing
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.fields import Raw, each, need, one_of, part, texts
+from gangsched.manifests.kueue.topology import HOSTNAME
+from gangsched.manifests.names import require_qualified
 from gangsched.manifests.selectors import label_selector
 from gangsched.manifests.templates import toleration
 from gangsched_framework.objects import Taint
@@ -30,6 +32,12 @@ _NOT_MODELLED = {
     "admissionScope": "Kueue's admission fair sharing is not modelled",
     "concurrentAdmissionPolicy": "Kueue's concurrent admission is not modelled",
 }
+DYNAMIC_QUOTA = "the effectiveQuotas of Kueue 0.20 are not modelled, so the quotas of the spec count"
+_MOST_LEVELS = 16
+_SUMMED_NODES = (
+    f"a Topology without the level {HOSTNAME} adds up the nodes of a domain, as in Kueue 0.19;"
+    " the check of each node that Kueue 0.20 makes is not modelled"
+)
 
 
 @frozen
@@ -38,6 +46,19 @@ class Flavor:
     node_labels: Mapping[str, str]
     taints: tuple[Taint, ...]
     tolerations: tuple[Toleration, ...]
+    not_modelled: tuple[str, ...] = ()
+    topology: str = ""
+    """The name of its Topology."""
+    levels: tuple[str, ...] = ()
+    """The levels of that Topology. The ``Catalog`` sets them, and ``unknown_topology``."""
+    unknown_topology: bool = False
+    """True if the input does not tell how Kueue places pods in this flavor, so that quota alone decides."""
+
+
+@frozen
+class Topology:
+    levels: tuple[str, ...]
+    """Node labels, the widest first."""
     not_modelled: tuple[str, ...]
 
 
@@ -98,8 +119,26 @@ def amount_in(resource: str, quantity: object) -> int:
 
 def read_flavor(name: str, spec: Raw) -> Flavor:
     taints = each(spec, "nodeTaints", lambda raw: Taint(*(raw.get(key) or "" for key in ("key", "value", "effect"))))
-    topology = ("Kueue's topology-aware scheduling is not modelled",) if spec.get("topologyName") else ()
-    return Flavor(name, texts(spec, "nodeLabels"), taints, each(spec, "tolerations", toleration), topology)
+    tolerations = each(spec, "tolerations", toleration)
+    return Flavor(name, texts(spec, "nodeLabels"), taints, tolerations, topology=spec.get("topologyName") or "")
+
+
+def read_topology(_name: str, spec: Raw) -> Topology:
+    levels = each(spec, "levels", _level)
+    if not 1 <= len(levels) <= _MOST_LEVELS:
+        raise found(f"{len(levels)} levels", f"1 to {_MOST_LEVELS}, each with a nodeLabel", "levels")
+    for index, label in enumerate(levels):
+        if label in levels[:index]:
+            raise invalid(f"{label} is listed twice; remove one", "levels", index, "nodeLabel")
+        if label == HOSTNAME and index < len(levels) - 1:
+            raise invalid(f"{HOSTNAME} must be the last level; list the widest first", "levels", index, "nodeLabel")
+    return Topology(levels, () if levels[-1] == HOSTNAME else (_SUMMED_NODES,))
+
+
+def _level(raw: Raw) -> str:
+    label: str = need(raw, "nodeLabel", "a node label")
+    require_qualified(label, "nodeLabel")
+    return label
 
 
 def read_local_queue(_name: str, spec: Raw) -> LocalQueue:

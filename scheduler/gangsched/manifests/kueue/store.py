@@ -32,6 +32,7 @@ READERS: Mapping[str, Callable[[str, Raw], Any]] = {
     "ClusterQueue": objects.read_cluster_queue,
     "Cohort": objects.read_cohort,
     "LocalQueue": objects.read_local_queue,
+    "Topology": objects.read_topology,
 }
 _NAMESPACED = ("LocalQueue", "Workload")
 _COHORT_FIELDS = ("cohortName", "cohort", "parentName", "parent")
@@ -104,9 +105,11 @@ def _keep_object(context: Context, manifest: Raw) -> None:
             _check_spec(context, kind, meta.name, manifest.get("spec") or {})
         except InputError as error:
             raise error.under("spec") from None
+    if dig(manifest, "status", "effectiveQuotas"):
+        context.warn_once(objects.DYNAMIC_QUOTA, objects.DYNAMIC_QUOTA)
     # A dumped LocalQueue alone does not start the simulation of Kueue. A user who may list only one namespace gets
     # LocalQueues without the ClusterQueues that they name.
-    if kind == "ClusterQueue" or (kind in READERS and not context.from_server):
+    if kind == "ClusterQueue" or (kind in READERS and kind != "Topology" and not context.from_server):
         context.facts.setdefault(KUEUE_IN_USE, {})
     metadata = {name: value for name, value in manifest["metadata"].items() if name != "managedFields"}
     _store(context, manifest, {**manifest, "metadata": metadata})

@@ -13,6 +13,7 @@ from gangsched.manifests.expansion import MAX_PREFIX, Earlier
 from gangsched.manifests.facts import SUSPENDED_BY_USER, Facts, key_of
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
+from gangsched.manifests.kueue.topology import asks, check_requests
 from gangsched.manifests.marks import is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
@@ -63,6 +64,8 @@ class Workload:
     """Whether a suspended workload yields its pods too, because the caller will hold them."""
     is_suspended: bool = field(default=False, init=False)
     """Whether the expansion has met a ``suspend`` that applies."""
+    templates: dict[tuple[Step, ...], list[Pod]] = field(factory=dict, init=False)
+    """The pods so far, by the path of their template."""
     _names: dict[str, list[str]] = field(init=False)
     """By ``generateName``: the names of the pods that the workload already has. They are used before new ones."""
     _pods: int = field(default=0, init=False)
@@ -123,7 +126,7 @@ class Workload:
         shared = {"namespace": self.meta.namespace, "ownerReferences": [{**reference, "controller": True}]}
         try:
             self.reader.check_spec(spec)
-            return [
+            pods = [
                 self._pod(
                     spec,
                     {
@@ -137,6 +140,8 @@ class Workload:
             ]
         except InputError as error:
             raise error.under(*path) from None
+        self.templates.setdefault(path, []).extend(pods)
+        return pods
 
     def replicas(
         self, template: Raw | None, path: tuple[Step, ...], count: int, member: Callable[[int], Member]
@@ -243,11 +248,18 @@ class Workload:
             text = f"it is suspended, and once it is resumed, its template is refused: {error}"
             self.context.warn_once(f"suspended {self.key}", text)
             self.context.note_caveat(f"{self.context.label}: {text}")
+        self._check_topology_requests()
         if self.is_suspended:
             Facts(self.context.facts).note_hold(self.key, SUSPENDED_BY_USER)
             if any(isinstance(obj, Pod) and obj.node_name for obj in objects):  # such a pod would count as running
                 return self._without_pods(expand)
         return objects
+
+    def _check_topology_requests(self) -> None:
+        asking = [pods[0] for pods in self.templates.values() if pods and asks(pods[0])]
+        if any(is_queued_in_kueue(self.context, pod.namespace, {*self.meta.labels, *pod.labels}) for pod in asking):
+            # A job that is read again lacks the pods that have succeeded.
+            check_requests(self.context, self.templates, is_whole=not self.earlier.succeeded)
 
     def _without_pods(self, expand: Callable[[Workload], list[ClusterObject]]) -> list[ClusterObject]:
         self.context.withdraw(f"suspended {self.key}")

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from attrs import frozen
 
-from gangsched.host.kueue.flavors import mismatch
+from gangsched.host.kueue.topology.waiting import Unplaced, why_unplaced
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.wording import amount, listed, number
 from gangsched_framework.objects import Pod
 
@@ -30,6 +31,8 @@ class Wait:
     is_final: bool = False
     ahead: tuple[Workload, ...] = ()
     holders: tuple[Workload, ...] = ()
+    unplaced: Unplaced | None = None
+    """Set if the Workload lacks a place in a Topology. ``holders`` then hold the room."""
 
 
 class Waits:
@@ -61,18 +64,22 @@ class Waits:
             return Wait(refusal, is_final=workload.timer is None)
         if text := _beyond_limits(kueue, workload, queue):
             return Wait(text, is_final=True)
+        if queue.ledger is not None and (wait := self._for_room(workload, queue)).is_final:
+            return wait
         if queue.spec.is_strict and (ahead := self._ahead(workload, queue)):
             head = ahead[0]
             text = f"ClusterQueue {queue.name} is StrictFIFO, so it waits behind {head.name} even if its quota is free"
-            return Wait(text, ahead=ahead, holders=self._for_quota(head, queue).holders)
-        if not kueue.assigner.judge(workload, queue, {}).succeeds:
-            return self._for_quota(workload, queue)
+            return Wait(text, ahead=ahead, holders=self._for_room(head, queue).holders)
+        if not kueue.assigner.can_admit(workload, queue):
+            return self._for_room(workload, queue)
         if kueue.is_blocked:
             return Wait("waitForPodsReady.blockAdmission holds it until the pods of the admitted jobs are ready")
-        strict = (each for each in queue.root.queues() if each.spec.is_strict and each is not queue)
+        roots = kueue.queues.placing if queue.root in kueue.queues.placing else [queue.root]
+        strict = (each for root in roots for each in root.queues() if each.spec.is_strict and each is not queue)
         if heads := tuple(filter(None, (each.line.head() for each in strict))):
             names = listed(head.name for head in heads)
-            return Wait(f"the free quota is kept for {names} of a StrictFIFO queue", ahead=heads)
+            kept = "quota" if queue.ledger is None else "quota or room"
+            return Wait(f"the free {kept} is kept for {names} of a StrictFIFO queue", ahead=heads)
         return None
 
     def _ahead(self, workload: Workload, queue: Queue) -> tuple[Workload, ...]:
@@ -82,17 +89,19 @@ class Waits:
         line, places = self._lines[queue]
         return line[: places.get(workload, 0)]
 
-    def _for_quota(self, workload: Workload, queue: Queue) -> Wait:
+    def _for_room(self, workload: Workload, queue: Queue) -> Wait:
+        """The wait of a Workload that lacks quota or a place."""
         key = queue, workload.shape()
         if key not in self._by_shape:
-            self._by_shape[key] = _for_quota(self._kueue, workload, queue)
+            unplaced = why_unplaced(self._kueue.assigner, workload, queue)
+            self._by_shape[key] = _for_quota(self._kueue, workload, queue) if unplaced is None else _for_place(unplaced)
         return self._by_shape[key]
 
 
 def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
     names = queue.group_of[resource].flavors if resource in queue.group_of else ()
     flavors = kueue.catalog.flavors
-    return [name for name in names if name in flavors and not mismatch(flavors[name], pod_set.spec)]
+    return [name for name in names if name in flavors and not kueue.assigner.mismatch(name, pod_set, queue)]
 
 
 def _beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
@@ -108,7 +117,7 @@ def _beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
             names = queue.group_of[resource].flavors
             usable = flavors_for(kueue, pod_set, queue, resource)
             if not usable:
-                why = mismatch(kueue.catalog.flavors[names[0]], pod_set.spec)
+                why = kueue.assigner.mismatch(names[0], pod_set, queue)
                 return f"no flavor of ClusterQueue {queue.name} suits its pods; for flavor {names[0]}, {why}"
             total[resource] = total.get(resource, 0) + each * count
             largest = max(((name, resource) for name in usable), key=queue.capacity)
@@ -176,6 +185,25 @@ def _for_quota(kueue: Kueue, workload: Workload, queue: Queue) -> Wait:
     else:
         text += _held_by(queue, key, holders)
     return Wait(text, holders=holders)
+
+
+def _for_place(unplaced: Unplaced) -> Wait:
+    ask, text = unplaced.ask, unplaced.refusal
+    if ask is not None and not text:
+        fitting = f"{unplaced.fitting:,} of {ask.count:,} pods"
+        fitting += " beside their leader" if ask.leader else " in whole slices" if ask.request.slices else ""
+        if unplaced.domain:
+            best = "/".join(value for _, value in unplaced.domain)
+            text = f"it requires one {ask.request.level}, and the best one, {best}, has room for {fitting}"
+        else:
+            text = f"the nodes of flavor {ask.flavor.name} have room for {fitting}"
+        if unplaced.is_final:
+            text += ", even without Kueue's other jobs"
+        elif unplaced.holders:
+            text += f"; room there is held by {listed(each.name for each in unplaced.holders)}"
+        if others := listed(f"pod/{pod.key}" for pod in unplaced.other_pods if not belongs_to_node(pod)):
+            text += f"; pods that Kueue has not placed take room too: {others}"
+    return Wait(text, unplaced.is_final, holders=unplaced.holders, unplaced=unplaced)
 
 
 def _held_by(queue: Queue, key: FlavorResource, holders: Sequence[Workload]) -> str:

@@ -30,12 +30,13 @@ def wait_for_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
     """Wait for the jobs that hold the quota to end. If one runs for ever or cannot start, delete them instead."""
     wait = Queued.of(cluster, prover.goal.job).wait
     holders = [each for each in wait.holders if _pods(cluster, [each])] if wait else []
+    held = "room" if wait and wait.unplaced else "quota"
 
     def remedy(count: int) -> Remedy:
         pods, names = _pods(cluster, holders[:count]), listed(each.name for each in holders[:count])
         if all(pod.node_name and not never_ends(cluster, pod) for pod in pods):
             return Remedy("wait-for-jobs", f"wait for {names} to end", Change(delete=pods))
-        return Remedy("delete-jobs", f"delete {names} to free the quota", Change(delete=pods))
+        return Remedy("delete-jobs", f"delete {names} to free the {held}", Change(delete=pods))
 
     yield prover.smallest(remedy, 1, len(holders))
 
