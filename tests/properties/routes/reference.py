@@ -1,0 +1,111 @@
+"""Plays a story on an ``Engine``, and notes what becomes of each pod. Every other route must agree with it."""
+
+import re
+from collections import Counter
+from functools import partial
+
+from attrs import define
+
+from gangsched import Engine
+from gangsched_framework.durations import SECOND
+from tests.properties.routes.story import Work
+
+SETTLE = 15
+"""Seconds in which the scheduler has dealt with a change: the longest backoff, and a few sessions."""
+
+
+def work_of(key):
+    """The name of the workload that a pod, group or job belongs to."""
+    return re.search(r"\bw\d", key)[0]
+
+
+@define
+class Life:
+    """One pod. Times are in seconds. ``created`` is None while a controller holds the pod back."""
+
+    work: str
+    name: str
+    created: int | None = None
+    bound: int | None = None
+    node: str = ""
+    left: int | None = None
+    succeeded: bool = False
+
+
+class Reference:
+    def __init__(self, story, things=None):
+        """Start with ``things``, or else with the story's cluster."""
+        self.story, self.engine = story, Engine(finish_by_duration=story.timed)
+        self.things = {thing.name: thing for thing in things or story.cluster}
+        self.submitted = {}
+        self._lives = {}
+        self.engine.on_report.append(lambda report: self._look())
+        self.engine.apply(story.fixtures(), story.manifests(self.things.values()))
+
+    @property
+    def now(self):
+        return self.engine.now // SECOND
+
+    @property
+    def works(self):
+        return {name: thing for name, thing in self.things.items() if isinstance(thing, Work)}
+
+    def play(self, changes=(), until=None):
+        """Make the changes. Then go on to the time ``until``, if there is one."""
+        for change in changes:
+            self._run_to(change.time, partial(self._make, change))
+        if until is not None:
+            self._run_to(until)
+        return self
+
+    def play_to_end(self, changes):
+        """Make the changes. Then go on until no pod that runs will end."""
+        self.play(changes, changes[-1].time + SETTLE)
+        while (end := self.engine.lifecycle.next_due()) is not None:
+            self._run_to(end // SECOND)
+            while self.now < (settled := SETTLE + max(life.left or 0 for life in self.lives())):
+                self._run_to(settled)
+        return self
+
+    def _run_to(self, seconds, events=None):
+        while (due := self.engine.next_due()) is not None and due < seconds * SECOND:
+            self.engine.run_until(due)
+            self._look()
+        self.engine.run_until(seconds * SECOND, events)
+        self._look()
+
+    def _make(self, change):
+        thing, engine = change.thing, self.engine
+        self.things[thing.name] = thing
+        self.submitted.setdefault(thing.name, change.time)
+        if change.verb == "delete":
+            engine.delete(self.things.pop(thing.name).manifests(self.story))
+        elif change.verb == "drain":
+            engine.api_server.drain(engine.cluster.nodes[thing.name].node)
+        else:
+            engine.apply(thing.manifests(self.story))
+        self._look()
+
+    def _look(self):
+        pods = {pod.uid: pod for pod in self.engine.cluster.pods.values()}
+        for uid, life in self._lives.items():
+            if life.left is None and uid not in pods:
+                life.left, work = self.now, self.things.get(life.work)
+                life.succeeded = bool(work) and life.bound is not None and life.left - life.bound == work.seconds
+        for uid, pod in pods.items():
+            life = self._lives.setdefault(uid, Life(work_of(pod.key), pod.name))
+            if life.created is None and self.engine.core.pod(pod.key):
+                life.created = self.now
+            if life.bound is None and pod.node_name:
+                life.bound, life.node = self.now, pod.node_name
+
+    def lives(self, work=None):
+        return [life for life in self._lives.values() if work in (None, life.work)]
+
+    def running(self):
+        """The number of bound pods of each workload."""
+        return Counter(life.work for life in self.lives() if life.left is None and life.node)
+
+    def waiting(self):
+        """The workloads that want a pod which has no node."""
+        return {life.work for life in self.lives() if life.left is None and not life.node}

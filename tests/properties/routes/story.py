@@ -1,0 +1,211 @@
+"""A story: a small cluster, what its users do to it, and the manifests that they write.
+
+All pods have one size, so no answer depends on which of two equal nodes a pod gets.
+"""
+
+import random
+from collections.abc import Callable
+
+from attrs import evolve, frozen
+
+from tests import kueue_manifests
+from tests.kueue_manifests import GPU
+
+STEP = 100
+"""Seconds between two changes. Pods end well between them."""
+FIRST_JOBS = 4
+"""Every story begins with this many submissions."""
+POD_GPUS, NODE_GPUS = 4, 8
+SCHEDULERS = ("kube", "volcano", "kueue")
+VOLCANO_API = "scheduling.volcano.sh/v1beta1"
+
+
+def manifest(api, kind, name, **fields):
+    return {"apiVersion": api, "kind": kind, "metadata": {"name": name}, **fields}
+
+
+# --- things: each has a name and ``manifests(story)`` -----------------------------------------------------------------
+
+
+@frozen
+class Node:
+    name: str
+    cordoned: bool = False
+
+    def manifests(self, story):
+        return [{**kueue_manifests.node(self.name, NODE_GPUS), "spec": {"unschedulable": self.cordoned}}]
+
+
+@frozen
+class Queue:
+    name: str
+    gpus: int
+    stop_policy: str = "None"
+
+    def manifests(self, story):
+        if story.scheduler == "volcano":
+            return [manifest(VOLCANO_API, "Queue", self.name, spec={"weight": 1, "capability": {GPU: self.gpus}})]
+        preemption = {"preemption": {"withinClusterQueue": "LowerPriority"}} if story.preempts else {}
+        return kueue_manifests.queue(self.name, self.gpus, stopPolicy=self.stop_policy, **preemption)
+
+
+@frozen
+class Work:
+    """A workload. Its name is ``w`` and a digit, which the names of its pods and groups start with."""
+
+    name: str
+    kind: str
+    queue: str
+    priority: int
+    pods: int
+    completions: int
+    seconds: int
+    retries: int
+    suspended: bool = False
+
+    def template(self, story):
+        template = kueue_manifests.template(POD_GPUS, self.seconds if story.timed and KINDS[self.kind].ends else None)
+        template["spec"]["containers"][0]["resources"]["requests"] = {GPU: POD_GPUS}
+        template["metadata"]["labels"] = {"app": self.name}
+        template["spec"]["priorityClassName"] = f"p{self.priority}"
+        template["spec"]["restartPolicy"] = "Never" if KINDS[self.kind].ends else "Always"
+        template["spec"]["schedulerName"] = "volcano" if story.scheduler == "volcano" else "default-scheduler"
+        return template
+
+    def manifests(self, story):
+        workload = KINDS[self.kind].write(self, self.template(story))
+        if story.scheduler == "kueue":
+            workload["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": self.queue}
+        return [workload]
+
+
+# --- workload kinds ---------------------------------------------------------------------------------------------------
+
+
+def job(work, template):
+    spec = {"parallelism": work.pods, "completions": work.completions, "backoffLimit": work.retries}
+    return manifest("batch/v1", "Job", work.name, spec={**spec, "suspend": work.suspended, "template": template})
+
+
+def stateful_set(work, template):
+    spec = {"replicas": work.pods, "podManagementPolicy": "Parallel", "selector": {"matchLabels": {"app": work.name}}}
+    return manifest("apps/v1", "StatefulSet", work.name, spec={**spec, "template": template})
+
+
+def volcano_job(work, template):
+    spec = {"schedulerName": "volcano", "queue": work.queue, "priorityClassName": f"p{work.priority}"}
+    spec |= {"minAvailable": work.pods, "tasks": [{"name": "main", "replicas": work.pods, "template": template}]}
+    spec["policies"] = [{"event": "PodEvicted", "action": "RestartJob" if work.retries else "TerminateJob"}]
+    return manifest("batch.volcano.sh/v1alpha1", "Job", work.name, spec={**spec, "maxRetry": 100})
+
+
+@frozen
+class Kind:
+    write: Callable
+    """The manifest, from a ``Work`` and its pod template."""
+    schedulers: tuple[str, ...]
+    edits: tuple[str, ...] = ()
+    """What a user may do to it, besides deleting it. Under Kueue, nobody edits a workload."""
+    ends: bool = True
+    has_completions: bool = False
+
+
+KINDS = {
+    "job": Kind(job, ("kube", "kueue"), ("suspend",), has_completions=True),
+    "statefulset": Kind(stateful_set, ("kube",), ("scale",), ends=False),
+    "vcjob": Kind(volcano_job, ("volcano",)),
+}
+"""By the name that kubectl takes."""
+
+
+# --- stories ----------------------------------------------------------------------------------------------------------
+
+
+@frozen
+class Change:
+    """``verb`` is add, update, delete or drain. ``thing`` is the object as it is afterwards."""
+
+    time: int
+    verb: str
+    thing: object
+
+
+@frozen
+class Story:
+    scheduler: str
+    cluster: tuple
+    changes: tuple[Change, ...] = ()
+    preempts: bool = True
+    timed: bool = True
+    """Whether pods have durations."""
+
+    def things(self, count=None):
+        """What exists after the first ``count`` changes, by name."""
+        things = {thing.name: thing for thing in self.cluster}
+        for change in self.changes[:count]:
+            things[change.thing.name] = change.thing
+            if change.verb == "delete":
+                del things[change.thing.name]
+        return things
+
+    def manifests(self, things):
+        return [each for thing in things for each in thing.manifests(self)]
+
+    def fixtures(self):
+        """The objects that never change."""
+        policy = {} if self.preempts else {"preemptionPolicy": "Never"}
+        classes = [manifest("scheduling.k8s.io/v1", "PriorityClass", f"p{n}", value=n, **policy) for n in range(10)]
+        return [*classes, kueue_manifests.flavor()] if self.scheduler == "kueue" else classes
+
+
+def draw(seed, scheduler):
+    """The first jobs, and then changes of any sort. The story depends on the arguments alone."""
+    rng = random.Random(f"{scheduler} {seed}")
+    nodes = [Node(f"n{number}") for number in range(rng.randint(2, 3))]
+    queues = [Queue(name, rng.choice((8, 12))) for name in ("speech", "vision") if scheduler != "kube"]
+    story = Story(scheduler, (*nodes, *queues))
+    for number in range(10):
+        options = {"submit": [("add", _new_work(rng, story))]}
+        options |= _other_changes(rng, story) if number >= FIRST_JOBS else {}
+        verb, thing = rng.choice(rng.choice([each for each in options.values() if each]))
+        story = evolve(story, changes=(*story.changes, Change(number * STEP, verb, thing)))
+    return story
+
+
+def _new_work(rng, story):
+    earlier = [change.thing for change in story.changes if change.verb == "add" and isinstance(change.thing, Work)]
+    kind = rng.choice([name for name, kind in KINDS.items() if story.scheduler in kind.schedulers])
+    # kube-scheduler orders equal pods by their last attempt, which no dump shows. Volcano and Kueue go by age.
+    unused = sorted(set(range(10)) - {work.priority for work in earlier})
+    pods = rng.randint(1, 3)
+    return Work(
+        name=f"w{9 - len(earlier)}",  # against the order of arrival, so that a name cannot stand in for an age
+        kind=kind,
+        queue="default" if story.scheduler == "kube" else rng.choice(("speech", "vision")),
+        priority=rng.choice(unused if story.scheduler == "kube" else (1, 1, 2)),
+        pods=pods,
+        completions=pods * (rng.randint(1, 2) if KINDS[kind].has_completions else 1),
+        seconds=rng.randint(3, 8) * STEP + 20 + 3 * len(earlier),
+        retries=rng.choice((0, 100)),
+    )
+
+
+def _other_changes(rng, story):
+    """Each sort of change, with the (verb, thing) pairs that are possible now."""
+    things = story.things().values()
+    nodes, queues, works = ([each for each in things if isinstance(each, sort)] for sort in (Node, Queue, Work))
+    is_kueue = story.scheduler == "kueue"
+
+    def editable(edit):
+        return [work for work in works if edit in KINDS[work.kind].edits and not is_kueue]
+
+    stop_policy = rng.choice(("None", "Hold", "HoldAndDrain"))
+    return {
+        "delete": [("delete", work) for work in works],
+        "suspend": [("update", evolve(work, suspended=not work.suspended)) for work in editable("suspend")],
+        "scale": [("update", evolve(work, pods=work.pods % 3 + 1)) for work in editable("scale")],
+        "add a node": [("add", Node(f"n{len(nodes)}"))],
+        "drain": [("drain", evolve(node, cordoned=True)) for node in nodes if not node.cordoned],
+        "quota": [("update", evolve(queue, gpus=rng.choice((4, 16)))) for queue in queues],
+        "stop": [("update", evolve(queue, stop_policy=stop_policy)) for queue in queues if is_kueue],
+    }
