@@ -23,7 +23,7 @@ from attrs import evolve, frozen
 
 from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
 from gangsched.documents.errors import invalid
-from gangsched.experiments.libraries import is_library
+from gangsched.experiments.libraries import is_library, loaders_in
 from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.sources import STDIN, standard_input
@@ -286,6 +286,8 @@ def _imports_of(path: str) -> tuple[list[str], list[str]]:
     beside = finder.modules.keys() - {"__main__"}
     elsewhere = {name.partition(".")[0] for name in finder.badmodules} - beside
     uncovered += [f"{name}, which {plugin_file} imports" for name in sorted(elsewhere) if not is_library(name)]
+    codes = [code for module in finder.modules.values() if (code := getattr(module, "__code__", None))]
+    uncovered += [f"{name}, which {plugin_file} uses" for name in sorted(set().union(*map(loaders_in, codes)))]
     # A forked worker keeps the modules of this process, which may be older than their files.
     loaded = sorted(name for name in beside if name in sys.modules and not is_library(name))
     uncovered += [f"{name}, which this process has imported already" for name in loaded]

@@ -1,17 +1,40 @@
-"""Tells installed libraries from the user's own code, which may be edited between two sweeps."""
+"""Finds the code that a plugin uses and that may be edited between two sweeps: all but installed libraries."""
 
 from __future__ import annotations
 
+import dis
 import sys
 import sysconfig
 from importlib.util import find_spec
 from pathlib import Path
+from types import CodeType
 
 from gangsched.extras import PACKAGES
 
 _INSTALLED = {"site-packages", "dist-packages"}
-_LOADERS = ("importlib", "runpy")
-"""Modules that run code which no import statement names."""
+_LOADERS = ("importlib", "inspect", "pkgutil", "pydoc", "runpy")
+"""Modules that reach code which no import statement names."""
+LOADING_BUILTINS = ("__import__", "eval", "exec")
+"""The built-in functions that do so."""
+
+
+def imports_in(code: CodeType) -> list[str]:
+    """The modules that ``code`` imports as it runs. A relative import keeps its dots."""
+    steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    levels = (step.argval for step in steps)  # an import loads its level two steps before its name
+    pairs = zip(levels, steps[2:], strict=False)
+    return ["." * level + step.argval for level, step in pairs if step.opname == "IMPORT_NAME"]
+
+
+def loaders_in(code: CodeType) -> set[str]:
+    """How ``code``, or a function in it, reaches code that is in no file and no pickle that a worker gets."""
+    found = {"__main__"}.intersection(imports_in(code))
+    for step in dis.get_instructions(code):
+        if step.opname in ("LOAD_GLOBAL", "LOAD_NAME") and step.argval in LOADING_BUILTINS:  # not model.eval()
+            found.add(step.argval)
+        elif step.opname in ("LOAD_ATTR", "IMPORT_FROM") and step.argval == "modules":  # sys may have another name
+            found.add("sys.modules")
+    return found.union(*(loaders_in(each) for each in code.co_consts if isinstance(each, CodeType)))
 
 
 def is_library(module: str) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dis
 import io
 import os
 import re
@@ -10,12 +9,12 @@ import sys
 from contextlib import ExitStack
 from functools import cache
 from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
+from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped]
 
-from gangsched.experiments.libraries import is_library
+from gangsched.experiments.libraries import LOADING_BUILTINS, imports_in, is_library, loaders_in
 from gangsched.extras import PACKAGES
 
 _CLASS_ID = re.compile("[0-9a-f]{32}")
@@ -73,7 +72,7 @@ class _Fingerprinter(_Sender):
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, CodeType):
-            self.only_named.update(name for name in _imports(obj) if not self._is_library(name))
+            self.only_named.update(loaders_in(obj), (name for name in imports_in(obj) if not self._is_library(name)))
             # A notebook names each cell's file after the kernel's process.
             return self.dispatch_table[CodeType](obj.replace(co_filename="", co_firstlineno=1))
         reduced = super().reducer_override(obj)
@@ -90,6 +89,8 @@ class _Fingerprinter(_Sender):
             if obj.__name__ not in cloudpickle.list_registry_pickle_by_value() and not self._is_library(obj.__name__):
                 self.only_named.add(obj.__name__)
             return
+        if isinstance(obj, BuiltinFunctionType) and obj.__name__ in LOADING_BUILTINS:  # under another name
+            self.only_named.add(obj.__name__)
         module = getattr(obj, "__module__", None)
         if not isinstance(module, str) or self._is_library(module) or type(obj) in self.dispatch_table:
             return
@@ -102,15 +103,6 @@ class _Fingerprinter(_Sender):
         if type(obj) in (set, frozenset) and all(type(each) is str for each in obj):  # their order is random
             return repr((type(obj), sorted(obj))).encode()
         return None
-
-
-def _imports(code: CodeType) -> list[str]:
-    """The modules that ``code`` imports as it runs. A relative import keeps its dots."""
-    steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
-    levels = (step.argval for step in steps)  # an import loads its level two steps before its name
-    pairs = zip(levels, steps[2:], strict=False)
-    named = ["." * level + step.argval for level, step in pairs if step.opname == "IMPORT_NAME"]
-    return [*named, "__import__"] if "__import__" in code.co_names else named
 
 
 def _is_users_own(module: ModuleType) -> bool:

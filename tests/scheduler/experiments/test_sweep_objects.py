@@ -122,6 +122,10 @@ def test_the_cache_follows_an_enum(run_cell):
         ("import functools\n@functools.cache\ndef closed(): return NODE", "__main__.closed, which class Closes uses"),
         ("def closed():\n    import __main__\n    return __main__.NODE", "__main__, which class Closes uses"),
         ("from importlib import import_module\ndef closed(): return import_module('__main__').NODE", "import_module"),
+        ("import sys\ndef closed(): return sys.modules['__main__'].NODE", "sys.modules, which class Closes uses"),
+        ("def closed(): return eval('__import__(\"__main__\").NODE')", "eval, which class Closes uses"),
+        ("load = __import__\ndef closed(): return load('__main__').NODE", "__import__, which class Closes uses"),
+        ("import pkgutil\ndef closed(): return pkgutil.resolve_name('__main__:NODE')", "pkgutil"),
     ],
 )
 def test_code_that_a_pickle_only_names_is_not_cached(run_cell, cell, cause):
@@ -146,6 +150,28 @@ def test_a_plugin_whose_files_do_not_show_its_code_is_not_cached(run_cell, plugi
     _, never_placed, (warning,) = closing(run_cell(cell))
     assert (never_placed, os.listdir("cache")) == (1, [])
     assert cause in warning
+
+
+@pytest.mark.skipif(multiprocessing.get_all_start_methods()[0] != "fork", reason="workers need the notebook's memory")
+@pytest.mark.parametrize(
+    "code, cause",
+    [
+        ("from __main__ import closed", "__main__"),
+        ("import sys\ndef closed(): return sys.modules['__main__'].closed()", "sys.modules"),
+        ("exec('from __main__ import closed')", "exec"),
+        ("closed = __import__('__main__').closed", "__import__"),
+    ],
+)
+def test_a_plugin_file_that_reaches_other_code_is_not_cached(run_cell, code, cause):
+    Path("own_plugin.py").write_text(code + FILTER)
+    _, never_placed, (warning,) = closing(run_cell("def closed(): return 'node-1'\nCloses = 'own_plugin.py:Closes'"))
+    assert (never_placed, os.listdir("cache")) == (1, [])
+    assert f"{cause}, which own_plugin.py uses" in warning
+
+
+def test_a_method_named_eval_does_not_stop_the_cache(run_cell):
+    cell = f"class Model:\n    def eval(self): return 'node-1'\ndef closed(): return Model().eval(){FILTER}"
+    assert [closing(run_cell(cell)) for _ in range(2)] == [(0, 1, []), (1, 1, [])]
 
 
 def test_the_cache_follows_the_content_of_a_dataframe():
