@@ -11,7 +11,7 @@ import warnings
 
 from gangsched.experiments.policies import Options
 from gangsched.experiments.run import Run
-from gangsched.replay.player import Player
+from gangsched.replay.player import Player, ReadOnlyHook
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import replay_trace
 from gangsched.replay.waits import WaitWatch
@@ -37,15 +37,16 @@ def causes_of_longest_waits(run: Run, options: Options) -> dict[str, list[Row]]:
         name = job["job"] if job["job"].count("/") == 2 else f"podgroup/{job['job']}"
         watches.append(WaitWatch([name], every=int((until - job["created"]) * 1e9 / SAMPLES)))
 
-    def instant(player: Player) -> None:
-        now = seconds(player.ledger.now)
-        for (job, until), watch in zip(waits, watches, strict=True):
-            if job["created"] <= now <= until:
-                watch(player)
+    class WhileWaiting(ReadOnlyHook):
+        def __call__(self, player: Player) -> None:
+            now = seconds(player.ledger.now)
+            for (job, until), watch in zip(waits, watches, strict=True):
+                if job["created"] <= now <= until:
+                    watch(player)
 
     again = {name: value for name, value in options.items() if name not in _FIRST_PASS_ONLY}
     with warnings.catch_warnings(action="ignore", category=GangschedWarning):
-        replay_trace(**again, until=math.ceil(max(until for _, until in waits)), quiet=True, on_instant=instant)
+        replay_trace(**again, until=math.ceil(max(until for _, until in waits)), quiet=True, on_instant=WhileWaiting())
     causes = {}
     for (job, until), watch in zip(waits, watches, strict=True):
         watch.close(round(until * 1e9))

@@ -36,7 +36,7 @@ from gangsched.replay.options import (
     merge_options,
 )
 from gangsched.replay.options import nanoseconds as nanoseconds
-from gangsched.replay.player import Player
+from gangsched.replay.player import Player, ReadOnlyHook
 from gangsched.replay.recorded import for_engine, routing_of
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
@@ -204,6 +204,11 @@ def _play_jobs(
     return Replay(summarise_records(records, shares, table.reader.left_out), shares)
 
 
+def _has_acting_hook(options: ReplayOptions) -> bool:
+    """Whether a hook may act on a report or at an instant, so that skipping more retries would change what it does."""
+    return options.on_start is not None or not isinstance(options.on_instant, ReadOnlyHook | None)
+
+
 def _play_events(
     options: ReplayOptions,
     engine: Engine,
@@ -244,7 +249,9 @@ def _play_events(
         host_options=evolve(studies.host_options(options), routing=routing),
         takes_kueue_objects=takes_kueue_objects,
     )
-    if options.on_start is None:  # no listener of `on_report` expects a report whenever a gang fails at another pod
+    if _has_acting_hook(options):
+        engine.core.retries.try_every_pod(always=True)
+    else:
         engine.core.skip_below_minimum()
         if log is not None:
             engine.core.report_new_outcomes(log.add_skipped)

@@ -11,7 +11,7 @@ from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.host.names import Name, means, names_of
-from gangsched.replay.player import Player
+from gangsched.replay.player import Player, ReadOnlyHook
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
 from gangsched.why.diagnosis import diagnose
@@ -54,7 +54,7 @@ class Wait:
         return {"job": str(self.job), "outcome": self.outcome, "waitSeconds": seconds(total), "causes": causes}
 
 
-class WaitWatch:
+class WaitWatch(ReadOnlyHook):
     """Records why the jobs in ``names`` wait. Pass it to ``replay_trace`` as ``on_instant``.
 
     ``waits`` has an entry for each of those names that the trace contains.

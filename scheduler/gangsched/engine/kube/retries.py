@@ -61,8 +61,8 @@ class Retries:
     def queue_read(self) -> None:
         """Note that the host is reading the queue, perhaps to see whether every entity has been tried."""
 
-    def try_every_pod(self) -> None:
-        """Skip no retry of a plain pod until the clock next jumps. The host wants a report for each."""
+    def try_every_pod(self, *, always: bool = False) -> None:
+        """Try each plain pod that an event wakes, for a report. Unless ``always``, this ends when the clock jumps."""
 
     # --- what a host asks about skipped retries -----------------------------------------------------------------------
 

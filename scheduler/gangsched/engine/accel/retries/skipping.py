@@ -33,6 +33,7 @@ class SkippingRetries(Retries):
         equal_pods: EqualPods,
     ) -> None:
         self._equal_pods = equal_pods
+        self._always_tries_every_pod = False
         self._algorithm = algorithm
         self._outbox = outbox
         self._skipper = skipper
@@ -101,7 +102,7 @@ class SkippingRetries(Retries):
             self._repeats.attempted(report, self._algorithm.next_start != self._start)
 
     def pass_time(self, time: int) -> None:
-        self._equal_pods.is_on = True
+        self._equal_pods.is_on = not self._always_tries_every_pod
         self._equal_pods.merge()
         self._skipper.pass_time(time)
         if self._repeats is not None:
@@ -111,7 +112,8 @@ class SkippingRetries(Retries):
         if self._repeats is not None:
             self._repeats.run_next()
 
-    def try_every_pod(self) -> None:
+    def try_every_pod(self, *, always: bool = False) -> None:
+        self._always_tries_every_pod |= always
         self._equal_pods.is_on = False
 
     def catch_up_pods(self) -> None:

@@ -103,3 +103,31 @@ def test_a_column_that_reads_pods_notices_another_pod_of_the_same_size(idle):
     engine.run_until(80 * SECOND)
 
     assert len(engine.bindings) == 2
+
+
+def test_a_hook_is_called_at_the_same_instants_with_and_without_a_run_folder(tmp_path, idle):
+    running = [pod(f"r{at}", duration=f"{100 * (at + 1)}s") for at in range(4)]
+    waiting = [group("g", 4), *(pod(f"g{at}", "1", "g", "5s") for at in range(4))]
+    events = [*(add(0, each) for each in (node("n"), *running)), *(add(1, each) for each in waiting)]
+    trace = write(tmp_path / "t.jsonl", events)
+
+    def instants(**options):
+        times = []
+        replay_trace(trace, idle=idle, quiet=True, on_instant=lambda player: times.append(player.engine.now), **options)
+        return times
+
+    assert instants() == instants(out=tmp_path / "run")
+
+
+def test_a_replay_reports_each_woken_pod_to_a_listener(tmp_path, idle):
+    events = [add(0, each) for each in (node("n", "1"), *(pod(f"p{at}", duration="100s") for at in range(5)))]
+    reports = []
+
+    def listen(engine):
+        engine.on_report.append(reports.append)
+
+    replay_trace(write(tmp_path / "t.jsonl", events), idle=idle, quiet=True, on_start=listen)
+
+    assert [each.entity for each in reports if each.time == 100 * SECOND] == [
+        f"pod/default/p{at}" for at in (1, 2, 3, 4)
+    ]
