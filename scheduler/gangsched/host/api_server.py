@@ -340,9 +340,8 @@ class ApiServer:
 
     def catch_up_pods(self) -> None:
         """Give the waiting plain pods the conditions that their skipped retries would have written."""
-        if self._idle:
-            self._core.retries.catch_up_pods()
-            self._settle()
+        if self._idle and (late := self._core.retries.catch_up_pods()):
+            self._host.carry_out(late)
 
     def _catch_up_on(self, obj: ClusterObject) -> None:
         """Write the conditions that skipped retries owe the object, before an update reads its status."""

@@ -83,8 +83,9 @@ class Retries:
     def report_new_outcomes(self, listener: Callable[[NewOutcome], None], cycles_begun: Callable[[], int]) -> None:
         """Call ``listener`` for each skipped retry that fails at another pod than the attempt before it."""
 
-    def catch_up_pods(self) -> None:
-        """Apply the skipped retries of all plain pods, so that ``settle`` emits their conditions."""
+    def catch_up_pods(self) -> tuple[Decision, ...]:
+        """Apply the skipped retries of all plain pods, and return their conditions. Does nothing inside a cycle."""
+        return ()
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
         """Catch up on the skipped retries of a pod or group that is about to change. Returns their conditions."""

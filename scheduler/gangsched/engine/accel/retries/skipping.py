@@ -116,8 +116,12 @@ class SkippingRetries(Retries):
         self._always_tries_every_pod |= always
         self._equal_pods.is_on = False
 
-    def catch_up_pods(self) -> None:
+    def catch_up_pods(self) -> tuple[Decision, ...]:
+        # A plugin may read the cluster in the middle of a cycle. Without ``repeats``, no pod waits in a batch.
+        if self._repeats is None or self._queue.in_flight.marks:
+            return ()
         self._equal_pods.catch_up()
+        return self._take_conditions()
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
         if not isinstance(known, Pod | PodGroup | CompositePodGroup):
@@ -127,6 +131,9 @@ class SkippingRetries(Retries):
             self._queue.resume(root)
         elif isinstance(known, Pod) and not known.node_name:
             self._equal_pods.release(known.entity_key)
+        return self._take_conditions()
+
+    def _take_conditions(self) -> tuple[Decision, ...]:
         earlier = self._outbox.waiting()  # an open cycle keeps its own decisions
         self._skipper.settle()
         return self._outbox.take_after(earlier)

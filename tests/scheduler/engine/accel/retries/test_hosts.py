@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from gangsched import Engine, replay_trace
+from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.settings import SECOND
 from gangsched_framework.columns import Columns, FilterColumn
 from gangsched_framework.status import unschedulable
@@ -131,3 +132,19 @@ def test_a_replay_reports_each_woken_pod_to_a_listener(tmp_path, idle):
     assert [each.entity for each in reports if each.time == 100 * SECOND] == [
         f"pod/default/p{at}" for at in (1, 2, 3, 4)
     ]
+
+
+@pytest.mark.parametrize("point", ["permit", "pre_bind", "pre_enqueue"])
+def test_a_plugin_that_reads_the_cluster_takes_no_decision_from_its_cycle(idle, point):
+    def read(self, *arguments):
+        assert engine.cluster.pods is not None
+
+    engine, reports = Engine(idle=idle, plugins=[type("Reads", (), {point: read})]), []
+    engine.on_report.append(reports.append)
+    engine.apply(node("n", "2"), *(group(name, 2) for name in "gh"))
+    engine.apply(pod(f"{name}{at}", "1", name) for name in "gh" for at in range(2))
+    engine.run_until(60 * SECOND)
+
+    assert [each.pod for each in reports[0].decisions if isinstance(each, Bind)] == ["default/g0", "default/g1"]
+    assert reports[1].entity == "podgroup/default/h"
+    assert reports[1].decisions
