@@ -6,6 +6,7 @@ import os
 import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from itertools import filterfalse
 from typing import TypeVar
 
 from attrs import evolve
@@ -17,6 +18,7 @@ from gangsched.manifests.names import require_qualified
 from gangsched.manifests.sources import STDIN
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
+from gangsched.traces.shape_labels import EXPLICIT, HOSTNAME, is_label, labels_of
 from gangsched.traces.tables.node_list import AMPLE, ListedNode, is_table, open_node_list, read_node_list
 from gangsched.traces.tables.pools import GPU_MODEL as GPU_MODEL
 from gangsched.traces.tables.pools import partition_label, partition_names
@@ -37,6 +39,7 @@ _GPUS = re.compile(r"([0-9]{1,4})gpu")
 MOST_NODES = 200_000
 _LABELS = ("model=", "partition=", "rack=")
 RACK = "rack"
+_NUMBERED_RACKS = re.compile("(^[0-9]+x|,)rack=")
 _PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
 
 
@@ -47,8 +50,9 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     from ``AMPLE``. Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``.
 
     Node numbers are padded, as in ``node-01``, so that the names sort by number. ``model=a100`` and ``partition=gpu``
-    label the nodes. ``rack=4`` gives every four nodes their own value of the label ``rack``. Without ``limit_pods``, a
-    node has a pod slot for each CPU and GPU, unless the shape sets ``pods``.
+    label the nodes. ``rack=4`` gives every four nodes their own value of the label ``rack``. Any other item whose
+    value starts with a letter is a label, as is ``label:NAME=VALUE``. Without ``limit_pods``, a node has a pod slot for
+    each CPU and GPU, unless the shape sets ``pods``.
     """
     match = _COUNT.fullmatch(text)
     if match is None:
@@ -56,21 +60,37 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     count = int(match[1])
     if not 1 <= count <= MOST_NODES:
         raise found(f"{count} nodes", f"1 to {MOST_NODES}", "--nodes")
-    items = match[2].split(",")
-    models, partitions, racks = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     try:
-        if len(models) > 1:
-            raise invalid("a node has one model; give --nodes once for each")
-        if racks and (len(racks) > 1 or not re.fullmatch("[1-9][0-9]{0,5}", racks[0])):
-            raise found(describe(",".join(racks)), "one number of nodes for each rack, such as rack=4", RACK)
-        allocatable = shape_of(",".join(item for item in items if not item.startswith(_LABELS)), limit_pods)
+        model, per_rack = node_of_shape(match[2], limit_pods)
     except InputError as problem:
         raise problem.under("--nodes") from None
-    width, labels = len(str(count)), ("".join(models), dict.fromkeys(partition_names(",".join(partitions))))
-    nodes = [_node(f"node-{number:0{width}d}", allocatable, *labels) for number in range(1, count + 1)]
-    if racks:
-        return [_in_rack(node, f"rack-{at // int(racks[0]) + 1:0{width}d}") for at, node in enumerate(nodes)]
+    width = len(str(count))
+    nodes = [_named(model, f"node-{number:0{width}d}") for number in range(1, count + 1)]
+    if per_rack:
+        return [_in_rack(node, f"rack-{at // per_rack + 1:0{width}d}") for at, node in enumerate(nodes)]
     return nodes
+
+
+def node_of_shape(shape: str, limit_pods: bool) -> tuple[Node, int]:
+    """A node of this shape without a name, and the number of nodes in a rack or 0. Raises InputError."""
+    items = shape.split(",")
+    models, partitions, racks = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
+    if len(models) > 1:
+        raise invalid("a node has one model; give --nodes once for each")
+    if racks and (len(racks) > 1 or not re.fullmatch("[1-9][0-9]{0,5}", racks[0])):
+        raise found(describe(",".join(racks)), "one number of nodes for each rack, such as rack=4", RACK)
+    others = [item for item in items if not item.startswith(_LABELS)]
+    labels, amounts = labels_of(filter(is_label, others)), list(filterfalse(is_label, others))
+    for label, is_set in ((GPU_MODEL, models), (RACK, racks)):
+        if is_set and label in labels:
+            raise invalid(f"the label {label} is set twice; give it once")
+    allocatable = shape_of(",".join(amounts), limit_pods) if amounts else _allocatable({}, limit_pods)
+    node = _node("", allocatable, "".join(models), dict.fromkeys(partition_names(",".join(partitions))))
+    return evolve(node, labels={**node.labels, **labels}), int(racks[0]) if racks else 0
+
+
+def _named(model: Node, name: str) -> Node:
+    return Node(name, f"Node|{name}#1", labels={**model.labels, HOSTNAME: name}, allocatable=model.allocatable)
 
 
 def _in_rack(node: Node, rack: str) -> Node:
@@ -97,7 +117,7 @@ def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
         return parts[0][1]
     listed = [node for name, nodes in parts if os.path.exists(name) for node in nodes]
     made = [
-        _in_rack(node, f"{node.labels[RACK]}-{number}") if RACK in node.labels else node  # shapes share no rack
+        _in_rack(node, f"{node.labels[RACK]}-{number}") if _NUMBERED_RACKS.search(name) else node  # shapes share none
         for number, (name, nodes) in enumerate(parts, start=1)
         if not os.path.exists(name)
         for node in nodes
@@ -187,7 +207,8 @@ def _allocatable(named: dict[str, int], limit_pods: bool) -> Resources:
 def _amount(name: str, quantity: str) -> int:
     """The quantity in nano-units, rounded up to a whole milli-unit."""
     if "/" not in name and name not in _PLAIN:
-        raise found(f'resource "{printable(name)}"', ", ".join((*_PLAIN, GPU)), hint=closest(name, _PLAIN))
+        allowed = f"{', '.join((*_PLAIN, GPU))}, or {EXPLICIT}{printable(name)}={printable(quantity)} for a node label"
+        raise found(f'resource "{printable(name)}"', allowed, hint=closest(name, _PLAIN))
     require_qualified(name)
     try:
         amount = amount_of(quantity)

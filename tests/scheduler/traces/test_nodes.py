@@ -32,6 +32,25 @@ def test_a_shape_is_what_a_node_offers(shape: str, want: Resources) -> None:
     assert all(node.allocatable == want for node in nodes)
 
 
+def test_a_shape_sets_labels() -> None:
+    shape = "2x8gpu,gpu.product=H100,example.com/pool=train,example.com/fpga=2,label:example.com/count=8,rack=1"
+    node = (nodes_of(shape) or [])[1]
+    assert node.allocatable.scalars == {"nvidia.com/gpu": 8, "example.com/fpga": 2}
+    assert node.labels == {
+        "kubernetes.io/hostname": "node-2",
+        "gpu.product": "H100",
+        "nvidia.com/gpu.product": "H100",
+        "example.com/pool": "train",
+        "example.com/count": "8",
+        "rack": "rack-2",
+    }
+
+
+def test_a_shape_of_labels_alone_has_the_default_resources() -> None:
+    nodes = named_nodes(["1xlabel:rack=a", "1x8gpu,label:rack=a"], Decoder())
+    assert [(node.labels["rack"], node.allocatable.milli_cpu) for node in nodes] == [("a", 96_000)] * 2
+
+
 def test_names_sort_as_numbers() -> None:
     nodes = nodes_of("12x8gpu") or []
     assert [node.name for node in nodes] == sorted(node.name for node in nodes)
@@ -52,6 +71,12 @@ BAD = {
     "GPUs twice": ("2x8gpu,nvidia.com/gpu=4", "found nvidia.com/gpu twice"),
     "a name of three parts": ("2xa/b/c=1", 'found text "a/b/c", but expected a name'),
     "a name that is no ASCII": ("2xé/x=1", 'found text "é/x", but expected a name'),
+    "a misspelt amount": ("2xmemroy=64gb", "or label:memroy=64gb for a node label"),
+    "GPUs in words": ("2xnvidia.com/gpu=eight", 'found text "eight"'),
+    "a bad label value": ("2x8gpu,zone=a b", "zone: found"),
+    "a label twice": ("2x8gpu,zone=a,label:zone=b", "found zone twice"),
+    "a model twice": ("2x8gpu,model=a100,gpu.product=H100", "nvidia.com/gpu.product is set twice"),
+    "one host name for all": ("2x8gpu,kubernetes.io/hostname=a", "each node's own name"),
     "nothing named": ("2xfoo", "NAME=QUANTITY"),
 }
 
