@@ -44,6 +44,7 @@ from gangsched.why.remedies.edit_queue import (
 )
 from gangsched.why.remedies.edit_quota import raise_quota
 from gangsched.why.remedies.kueue import delete_jobs_ahead, raise_borrowing_limit, raise_nominal_quota, wait_for_quota
+from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_level, uncordon_in_domain, wait_for_room
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.rollout import raise_max_unavailable
 from gangsched.why.remedies.wait import delete_quota_holders, delete_stuck, wait_for
@@ -78,6 +79,9 @@ _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise
 TABLE: Mapping[str, Row] = {
     "kueue": Row(
         held_by_kueue, remedies=(raise_borrowing_limit, raise_nominal_quota, wait_for_quota, delete_jobs_ahead)
+    ),
+    "kueue-topology": Row(
+        remedies=(prefer_level, uncordon_in_domain, relax_node_rules, add_nodes_to_domain, wait_for_room)
     ),
     "suspended": Row(suspended, remedies=(resume,)),
     "quota": Row(

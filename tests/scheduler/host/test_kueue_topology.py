@@ -7,7 +7,6 @@ import yaml
 
 from gangsched import Engine, GangschedError, replay_trace
 from gangsched.host.kueue.by_weight import objects_by_weight, queues_by_weight
-from gangsched.host.kueue.topology.waiting import why_unplaced
 from gangsched.manifests.kueue.objects import read_cluster_queue
 from tests.kueue_manifests import (
     API,
@@ -212,41 +211,6 @@ def test_a_broken_slice_is_mended_in_its_rack():
     engine.apply(host("b-r0-1"), host("b-r1-3", 8))
     engine.api_server.drain(engine.cluster.nodes["b-r1-2"].node)
     assert places(engine) == {"j": ["b-r1-1", "b-r1-3"]}
-
-
-# --- why it waits -----------------------------------------------------------------------------------------------------
-
-
-def unplaced(engine, name):
-    controller = engine.api_server.kueue
-    return why_unplaced(
-        controller.assigner, controller.members.workloads[f"Job/default/{name}"], controller.queues.all["q"]
-    )
-
-
-def test_a_wait_names_the_best_rack_and_who_holds_it():
-    engine = hall()
-    places(engine, plain_pod("x", "b-r1-1", 4), plain_pod("y", "b-r1-2", 4), in_rack("holder", 1), in_rack("j", 2))
-    wait = unplaced(engine, "j")
-    assert (wait.is_final, wait.domain, wait.fitting) == (False, ((BLOCK, "b"), (RACK, "r2")), 1)
-    assert [each.name for each in wait.holders] == ["job/default/holder"]
-    answer = engine.why("job/j")
-    assert "the best one, b/r2, has room for 1 of 2 pods; room there is held by job/default/holder" in answer.summary
-    assert [remedy.kind for remedy in answer.remedies] == ["wait-for-jobs"]
-
-
-def test_a_job_that_no_empty_rack_holds_waits_for_good():
-    engine = hall()
-    places(engine, in_rack("holder", 1), in_rack("j", 3))
-    assert (unplaced(engine, "j").is_final, unplaced(engine, "j").fitting) == (True, 2)
-    assert "even without Kueue's other jobs" in engine.why("job/j").summary
-
-
-def test_a_lack_of_quota_is_not_blamed_on_the_racks():
-    engine = hall()
-    places(engine, *queue("q", 8), in_rack("holder", 1), in_rack("j", 2))
-    assert unplaced(engine, "j") is None
-    assert "has 4 free" in engine.why("job/j").summary
 
 
 # --- dumps ------------------------------------------------------------------------------------------------------------

@@ -198,8 +198,8 @@ class Kueue(Gate):
             if self._shares_by_weight and joined.local_queue not in self._named_queues:
                 self._named_queues[joined.local_queue] = None
                 self._is_stale = True
-        elif not has_server_uid(pod):
-            self.members.read_request_again(pod)
+        elif not has_server_uid(pod) and self.members.follow_edit(pod):
+            self.queues.wake_line_of(self.members.of_pod[pod.key][0])
         workload, pod_set = self.members.of_pod[pod.key]
         if pod.node_name:
             self.pod_bound(pod.key)
@@ -569,8 +569,8 @@ class Kueue(Gate):
             else:
                 self._set_timer(workload, min(config.backoff_base << (workload.timeouts - 1), config.backoff_max))
         self._catch_up()
-        if workload.is_dumped and (queue := self.queues.line_of.get(workload)) is not None:
-            self.queues.to_wake[queue.root] = None  # it was parked, but the cluster had not tried it
+        if workload.is_dumped:
+            self.queues.wake_line_of(workload)  # it was parked, but the cluster had not tried it
 
     # --- what a cluster has decided -----------------------------------------------------------------------------------
 

@@ -23,7 +23,7 @@ from gangsched.host.kueue.pod_sets import (
     workload_key_of,
 )
 from gangsched.host.kueue.topology.pins import with_leaf
-from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload
+from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload, placement_of
 from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import has_server_uid
@@ -149,12 +149,19 @@ class Members:
             workload.priority_class = DEFAULT_PRIORITY_CLASS
             self._context.tell(_DEFAULT_CLASS_APPLIES)
 
-    def read_request_again(self, pod: Pod) -> None:
-        """Follow an edit of the topology annotations of a pod whose Workload is pending."""
+    def follow_edit(self, pod: Pod) -> bool:
+        """Follow an edit of where a pod of a pending Workload may go. Returns whether there was one."""
         workload, pod_set = self.of_pod[pod.key]
-        if not workload.admitted_by and (request := request_in(pod.annotations)) != pod_set.topology:
-            pod_set.topology = request
-            self.changed[workload] = None
+        if workload.admitted_by:
+            return False
+        spec, request = self.submitted.get(pod.spec, pod.spec), request_in(pod.annotations)
+        old = self.as_submitted(self._pod_of(pod.key) or pod).spec
+        has_new_rules = old is not spec and placement_of(old) != placement_of(spec)
+        if not has_new_rules and request == pod_set.topology:
+            return False
+        pod_set.spec, pod_set.topology = spec if has_new_rules else pod_set.spec, request
+        self.changed[workload] = None
+        return True
 
     def is_placed(self, key: str) -> bool:
         """Whether Kueue has chosen the node of this pod, so that an assignment counts in its stead."""

@@ -151,6 +151,10 @@ class Queues:
                 self.to_judge[root] = None
         self.to_wake = {}
 
+    def wake_line_of(self, workload: Workload) -> None:
+        if (queue := self.line_of.get(workload)) is not None:
+            self.to_wake[queue.root] = None
+
     def wake_for_room(self) -> None:
         """Room in a Topology may have become free."""
         self.to_judge.update(self.placing)

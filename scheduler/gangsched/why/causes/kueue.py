@@ -11,6 +11,7 @@ from gangsched.manifests.observations import KUEUE_API
 from gangsched.manifests.server import runs_elsewhere
 from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.causes.creation import holding
+from gangsched.why.causes.kueue_topology import summary_of, without_place
 from gangsched.why.evidence.kueue import Queued, is_held
 from gangsched.why.model import Answer
 from gangsched.why.state.cluster import Cluster, Finding
@@ -20,7 +21,7 @@ from gangsched.why.wording import listed
 
 def held_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
     finding = _suspended(cluster, goal) or _gated(cluster, goal)
-    return None if finding is None else evolve(finding, row="kueue")
+    return None if finding is None else evolve(finding, row=finding.row or "kueue")
 
 
 def _suspended(cluster: Cluster, goal: Goal) -> Finding | None:
@@ -30,6 +31,8 @@ def _suspended(cluster: Cluster, goal: Goal) -> Finding | None:
     queued = Queued.of(cluster, goal.job)
     if not queued.local:
         return None
+    if queued.unplaced:
+        return without_place(cluster, goal, queued)
     details = queued.quota_lines()
     if obstacle.kind == "suspended":
         summary, details = queued.suspension_text(), [*queued.wait_lines(), *details]
@@ -46,6 +49,8 @@ def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
     queued, summary = Queued.of(cluster, goal.job), f"Kueue holds it with the scheduling gate {listed(gates)}"
     if queued.is_admitted:
         return Finding("gated", f"{summary}, although it has admitted the job. See the log of Kueue's controller.")
+    if queued.unplaced:
+        return without_place(cluster, goal, queued)
     return Finding(
         "gated", f"{summary}, and removes that when it admits the job.", [*queued.wait_lines(), *queued.quota_lines()]
     )
@@ -53,7 +58,7 @@ def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
 
 def with_place(given: Cluster, job: Job, answer: Answer) -> Answer:
     """The answer with the job's place in its ClusterQueue, if Kueue holds it."""
-    if answer.cause not in ("queue", "gated"):
+    if answer.cause not in ("queue", "gated", "topology"):
         return answer
     queued = Queued.of(given, job)
     return evolve(answer, forecast=queued.place(answer.forecast)) if queued.local else answer
@@ -71,11 +76,14 @@ def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> A
     """
     queued = Queued(given, [key])
     if is_held(queued.workload):
+        if queued.unplaced:
+            waiting = evolve(waiting, cause="topology", summary=summary_of(queued))
+        else:
+            reasons = (*filter(None, [queued.obstacle()]), *queued.wait_lines())
+            waiting = evolve(waiting, cause="queue", summary=queued.suspension_text(), details=reasons)
         return evolve(
             waiting,
-            cause="queue",
-            summary=queued.suspension_text(),
-            details=(*filter(None, [queued.obstacle()]), *queued.wait_lines(), *queued.quota_lines()),
+            details=(*waiting.details, *queued.quota_lines()),
             observed=True,
             reported=tuple(queued.conditions()),
             not_modelled=tuple(queued.not_modelled() if queued.simulated else [NO_KUEUE_QUEUES]),

@@ -42,7 +42,7 @@ def waiting_without_pods(given: Cluster, namespace: str | None) -> Iterator[Answ
     for key in keys:
         if key not in known and (answer := _answer(given, key, alone=False)) and answer.state == "waiting":
             owned = dig(given.manifest(key), "metadata", "ownerReferences")
-            if not owned or answer.cause == "queue":
+            if not owned or answer.cause in ("queue", "topology"):
                 yield answer
 
 

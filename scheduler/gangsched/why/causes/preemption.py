@@ -17,7 +17,7 @@ from gangsched_framework.volcano.infos import PIPELINED
 
 def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     """A sentence on why preemption does not start the job. '' if the job is not tried, or has preempted."""
-    if not finding.needed or finding.cause in ("quota", "no-scheduler") or finding.row == "kueue":
+    if not finding.needed or finding.cause in ("quota", "no-scheduler") or finding.row.startswith("kueue"):
         return ""
     if cluster.engine.evicted and victims_of(cluster, [goal.job], goal.job.pods):
         return ""  # it has preempted, and the answer names its victims

@@ -20,6 +20,7 @@ from gangsched_framework.objects import Pod
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.kueue.quota import Queue
+    from gangsched.host.kueue.topology.waiting import Unplaced
     from gangsched.host.kueue.workload import Workload
     from gangsched.why.evidence.kueue_quota import Wait, Waits
 
@@ -81,8 +82,13 @@ class Queued:
         from gangsched.why.evidence.kueue_quota import Waits  # most inputs have no Kueue
 
         if self._cluster not in _WAITS:
-            _WAITS[self._cluster] = Waits(self._kueue)
+            _WAITS[self._cluster] = Waits(self._kueue, knows_nodes=not self._cluster.is_partial)
         return _WAITS[self._cluster].of(self.simulated)
+
+    @property
+    def unplaced(self) -> Unplaced | None:
+        """Why the job has no place in a Topology, if that is what holds it back."""
+        return self.wait.unplaced if self.wait else None
 
     def cluster_queue(self) -> Queue | None:
         return self._kueue.queues.route(self.simulated)[0] if self._kueue and self.simulated else None
@@ -131,8 +137,11 @@ class Queued:
         return f"Kueue keeps it suspended in queue {self.local}, so it has no pods yet."
 
     def obstacle(self) -> str:
-        """A sentence on why Kueue would not admit a dumped job even if all other jobs ended; '' if it would."""
-        if self.simulated is None or not self.simulated.is_dumped or self.is_admitted:
+        """A sentence on why Kueue would not admit a dumped job even if all other jobs ended; '' if it would.
+
+        The lack of a place is a cause of its own, so it is left out.
+        """
+        if self.simulated is None or not self.simulated.is_dumped or self.is_admitted or self.unplaced:
             return ""
         return _sentence(self.wait.text) if self.wait is not None and self.wait.is_final else ""
 

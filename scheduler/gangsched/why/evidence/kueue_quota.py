@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from attrs import frozen
 
 from gangsched.host.kueue.topology.waiting import Unplaced, why_unplaced
-from gangsched.host.owners import belongs_to_node
+from gangsched.why.evidence.kueue_topology import unplaced_text
 from gangsched.why.wording import amount, listed, number
 from gangsched_framework.objects import Pod
 
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.kueue.quota import Queue
+    from gangsched.host.kueue.topology.ledger import Ledger
     from gangsched.host.kueue.workload import PodSet, Workload
     from gangsched.manifests.kueue.objects import FlavorResource
 
@@ -36,10 +38,13 @@ class Wait:
 
 
 class Waits:
-    """Finds and caches why Workloads wait, since one queue may hold thousands. Valid until the engine changes."""
+    """Finds and caches why Workloads wait, since one queue may hold thousands. Valid until the engine changes.
 
-    def __init__(self, kueue: Kueue) -> None:
-        self._kueue = kueue
+    Without ``knows_nodes``, the input lacks nodes or pods on them, so the room in a Topology is unknown.
+    """
+
+    def __init__(self, kueue: Kueue, *, knows_nodes: bool = True) -> None:
+        self._kueue, self._knows_nodes = kueue, knows_nodes
         self._lines: dict[Queue, tuple[tuple[Workload, ...], dict[Workload, int]]] = {}
         self._by_shape: dict[tuple[Queue, Hashable], Wait] = {}
         self._texts: dict[Workload, str] = {}
@@ -93,9 +98,23 @@ class Waits:
         """The wait of a Workload that lacks quota or a place."""
         key = queue, workload.shape()
         if key not in self._by_shape:
-            unplaced = why_unplaced(self._kueue.assigner, workload, queue)
-            self._by_shape[key] = _for_quota(self._kueue, workload, queue) if unplaced is None else _for_place(unplaced)
+            self._by_shape[key] = self._for_place(workload, queue) or _for_quota(self._kueue, workload, queue)
         return self._by_shape[key]
+
+    def _for_place(self, workload: Workload, queue: Queue) -> Wait | None:
+        if queue.ledger is None:
+            return None
+        if not self._knows_nodes:
+            text = "its quota is free, but without all nodes and their pods, the room in its Topology is unknown"
+            return None if _short(self._kueue, workload, queue) else Wait(text)
+        if (unplaced := why_unplaced(self._kueue.assigner, workload, queue, self._emptied)) is None:
+            return None
+        text = unplaced_text(unplaced, queue.ledger.nodes())
+        return Wait(text, unplaced.is_final, holders=unplaced.holders, unplaced=unplaced)
+
+    @cached_property
+    def _emptied(self) -> Ledger:
+        return self._kueue.queues.ledger.emptied()
 
 
 def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
@@ -185,25 +204,6 @@ def _for_quota(kueue: Kueue, workload: Workload, queue: Queue) -> Wait:
     else:
         text += _held_by(queue, key, holders)
     return Wait(text, holders=holders)
-
-
-def _for_place(unplaced: Unplaced) -> Wait:
-    ask, text = unplaced.ask, unplaced.refusal
-    if ask is not None and not text:
-        fitting = f"{unplaced.fitting:,} of {ask.count:,} pods"
-        fitting += " beside their leader" if ask.leader else " in whole slices" if ask.request.slices else ""
-        if unplaced.domain:
-            best = "/".join(value for _, value in unplaced.domain)
-            text = f"it requires one {ask.request.level}, and the best one, {best}, has room for {fitting}"
-        else:
-            text = f"the nodes of flavor {ask.flavor.name} have room for {fitting}"
-        if unplaced.is_final:
-            text += ", even without Kueue's other jobs"
-        elif unplaced.holders:
-            text += f"; room there is held by {listed(each.name for each in unplaced.holders)}"
-        if others := listed(f"pod/{pod.key}" for pod in unplaced.other_pods if not belongs_to_node(pod)):
-            text += f"; pods that Kueue has not placed take room too: {others}"
-    return Wait(text, unplaced.is_final, holders=unplaced.holders, unplaced=unplaced)
 
 
 def _held_by(queue: Queue, key: FlavorResource, holders: Sequence[Workload]) -> str:

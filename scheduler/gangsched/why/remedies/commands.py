@@ -163,7 +163,8 @@ def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
 
 
 def _is_immutable(patch: Mapping[str, Any]) -> bool:
-    return not _MUTABLE_IN_PLACE.issuperset(patch.get("spec", ()))
+    # Kueue has copied a pod's annotations to its Workload, so an edit of them needs a new pod.
+    return "metadata" in patch or not _MUTABLE_IN_PLACE.issuperset(patch.get("spec", ()))
 
 
 def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str, Any]]]:
@@ -189,7 +190,7 @@ def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str,
     if (
         isinstance(first, Pod)
         and (present := given.pods[first.key].spec.tolerations)
-        and "tolerations" in patch["spec"]
+        and "tolerations" in patch.get("spec", ())
     ):
         # Append with a JSON patch. A merge patch would replace the list, and lose the tolerationSeconds that the API
         # server has added.

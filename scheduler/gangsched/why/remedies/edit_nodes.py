@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from functools import partial
 from itertools import count, islice
 from math import ceil
@@ -170,10 +170,15 @@ def uncordon(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
     ]
     slots = nodes.slots(pod)
     roomiest = (nodes.infos[at].node for at in sorted(rows, key=lambda at: -slots[at]))
-    cordoned = [node for node in roomiest if not runs_control_plane(node)]
+    yield uncordon_first(prover, roomiest)
+
+
+def uncordon_first(prover: Prover, nodes: Iterable[Node]) -> Remedy | None:
+    """Uncordon as few of the nodes as will do, in their order."""
+    cordoned = [node for node in nodes if not runs_control_plane(node)]
 
     def remedy(number: int) -> Remedy:
         patch = tuple((uncordoned(node), {"spec": {"unschedulable": False}}) for node in cordoned[:number])
         return Remedy("uncordon", f"uncordon {listed(node.name for node, _ in patch)}", Change(patch=patch), number)
 
-    yield prover.smallest(remedy, 1, len(cordoned))
+    return prover.smallest(remedy, 1, len(cordoned))

@@ -46,6 +46,14 @@ def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> No
         manifest["spec"]["schedulerName"] = patch["schedulerName"]
 
 
+def edit_annotations(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> None:
+    """Apply ``patch``, a merge patch of the annotations of ``pod``, to the templates that have the same values."""
+    for template in templates_in(manifest["spec"]):
+        annotations = dig(template, "metadata", "annotations")
+        if annotations and all(annotations.get(key) == pod.annotations.get(key) for key in patch):
+            template["metadata"]["annotations"] = apply_merge_patch(annotations, patch)
+
+
 def tolerate_in_train_job(manifest: Manifest, patches: Sequence[tuple[Pod, Mapping[str, Any]]]) -> None:
     """Add tolerations to a TrainJob, which has no pod template of its own.
 

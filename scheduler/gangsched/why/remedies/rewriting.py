@@ -21,6 +21,7 @@ from gangsched.why.remedies.edits import (
     CONTAINER_RESOURCES,
     Manifest,
     add_replicas,
+    edit_annotations,
     edit_group,
     edit_templates,
     json_patch,
@@ -71,7 +72,7 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
         after = [obj for obj in after if not isinstance(obj, Pod)]
 
     # Leave out the patches of container resources. Only the workload's edit can express those.
-    patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch["spec"]}
+    patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch.get("spec", ())}
     made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(_replaceable(given, key), before, after)]
     others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]
     written = evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))
@@ -105,7 +106,10 @@ def _with_patches(
     of_pods = [(obj, patch) for obj, patch in patches if isinstance(obj, Pod)]
     if of_pods:  # a remedy makes the same edit in all pods
         pod, patch = of_pods[-1]
-        edit_templates(edited, patch["spec"], given.pods[pod.key])
+        if "metadata" in patch:
+            edit_annotations(edited, patch["metadata"]["annotations"], given.pods[pod.key])
+        else:
+            edit_templates(edited, patch["spec"], given.pods[pod.key])
     if manifest["kind"] == "TrainJob":
         tolerate_in_train_job(edited, of_pods)
     return edited

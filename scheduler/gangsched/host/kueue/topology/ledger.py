@@ -12,6 +12,7 @@ import numpy as np
 
 from gangsched.host.kueue.topology.domains import Counts, Domains, host_of
 from gangsched.host.kueue.workload import Leaf, Placement, Workload
+from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.kueue.objects import Flavor
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
@@ -135,6 +136,14 @@ class Ledger:
     def holders(self) -> Mapping[Workload, tuple[Placement, ...]]:
         """The Workloads that hold room, in no fixed order."""
         return self._held
+
+    def emptied(self) -> Ledger:
+        """The ledger of the same nodes once all jobs have ended. Only the pods that belong to a node remain."""
+        staying = {pod.key: pod for pod in self.other_pods() if belongs_to_node(pod)}
+        return Ledger(self._nodes, staying, self._is_placed)
+
+    def nodes(self) -> Iterable[Node]:
+        return self._nodes.values()
 
     def other_pods(self) -> Iterable[Pod]:
         return self._caught_up().values()

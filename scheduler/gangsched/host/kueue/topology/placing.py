@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
 from functools import reduce
 from itertools import pairwise
 
@@ -112,6 +113,12 @@ class Placer:
                 return found
             placements.update(zip(indexes, found, strict=True))
         return placements
+
+    def on(self, ledger: Ledger) -> Placer:
+        """The same pod sets, to be placed in another state of the cluster."""
+        other = copy(self)
+        other._ledger = ledger
+        return other
 
     def can_place(self) -> bool:
         return not isinstance(self.place(), Misfit)

@@ -35,10 +35,11 @@ class Chosen(NamedTuple):
 
 
 class Shortfall(NamedTuple):
-    """``pods`` fit in ``domain``, the best one of the required level; or in all domains together, if it is None."""
+    """``pods`` fit in the best domain of the required level, or in all domains together if no level is required."""
 
     pods: int
-    domain: int | None
+    by_domain: Counts | None = None
+    """How many fit in each domain of the required level."""
 
 
 def search(domains: Domains, demand: Demand, room: Counts, beside_leader: Counts | None = None) -> Chosen | Shortfall:
@@ -179,15 +180,15 @@ class _Search:
 
     def _shortfall_of_best(self, level: int) -> Shortfall:
         room = (self._beside or self._slices)[level]
-        best = int(room.argmax())
-        return Shortfall(max(0, int(room[best])) * self._slice_size, best)
+        fitting = np.maximum(room, 0) * self._slice_size
+        return Shortfall(int(fitting.max()), fitting)
 
     def _shortfall_of_all(self, level: int) -> Shortfall:
         room = self._slices[level]
         if not self._beside:
-            return Shortfall(int(room.sum()) * self._slice_size, None)
+            return Shortfall(int(room.sum()) * self._slice_size)
         beside = self._beside[level]
-        return Shortfall(int(np.where(beside == NO_LEADER, 0, room.sum() - room + beside).max()), None)
+        return Shortfall(int(np.where(beside == NO_LEADER, 0, room.sum() - room + beside).max()))
 
 
 def _least_of(room: Counts, needed: int) -> int:

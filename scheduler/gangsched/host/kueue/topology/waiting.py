@@ -6,25 +6,29 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
 
+import numpy as np
 from attrs import evolve, frozen
 
 from gangsched.host.kueue.flavors import Assigner, Chosen
 from gangsched.host.kueue.quota import Queue
+from gangsched.host.kueue.topology.domains import Counts
 from gangsched.host.kueue.topology.ledger import Ledger, counted_leaves
-from gangsched.host.kueue.topology.placing import Ask, Misfit
+from gangsched.host.kueue.topology.placing import Ask, Misfit, place_one
 from gangsched.host.kueue.workload import Together, Usage, Workload
+from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.kueue.objects import FlavorResource
 from gangsched_framework.objects import Node, Pod
 
 _MOST_CHOICES = 64
 """The most combinations of flavors that are tried. With more, no answer is final."""
+_ENDLESS = 2**62
 
 
 @frozen
 class Unplaced:
     """Why a Workload has no place, at the smallest size that it accepts.
 
-    If ``is_final``, it has none even if all other Workloads end, and the other fields describe that empty cluster.
+    If ``is_final``, it has none even if all other jobs end, and the other fields describe that empty cluster.
     """
 
     is_final: bool
@@ -33,7 +37,10 @@ class Unplaced:
     ask: Ask | None = None
     """The pod set that has no place, with its count, request, flavor and leader."""
     domain: tuple[tuple[str, str], ...] = ()
-    """The labels of the domain with the most room, down to the required level. Empty if no level is required."""
+    """The labels of the best domain, down to the required level. Empty if no level is required.
+
+    The best has the most room among those that hold the pods when they are empty.
+    """
     fitting: int = 0
     """How many of the pods fit in that domain, or in the whole flavor: in whole slices, and beside the leader."""
     nodes: tuple[Node, ...] = ()
@@ -41,13 +48,14 @@ class Unplaced:
     holders: tuple[Workload, ...] = ()
     """The Workloads that hold room there, those with the most pods first."""
     other_pods: tuple[Pod, ...] = ()
-    """The pods on those nodes that Kueue has not placed."""
+    """The pods there that Kueue has not placed, the largest first. Those that belong to their node are left out."""
 
 
-def why_unplaced(assigner: Assigner, workload: Workload, queue: Queue) -> Unplaced | None:
+def why_unplaced(assigner: Assigner, workload: Workload, queue: Queue, emptied: Ledger) -> Unplaced | None:
     """None if its place is not what holds the Workload back.
 
     That is so if it has a place in flavors with free quota, or if it lacks quota and has a place on an empty cluster.
+    ``emptied`` is the ledger of that cluster.
     """
     if (ledger := queue.ledger) is None:
         return None
@@ -58,13 +66,13 @@ def why_unplaced(assigner: Assigner, workload: Workload, queue: Queue) -> Unplac
         for chosen, usage in choices
         if all(amount <= queue.capacity(key) for key, amount in usage.items())
     ]
-    if len(choices) <= _MOST_CHOICES and (best := _best([placer.place(is_empty=True) for placer, _ in usable])):
-        return evolve(_described(ledger, best), is_final=True, holders=())
-    with_quota = [placer for placer, usage in usable if queue.fits(usage)]
+    if_empty = [placer.on(emptied).place() for placer, _ in usable]
+    if len(choices) <= _MOST_CHOICES and (best := _best(if_empty)):
+        return evolve(_described(emptied, emptied, best), is_final=True)
     # A flavor that is too small even when it is empty explains nothing, since another one is large enough.
-    hopeful = [placer for placer in with_quota if not isinstance(placer.place(is_empty=True), Misfit)]
-    best = _best([placer.place() for placer in hopeful])
-    return None if best is None else _described(ledger, best)
+    hopeful = [each for each, outcome in zip(usable, if_empty, strict=True) if not isinstance(outcome, Misfit)]
+    best = _best([placer.place() for placer, usage in hopeful if queue.fits(usage)])
+    return None if best is None else _described(ledger, emptied, best)
 
 
 def _choices(
@@ -103,28 +111,44 @@ def _best(outcomes: Sequence[object]) -> Misfit | None:
     return max(misfits, key=lambda each: -1 if each.shortfall is None else each.shortfall.pods, default=None)
 
 
-def _described(ledger: Ledger, misfit: Misfit) -> Unplaced:
+def _described(ledger: Ledger, emptied: Ledger, misfit: Misfit) -> Unplaced:
     ask, shortfall = misfit.ask, misfit.shortfall
     if ask is None or shortfall is None:
         return Unplaced(False, misfit.refusal, ask)
     domains, levels = ledger.domains(ask.flavor), ask.flavor.levels
-    leaves, path = range(len(domains.leaves)), tuple[str, ...]()
-    if shortfall.domain is not None:
-        level = levels.index(ask.request.level)
-        leaves, path = domains.leaves_below(level, shortfall.domain), domains.paths[level][shortfall.domain]
+    leaves, path, fitting = range(len(domains.leaves)), tuple[str, ...](), shortfall.pods
+    if shortfall.by_domain is not None:
+        level, best = levels.index(ask.request.level), _best_domain(emptied, ask, shortfall.by_domain)
+        leaves, path = domains.leaves_below(level, best), domains.paths[level][best]
+        fitting = int(shortfall.by_domain[best])
     held: Counter[Workload] = Counter()
     for holder, placements in ledger.holders().items():
         for placement in placements:
             held[holder] += sum(pods for leaf, pods in counted_leaves(domains, placement).items() if leaf in leaves)
     nodes = {node.name: node for leaf in leaves for node in domains.nodes[leaf]}
+    others = [pod for pod in ledger.other_pods() if pod.node_name in nodes and not belongs_to_node(pod)]
     return Unplaced(
         False,
         ask=ask,
         domain=tuple(zip(levels, path, strict=False)),
-        fitting=shortfall.pods,
+        fitting=fitting,
         nodes=tuple(nodes.values()),
         holders=tuple(sorted(+held, key=lambda each: (-held[each], each.key))),
-        other_pods=tuple(
-            sorted((pod for pod in ledger.other_pods() if pod.node_name in nodes), key=lambda pod: pod.key)
-        ),
+        other_pods=tuple(sorted(others, key=lambda pod: (-_weight(pod, ask), pod.key))),
     )
+
+
+def _best_domain(emptied: Ledger, ask: Ask, room: Counts) -> int:
+    """A small domain may have the most room now, but waiting for it is of no use."""
+    too_many = place_one(emptied, evolve(ask, count=_ENDLESS))  # its shortfall tells the room of each empty domain
+    shortfall = too_many.shortfall if isinstance(too_many, Misfit) else None
+    if_empty = None if shortfall is None else shortfall.by_domain
+    assert if_empty is not None
+    is_large_enough = if_empty >= ask.count
+    return int((np.where(is_large_enough, room, -1) if is_large_enough.any() else room).argmax())
+
+
+def _weight(pod: Pod, ask: Ask) -> float:
+    """The room that the pod takes, in pods of the pod set, by the resource of which it takes the most."""
+    taken = pod.usage.requested
+    return max((taken.get(name) / amount for name, amount in ask.pod_set.requests.items() if amount), default=0)
