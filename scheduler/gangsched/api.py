@@ -174,6 +174,9 @@ class Engine:
             target = self.now + whole("advance", seconds, "nanoseconds")
         else:
             target = self.now + whole("advance", seconds, "seconds") * SECOND
+        self._advance_to(target)
+
+    def _advance_to(self, target: int) -> None:
         self.lifecycle.reconcile()
         while (end := self.lifecycle.next_due()) is not None and end <= target:
             self.core.advance(max(0, end - self.now))
@@ -267,7 +270,7 @@ class Engine:
         loop, which ``eviction_loop`` then describes.
         """
         if not self.lifecycle.clock.enabled:
-            return self._run(max_cycles, wait=True)
+            return self._run_through_timeouts(max_cycles)
         with closing(Playback(self)) as playback:
             reports = latest = self._run(max_cycles, wait=False)
             while len(reports) != max_cycles and not (latest and self._continues_loop(latest[-1])):
@@ -277,6 +280,16 @@ class Engine:
                 self._begin_instant(max(time, self.now), None)
                 latest = self._run(None if max_cycles is None else max_cycles - len(reports), wait=False)
                 reports += latest
+        return reports
+
+    def _run_through_timeouts(self, max_cycles: int | None) -> list[CycleReport]:
+        """A workload may react to a victim only after a timeout. That frees nodes, so the run is not over before."""
+        reports = self._run(max_cycles, wait=True)
+        while len(reports) != max_cycles and self.eviction_loop is None:
+            if (time := self.lifecycle.victims.next_timeout()) is None:
+                break
+            self._advance_to(max(time, self.now))
+            reports += self._run(None if max_cycles is None else max_cycles - len(reports), wait=True)
         return reports
 
     def _continues_loop(self, report: CycleReport) -> bool:
@@ -514,6 +527,7 @@ class Engine:
             *(watch.warnings() if watch else ()),
             *(self.core.volcano.surprises() if self.core.volcano else ()),
             *self.lifecycle.victims.failed.values(),
+            *self.lifecycle.victims.caveat_lines(),
             *(f"eviction loop: {loop}" for loop in self.lifecycle.loops.seen.values()),
         ]
 

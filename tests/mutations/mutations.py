@@ -939,7 +939,9 @@ MUTATIONS: tuple[Mutation, ...] = (
     _product(
         "host/admission", "a pod may not fill a quota", "+ value > quota.hard[name]", "+ value >= quota.hard[name]"
     ),
-    _product("host/victims", "a job fails one eviction early", "> reaction.retries", ">= reaction.retries"),
+    _product(
+        "manifests/workloads/job/failure", "a job fails one eviction late", "[retries] >= limit", "[retries] > limit"
+    ),
     _product("host/victims", "a victim without a controller comes back", "and not has_controller(victim)", "and False"),
     _product("host/clock", "work ends only after its time", "time <= self._core.now", "time < self._core.now"),
     _product(

@@ -96,7 +96,10 @@ STATE = _keys(
     workloads=_keys("applied held first_pods succeeded"),
     lifecycle=_keys(
         "quotas routing",
-        victims=_keys("returning jobs_may_fail count failed leaving gone suspended evictions"),
+        victims=_keys(
+            "returning jobs_may_fail count failed leaving gone suspended evictions"
+            " restarted explanations caveats timeouts"
+        ),
         clock=_keys(
             "enabled resumes restart_cost checkpoint slowdowns due",
             works=[_keys("root duration members running succeeded done setup since rate end slowdown")],

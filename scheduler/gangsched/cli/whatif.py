@@ -25,7 +25,6 @@ from gangsched.why.whatif.comparison import (
     disagreements,
     effects_document,
     effects_text,
-    unknown_restart_rules,
 )
 from gangsched.why.whatif.fit import fit
 from gangsched.why.wording import with_caveats
@@ -82,18 +81,17 @@ def whatif(
     if Cluster(changed).lacks_volumes:
         unchanged, changed = without_unread_volumes(unchanged), without_unread_volumes(changed)
     drained = list(filter(None, map(unchanged.core.pod, evicted)))
-    rules += unknown_restart_rules(unchanged, drained)
     if any(map(Inspector(changed.core).has_disruption_budget, drained)):
         rules.append("a PodDisruptionBudget covers drained pods, and may delay the drain")
     effects = compare(unchanged, changed, evicted)
-    rules += disagreements(unchanged)
+    rules += [*changed.lifecycle.victims.caveat_lines(), *disagreements(unchanged)]
     document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
     if workload is not None:
         found = fit(changed, workload)
         document["fit"] = asdict(found, filter=lambda field, _: field.name != "not_modelled")
         rules += found.not_modelled
         parts.append(found.text())
-    warn([*changed.decoder.warnings[told:], *changed.surprises])
+    warn([*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)])
     document["notModelled"] = rules = list(dict.fromkeys(rules))
     text = with_caveats("\n\n".join(parts), rules, screen_width())
     print_text(text) if output == "table" else print_document(document, output)

@@ -86,6 +86,7 @@ class ApiServer:
             self.lifecycle.workloads,
             self.lifecycle.jobs,
         )
+        self.lifecycle.start_next_completions = self._end_request
         self.daemon_sets = DaemonSets(self)
         self.lifecycle.add_controller(self.daemon_sets)
         self.lifecycle.add_controller(Suspensions(self, decoder.context))

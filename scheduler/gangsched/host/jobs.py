@@ -11,7 +11,7 @@ from itertools import chain, count
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.controller import Gate, GateQueue
-from gangsched.host.owners import expansion_key, node_of_daemon
+from gangsched.host.owners import expansion_key, node_of_daemon, top_owner_key
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -102,6 +102,10 @@ class JobIndex:
 
     def by_workload(self) -> Grouping:
         return self._grouping("workload", self.workload_name_of)
+
+    def by_top_owner(self) -> Grouping:
+        """The pods by the key of their highest known owner, which a label may name."""
+        return self._grouping("top owner", top_owner_key)
 
     def by_group(self) -> Grouping:
         """The pods by the key of their PodGroup. Unlike the forest, this includes pods of other schedulers."""

@@ -59,6 +59,8 @@ class Lifecycle:
         """Whether ``reconcile`` has anything to look at."""
         self.is_busy = False
         """True inside a request and inside ``reconcile``. The controllers act when the outermost of these ends."""
+        self.start_next_completions: Callable[[], None] = lambda: None
+        """Set by the ``ApiServer``, which does this at the end of each request."""
         self._routing: Routing | None = None
         self._grace = 0
         host.on_victim = self._note_victim
@@ -237,6 +239,8 @@ class Lifecycle:
         for observer in self.observers:
             observer.cycle_ended(report)
         self.reconcile()
+        if self.workloads.with_ended_pods:  # a failed index makes way for the next one
+            self.start_next_completions()
 
     def _terminate(self, evict: Evict) -> None:
         """Mark the victim as being deleted. It runs on for the grace period."""
@@ -252,7 +256,7 @@ class Lifecycle:
             current = self._core.pod(pod.key)
             has_stopped = current is None or current.node_name != node.name
             if not has_stopped and not belongs_to_node(pod):
-                outcome = self.victims.outcome_of_node_failure(pod)
+                outcome = self.victims.outcome_of_node_failure(pod, self.clock.job_of(pod.key))
                 for observer in self.observers:
                     observer.stopping([*outcome.replaced, *outcome.lost])
                 self._carry_out(outcome)
@@ -270,6 +274,8 @@ class Lifecycle:
         self.is_busy = True
         try:
             self._replace_victims()
+            for pod, outcome in self.victims.take_timed_out():
+                self._follow_loss(pod, outcome)
             for controller in self.controllers:
                 controller.reconcile()
             self.admission.release()
@@ -284,9 +290,16 @@ class Lifecycle:
                 continue  # no replacement is needed: the controllers are off, or a pod of that name exists again
             self.clock.recount_job_of(victim)
             outcome = self.victims.outcome_of(victim, self.clock.job_of(victim.key))
-            self._carry_out(outcome)
+            self._follow_loss(victim, outcome)
             if outcome.replaced:
                 self.loops.evicted(victim.key, self.jobs.name_of(victim), by)
+
+    def _follow_loss(self, victim: Pod, outcome: Outcome) -> None:
+        pods = (*outcome.replaced, *outcome.lost)
+        if running := [pod for pod in pods if pod.node_name and pod.key != victim.key and pod.key not in self.victims]:
+            for observer in self.observers:
+                observer.taking_along(victim, running)
+        self._carry_out(outcome)
 
     def _carry_out(self, outcome: Outcome) -> None:
         for pod in (*outcome.replaced, *outcome.lost):
@@ -309,7 +322,7 @@ class Lifecycle:
                 self.clock.forget(pod.key)
             for observer in self.observers:
                 observer.lost(pod)
-        for observer in self.observers if outcome.ends_job else ():
+        for observer in self.observers if outcome.ends_job and not outcome.had_failed else ():
             observer.failed(outcome.lost)
         for root in outcome.ended_roots:
             self._remove_groups(root)
@@ -359,8 +372,8 @@ class Lifecycle:
         return end if timer is None else timer if end is None else min(end, timer)
 
     def next_timer(self) -> int | None:
-        """The time of a controller's next timer."""
-        first = None
+        """The time of a controller's next timer, or of the next timeout after an eviction."""
+        first = self.victims.next_timeout()
         for controller in self.controllers:
             time = controller.next_due()
             if time is not None and (first is None or time < first):

@@ -39,6 +39,9 @@ class Observer:
     def suspended(self, victims: Sequence[Pod]) -> None:
         """A job was suspended, and these running pods were evicted. No cycle of the scheduler reports this."""
 
+    def taking_along(self, victim: Pod, pods: Sequence[Pod]) -> None:
+        """These running pods are about to stop, because their workload restarts or fails after it lost ``victim``."""
+
     def stopping(self, pods: Sequence[Pod]) -> None:
         """A node has failed, and these pods of one job are about to stop."""
 

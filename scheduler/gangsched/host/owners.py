@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from attrs import evolve
+
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.manifests.workloads.deployment import HASH_LABEL
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
@@ -47,6 +49,19 @@ def owner_keys(obj: ClusterObject) -> list[str]:
     if kind == "CronJob" and isinstance(obj, Pod) and obj.owner:
         keys.append(f"{obj.owner[0]}/{obj.namespace}/{obj.owner[1]}")
     return keys
+
+
+def owner_chain(pod: Pod) -> list[str]:
+    """The keys of the workloads whose rules may decide about the pod, from the highest down to its own controller."""
+    keys = owner_keys(pod)[::-1]
+    if keys and pod.owner not in (None, pod.workload):
+        keys += owner_keys(evolve(pod, workload=pod.owner))[::-1]
+    return list(dict.fromkeys(keys))
+
+
+def top_owner_key(pod: Pod) -> str:
+    """The first key of ``owner_chain``, or ''."""
+    return "".join(owner_keys(pod)[-1:])
 
 
 def belongs_to_node(pod: Pod) -> bool:

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from attrs import evolve, frozen
 
 from gangsched.host.daemon_sets import pinned
 from gangsched.host.jobs import JobIndex
 from gangsched.host.options import Returning
-from gangsched.host.owners import expansion_key
+from gangsched.host.owners import owner_chain, top_owner_key
+from gangsched.host.reactions import Reactions, caveat_line
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.facts import OF_DUMPED, stands_for_dumped
-from gangsched.manifests.workloads.lost_pods import Reaction
+from gangsched.manifests.workloads.lost_pods import RETRIES, Reaction
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 from gangsched_framework.saved_state import State
+
+_REPEATS_FINISHED_PODS = "its pods that had succeeded do not run again here, but a real restart may repeat them"
 
 
 @frozen
@@ -31,6 +35,17 @@ class Outcome:
     """The PodGroup of a Volcano Job that restarts as a whole, and so must be admitted again."""
     ends_job: bool = False
     ended_roots: Sequence[EntityKey] = ()
+    had_failed: bool = False
+    """Whether the job had failed before, and only kept its pods."""
+
+
+class _Timeout(NamedTuple):
+    """The time at which a workload reacts again, if the replacement of its lost pod still has no node."""
+
+    time: int
+    uid: str
+    """The uid of the replacement."""
+    node_failed: bool
 
 
 class Victims:
@@ -43,10 +58,17 @@ class Victims:
         self.count = 0
         self.failed: dict[str, str] = {}
         """The workloads that an eviction has ended, each with a sentence that says why."""
+        self.restarted: dict[str, str] = {}
+        """The workloads that have restarted more than a victim, each with a sentence on the latest time."""
+        self.explanations: dict[str, str] = {}
+        """For the workloads of ``failed`` and ``restarted``, what their rule says."""
+        self.caveats: dict[str, str] = {}
+        """The workloads that have lost a pod and may really react in another way, each with the reason."""
         self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # by pod key: the victim and its preemptor
         self._gone: dict[str, None] = {}
         self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
-        self._evictions: dict[str, int] = {}  # The number of evictions of each workload whose retries are limited.
+        self._reactions = Reactions(workloads, self._pods_of)
+        self._timeouts: dict[str, _Timeout] = {}  # by pod key
 
     def __contains__(self, key: str) -> bool:
         return key in self._leaving
@@ -69,8 +91,8 @@ class Victims:
         self._gone.pop(key, None)
 
     def forget_workload(self, key: str) -> None:
-        self._evictions.pop(key, None)
-        self.failed.pop(key, None)
+        for table in (self._reactions.used, self.failed, self.restarted, self.explanations, self.caveats):
+            table.pop(key, None)
 
     def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
         """Yield the victims that have left their nodes, sorted by name, each with its preemptor."""
@@ -92,40 +114,45 @@ class Victims:
             return Outcome(lost=[victim])
         if is_suspended:
             return Outcome(replaced=[victim])
-        reaction = self._reaction_to(victim)
-        if self._uses_last_retry(victim, reaction):
-            return self._failure(victim, reaction)
-        if reaction.same_labels is None:
-            return Outcome(replaced=[victim])
-        pods = [pod for pod in self._pods_of_workload(victim) if reaction.takes_along(victim, pod)]
-        return Outcome(replaced=pods, readmitted=None if reaction.same_labels else victim.group_key)
+        return self._by_rules(victim, runs_as_a_whole=timed_root is not None)
 
-    def _reaction_to(self, victim: Pod) -> Reaction:
-        key = expansion_key(victim)
-        manifest = self._workloads.manifest(key) if key else None
-        if manifest is None:
-            return Reaction()
-        return self._workloads.kinds.of_manifest(manifest).on_lost_pod(victim, manifest)
-
-    def _uses_last_retry(self, victim: Pod, reaction: Reaction) -> bool:
-        """Count the loss of this pod against its workload's retries. Returns True if that ends the workload."""
-        if reaction.retries is None or not self.jobs_may_fail:
-            return False
-        key = expansion_key(victim)
-        self._evictions[key] = self._evictions.get(key, 0) + 1
-        return self._evictions[key] > reaction.retries
-
-    def outcome_of_node_failure(self, pod: Pod) -> Outcome:
-        """The outcome when the pod's node fails. Its whole gang stops, or only the pod if it has no group."""
+    def outcome_of_node_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome when the pod's node fails. Its whole gang stops, and its workload's rules may stop more."""
         self.count += 1  # the count makes the replacements' uids unique
         root = self._jobs.root_of(pod)
-        pods = [pod] if root is None else self._jobs.by_job().pods(str(root))
+        gang = [pod] if root is None else self._jobs.by_job().pods(str(root))
         if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
-            return Outcome(lost=pods, ends_job=True, ended_roots=[] if root is None else [root])
-        reaction = self._reaction_to(pod)
-        if self._uses_last_retry(pod, reaction):
-            return self._failure(pod, reaction)
-        return Outcome(replaced=[each for each in pods if each.node_name])
+            return Outcome(lost=gang, ends_job=True, ended_roots=[] if root is None else [root])
+        outcome = self._by_rules(pod, runs_as_a_whole=timed_root is not None, node_failed=True)
+        decided = {each.key for each in (*outcome.replaced, *outcome.lost)}
+        rest = [each for each in gang if each.node_name and each.key not in decided]
+        return evolve(outcome, replaced=[*outcome.replaced, *rest])
+
+    def _by_rules(
+        self, victim: Pod, *, runs_as_a_whole: bool, node_failed: bool = False, timed_out: bool = False
+    ) -> Outcome:
+        """The outcome that the rules of the victim's workload give."""
+        key, reaction = self._reactions.ask(victim, node_failed=node_failed, timed_out=timed_out)
+        if self.returning == "controlled":  # a trace need not hold the workloads of its pods
+            self.caveats.update(self._reactions.unread(victim, key))
+        if reaction.caveat and self.jobs_may_fail:
+            self.caveats[key] = reaction.caveat
+        cause = f"{key}: the {'loss' if node_failed else 'eviction'} of {victim.name}"
+        if reaction.fails and self.jobs_may_fail:
+            # A job that runs as a whole would never end without its lost pod.
+            if reaction.keeps_pods and not runs_as_a_whole:
+                return self._failure_of_one_pod(victim, key, reaction, cause)
+            return self._failure(victim, key, reaction, cause)
+        if reaction.timeout and not timed_out:
+            time = self._jobs.core.now + reaction.timeout
+            self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed)
+        others = [pod for pod in reaction.restarts if pod.key != victim.key]
+        if others:
+            self.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
+            self.explanations[key] = reaction.text
+            if self._workloads.has_succeeded_pods(key):
+                self.caveats.setdefault(key, _REPEATS_FINISHED_PODS)
+        return Outcome(replaced=[victim, *others], readmitted=victim.group_key if reaction.recreates_group else None)
 
     def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
         """The outcome if victims are not replaced.
@@ -138,26 +165,44 @@ class Victims:
             return Outcome(lost=[victim], ends_job=victim.group_key is None and victim.workload is None)
         return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[root.key])
 
-    def _failure(self, victim: Pod, reaction: Reaction) -> Outcome:
-        key, pods = expansion_key(victim), self._pods_of_workload(victim)
+    def _failure(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
+        pods, had_failed = self._pods_of(victim, key), key in self.failed
         self._workloads.finished(key)
-        self.failed[key] = f"{key}: the eviction of {victim.name} ends it ({reaction.limit}), so no pod of it returns"
+        self.failed[key] = f"{cause} ends it ({reaction.rule}), so no pod of it returns"
+        self.explanations[key] = reaction.text
+        self.restarted.pop(key, None)
         roots = dict.fromkeys(root for root in map(self._jobs.root_of, pods) if root is not None)
-        return Outcome(lost=pods, ends_job=True, ended_roots=list(roots))
+        return Outcome(lost=pods, ends_job=True, ended_roots=list(roots), had_failed=had_failed)
+
+    def _failure_of_one_pod(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
+        had_failed = key in self.failed
+        self._workloads.succeeded(victim)  # like a pod that has succeeded, it is not created again
+        self.failed[key] = f"{cause} fails it ({reaction.rule}); that pod does not return, and the others stay"
+        self.explanations[key] = reaction.text
+        return Outcome(lost=[victim], ends_job=True, had_failed=had_failed)
+
+    def _pods_of(self, victim: Pod, key: str) -> list[Pod]:
+        """The pods of the victim's owner ``key``, with the victims that have left."""
+        top = top_owner_key(victim)
+        pods = self._with_victims(victim, top_owner_key, self._jobs.by_top_owner().pods(top))
+        return pods if key == top else [pod for pod in pods if key in owner_chain(pod)]
 
     def _pods_of_workload(self, victim: Pod) -> list[Pod]:
-        """The victim, the other victims of its workload that have left, and the pods that it still has."""
-        name = self._jobs.workload_name_of(victim)
-        gone = (self._leaving[key][0] for key in sorted(self._gone))
-        others = [pod for pod in gone if self._jobs.workload_name_of(pod) == name]
-        remaining = (pod for pod in self._jobs.by_workload().pods(name) if pod.key != victim.key)
-        return [victim, *others, *remaining]
+        """The pods of the victim's workload or tree, with the victims that have left."""
+        name_of = self._jobs.workload_name_of
+        return self._with_victims(victim, name_of, self._jobs.by_workload().pods(name_of(victim)))
+
+    def _with_victims(self, victim: Pod, name_of: Callable[[Pod], str], remaining: Iterable[Pod]) -> list[Pod]:
+        """The victim, the other victims of the same ``name_of`` that have left, and the ``remaining`` pods."""
+        name, gone = name_of(victim), (self._leaving[key][0] for key in sorted(self._gone))
+        others = [pod for pod in gone if name_of(pod) == name]
+        return [victim, *others, *(pod for pod in remaining if pod.key != victim.key)]
 
     def replacement(self, old: Pod) -> Pod:
         """A pending copy of ``old`` with a new uid. It keeps the name, so that users can follow it."""
         new = evolve(
             old,
-            uid=f"Pod|{old.key}#restart-{self.count}{OF_DUMPED if stands_for_dumped(old) else ''}",
+            uid=self._next_uid(old),
             creation_timestamp=max(self._jobs.core.now, old.creation_timestamp),
             deletion_timestamp=None,
             generation=1,
@@ -166,6 +211,49 @@ class Victims:
         )
         is_daemon = old.owner is not None and old.owner[0] == "DaemonSet"
         return pinned(new, old.node_name) if is_daemon and old.node_name else new
+
+    def _next_uid(self, old: Pod) -> str:
+        return f"Pod|{old.key}#restart-{self.count}{OF_DUMPED if stands_for_dumped(old) else ''}"
+
+    # --- timeouts -----------------------------------------------------------------------------------------------------
+
+    def next_timeout(self) -> int | None:
+        """The time at which the next timeout fires. A timeout ends when its pod is bound, replaced or deleted."""
+        if not self._timeouts:
+            return None
+        for key, timeout in list(self._timeouts.items()):
+            if (pod := self._jobs.pod(key)) is None or pod.uid != timeout.uid or pod.node_name:
+                del self._timeouts[key]
+        return min((timeout.time for timeout in self._timeouts.values()), default=None)
+
+    def take_timed_out(self) -> Iterator[tuple[Pod, Outcome]]:
+        """Yield each replacement whose timeout has passed, with what that causes. Carry it out before the next."""
+        while (time := self.next_timeout()) is not None and time <= self._jobs.core.now:
+            key = min(key for key, timeout in self._timeouts.items() if timeout.time == time)
+            node_failed, pod = self._timeouts.pop(key).node_failed, self._jobs.pod(key)
+            assert pod is not None
+            self.count += 1  # the count makes the replacements' uids unique
+            yield pod, self._by_rules(pod, runs_as_a_whole=False, node_failed=node_failed, timed_out=True)
+
+    # --- what answers say ---------------------------------------------------------------------------------------------
+
+    def keys_of(self, pods: Iterable[Pod]) -> list[str]:
+        """The keys under which ``failed``, ``restarted`` and ``caveats`` may have the workloads of these pods."""
+        has_any = self.failed or self.restarted or self.caveats
+        return list(dict.fromkeys(key for pod in pods for key in owner_chain(pod))) if has_any else []
+
+    def has_ended(self, pod: Pod) -> bool:
+        """Whether the pod's workload has failed, and starts no more pods."""
+        return any(key in self.failed and self._workloads.is_finished(key) for key in self.keys_of([pod]))
+
+    def caveat_lines(self, pods: Iterable[Pod] | None = None) -> list[str]:
+        """One line for each caveat, with the workloads that it is about. ``pods`` limits it to their workloads."""
+        keys_by_caveat: dict[str, list[str]] = {}
+        for key in self.caveats if pods is None else filter(self.caveats.__contains__, self.keys_of(pods)):
+            keys_by_caveat.setdefault(self.caveats[key], []).append(key)
+        return [caveat_line(keys, caveat) for caveat, keys in keys_by_caveat.items()]
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
         return {
@@ -176,12 +264,21 @@ class Victims:
             "leaving": self._leaving.copy(),
             "gone": self._gone.copy(),
             "suspended": self._suspended.copy(),
-            "evictions": self._evictions.copy(),
+            "evictions": self._reactions.used.copy(),
+            "restarted": self.restarted.copy(),
+            "explanations": self.explanations.copy(),
+            "caveats": self.caveats.copy(),
+            "timeouts": {key: tuple(timeout) for key, timeout in self._timeouts.items()},
         }
 
     def restore_state(self, state: State) -> None:
         self.returning, self.count = state["returning"], state["count"]
-        self.failed, self._evictions = dict(state["failed"]), dict(state["evictions"])
+        self.failed, self.restarted = dict(state["failed"]), dict(state.get("restarted", {}))
+        self.explanations, self.caveats = dict(state.get("explanations", {})), dict(state.get("caveats", {}))
+        # A checkpoint of 0.3.0 has one count for each workload.
+        counts = state["evictions"].items()
+        self._reactions.used = {key: {RETRIES: used} if isinstance(used, int) else used for key, used in counts}
+        self._timeouts = {key: _Timeout(*fields) for key, fields in state.get("timeouts", {}).items()}
         self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
         self._suspended, self.jobs_may_fail = dict(state.get("suspended", {})), state.get("jobs_may_fail", True)
 

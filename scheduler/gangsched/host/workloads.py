@@ -108,6 +108,12 @@ class Workloads:
             if key in self.applied:
                 self.applied[key] = evolve(self.applied[key], objects=())
 
+    def is_finished(self, key: str) -> bool:
+        return _WHOLE_JOB in self._succeeded.get(key, ())
+
+    def has_succeeded_pods(self, key: str) -> bool:
+        return bool(self._succeeded.get(key))
+
     def forget(self, key: str) -> None:
         self.applied.pop(key, None)
         self._succeeded.pop(key, None)

@@ -66,6 +66,7 @@ class Evictions(Observer):
     victims: list[Victim] = field(factory=list)
     restart_cost: int = field(default=0, kw_only=True)
     meter: GpuMeter = field(init=False)
+    _losses: dict[str, Loss] = field(init=False, factory=dict)  # of each pod's latest eviction
 
     def __attrs_post_init__(self) -> None:
         self.meter = GpuMeter(self.engine, self.ledger)
@@ -74,7 +75,17 @@ class Evictions(Observer):
         core = self.engine.core
         record = Victim(self.ledger.pods[victim.key], _priority(victim, core.world.forest), core.now)
         self.victims.append(record)
+        self._losses[victim.key] = record.loss
         self.meter.blame(victim.key, record.loss)
+
+    def taking_along(self, victim: Pod, pods: Sequence[Pod]) -> None:
+        if (loss := self._losses.get(victim.key)) is not None:
+            for pod in pods:
+                self.meter.blame_too(pod.key, loss)
+
+    def stopping(self, pods: Sequence[Pod]) -> None:
+        for pod in pods:  # what follows a node's failure is no cost of an earlier eviction
+            self._losses.pop(pod.key, None)
 
     def cycle_ended(self, report: CycleReport) -> None:
         self.count += any(isinstance(decision, Evict) for decision in report.decisions)

@@ -104,6 +104,11 @@ class GpuMeter:
         """Charge the cost to ``loss`` if the pod's work is interrupted when the pod leaves."""
         self._clock.settle()
         loss.decided = self._ledger.now
+        self.blame_too(pod, loss)
+
+    def blame_too(self, pod: str, loss: Loss) -> None:
+        """Like ``blame``, for a pod that stops because of an earlier decision."""
+        self._clock.settle()
         work = self._clock.work_of(pod)
         if work is None:
             self._untimed_victims[self._ledger.pods[pod]] = loss

@@ -152,8 +152,9 @@ class Remedy:
     """A change that starts the job.
 
     ``count`` is the smallest number that works; for a lowered minimum, it is the largest. ``evicts`` names the pods
-    that the change evicts, and ``fails`` the workloads that these evictions end for good. ``displaces`` names the jobs
-    that start only without the change.
+    that the change evicts, and ``fails`` the workloads that these evictions end for good. ``restarts`` names those that
+    restart more pods than the victims. ``caveats`` say where a victim's workload may react in another way.
+    ``displaces`` names the jobs that start only without the change.
 
     A remedy of the kind ``pair`` has two ``steps``. ``assumes`` lists the assumptions about a dump under which the
     remedy was proved.
@@ -173,6 +174,8 @@ class Remedy:
     fails: tuple[str, ...] = ()
     who: Literal["owner", "administrator"] = "owner"
     commands: tuple[Command, ...] = ()
+    restarts: tuple[str, ...] = ()
+    caveats: tuple[str, ...] = ()
 
     @property
     def parts(self) -> tuple[Remedy, ...]:
@@ -200,6 +203,8 @@ class Remedy:
         steps = {"steps": [step._head() for step in self.steps]} if self.steps else {}
         more = {
             "fails": list(self.fails),
+            "restarts": list(self.restarts),
+            "caveats": list(self.caveats),
             "displaces": list(self.displaces),
             "assumes": [each.text for each in self.assumes],
             "who": self.who,

@@ -157,7 +157,8 @@ def urgent_vcjob(name="urgent"):
 @pytest.mark.parametrize(
     ("policy", "bound", "pods"),
     [
-        ({"event": "PodFailed", "action": "RestartJob"}, 1, 2),
+        ({"event": "PodFailed", "action": "RestartJob"}, 0, 2),
+        ({"event": "TaskCompleted", "action": "RestartJob"}, 1, 2),
         ({"event": "PodEvicted", "action": "RestartJob"}, 0, 2),
         ({"events": ["*"], "action": "RestartTask"}, 0, 2),
         ({"event": "PodEvicted", "action": "RestartPod"}, 1, 2),

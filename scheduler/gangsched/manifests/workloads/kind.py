@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from gangsched.manifests.workloads.lost_pods import Reaction
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 
 if TYPE_CHECKING:
-    from gangsched.manifests.fields import Raw
     from gangsched.manifests.workloads.workload import Workload
-    from gangsched_framework.objects import ClusterObject, Pod
+    from gangsched_framework.objects import ClusterObject
 
 
 class WorkloadKind:
@@ -44,6 +43,6 @@ class WorkloadKind:
 
     # --- failures -----------------------------------------------------------------------------------------------------
 
-    def on_lost_pod(self, victim: Pod, manifest: Raw, /) -> Reaction:
-        """What the controller does when ``victim`` is evicted or its node fails. By default it replaces that pod."""
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        """What the controller does when a pod is evicted or its node fails. By default it replaces that pod."""
         return Reaction()

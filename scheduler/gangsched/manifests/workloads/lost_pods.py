@@ -2,31 +2,81 @@
 
 from __future__ import annotations
 
-from attrs import frozen
+from collections import Counter
+from collections.abc import Callable, Sequence
+
+from attrs import evolve, frozen
 
 from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
 from gangsched_framework.objects import Pod
 
+RETRIES = "retries"
+"""The counter of a Job's ``backoffLimit`` and of a Volcano Job's ``maxRetry``. Its name is part of a checkpoint."""
+SIGTERM_EXIT, _SIGKILL_EXIT = 143, 137
 
-@frozen
+
+@frozen(kw_only=True)
+class LostPod:
+    """A pod that was evicted or whose node has failed, and what its controller knows."""
+
+    pod: Pod
+    manifest: Raw
+    """The pod's workload. In a dump, its ``status`` tells which retries it had used until then. Do not change it."""
+    used: Counter[str]
+    """How often the earlier reactions of this workload have named each counter in ``Reaction.uses``."""
+    exit_code: int | None = SIGTERM_EXIT
+    """The exit code of the pod's containers. None if its node has failed, so that nobody reports one."""
+    timed_out: bool = False
+    """True if the ``timeout`` of the first reaction has passed, and the replacement still has no node."""
+    find: Callable[[str], Raw | None]
+    """Returns the manifest of another workload, ``Kind/namespace/name``, or None if the input lacks it."""
+    _pods: Callable[[], Sequence[Pod]]
+
+    def pods(self, *same_labels: str) -> list[Pod]:
+        """The workload's pods, with the lost one. With ``same_labels``, those that share its values of these labels."""
+        own = self.pod.labels
+        return [pod for pod in self._pods() if all(pod.labels.get(name) == own.get(name) for name in same_labels)]
+
+
+@frozen(kw_only=True)
 class Reaction:
-    """By default, the controller replaces the victim alone, and does so any number of times."""
+    """What the controller does about a lost pod. By default, it replaces that pod alone."""
 
-    same_labels: tuple[str, ...] | None = None
-    """If set, the pods that share the victim's values of these labels are replaced too.
+    rule: str = ""
+    """The name of the field or rule that decides, such as ``backoffLimit``."""
+    text: str = ""
+    """One short sentence that says what the rule does."""
+    restarts: Sequence[Pod] = ()
+    """The pods of ``LostPod.pods`` that are replaced together with the lost one."""
+    fails: bool = False
+    """Whether the workload fails, and loses all its pods. If a replay lets no job fail, ``restarts`` holds instead."""
+    keeps_pods: bool = False
+    """With ``fails``: only the lost pod stays gone, and the others keep their nodes."""
+    recreates_group: bool = False
+    """With ``restarts``: the PodGroup is created again, so Volcano must admit it again."""
+    uses: tuple[str, ...] = ()
+    """The counters of ``LostPod.used`` that grow by one. The kind chooses their names."""
+    timeout: int = 0
+    """If the replacement has no node after this many nanoseconds, the kind is asked again, with ``timed_out``."""
+    caveat: str = ""
+    """What may happen instead, if the rule is a race or is not simulated. Answers show it after the workload's name."""
 
-    An empty tuple means all pods.
-    """
-    retries: int | None = None
-    """How many more evictions the job survives, given the status in its manifest. None means no limit."""
-    limit: str = ""
-    """The name of the field that ends the job when ``retries`` are used up."""
 
-    def takes_along(self, victim: Pod, other: Pod) -> bool:
-        labels = self.same_labels
-        return labels is not None and all(victim.labels.get(name) == other.labels.get(name) for name in labels)
+def for_either_signal(rule: Callable[[LostPod], Reaction], loss: LostPod) -> Reaction:
+    """The reaction of a rule that reads exit codes, with a caveat if it depends on how the container stops."""
+    reaction = rule(loss)
+    if loss.exit_code is None or reaction == rule(evolve(loss, exit_code=_SIGKILL_EXIT)):
+        return reaction
+    caveat = f"an evicted container is assumed to exit with {SIGTERM_EXIT}; with {_SIGKILL_EXIT}, another rule acts"
+    return evolve(reaction, caveat=caveat)
 
 
 def number_at(manifest: object, default: int, *path: str) -> int:
     found = dig(manifest, *path)
     return found if isinstance(found, int) else default
+
+
+def list_at(manifest: object, *path: str) -> list[object]:
+    found = dig(manifest, *path)
+    return found if isinstance(found, list) else []

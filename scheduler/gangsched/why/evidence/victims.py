@@ -1,10 +1,9 @@
-"""The pods that a job evicts, and the workloads that fail because of an eviction."""
+"""The pods that a job evicts, and the workloads that fail or restart because of an eviction."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched.host.owners import expansion_key
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import counted, listed
@@ -18,7 +17,7 @@ def victims_of(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> li
 
 
 def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
-    """Lines on the pods evicted for the job, in the real cluster and in the model, and on the jobs that then fail."""
+    """Lines on the pods evicted for the job, in the real cluster and in the model, and on the what follows."""
     lines = []
     if real := sorted({victim for pod in pods for victim in given.facts.victims_of(pod.uid)}):
         lines.append(f"The cluster has evicted {counted(len(real), 'pod')} for it: {listed(real)}.")
@@ -28,7 +27,9 @@ def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: 
 
 
 def failure_lines(after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
-    """A line for each workload of these pods that fails after an eviction, due to its backoffLimit or maxRetry."""
-    failed = after_run.engine.lifecycle.victims.failed
-    keys = dict.fromkeys(map(expansion_key, pods)) if failed else ()
-    return [f"{failed[key]}." for key in keys if key in failed]
+    """A line for each workload of these pods that fails or restarts after an eviction, and for each doubt about it."""
+    victims = after_run.engine.lifecycle.victims
+    effects = victims.restarted | victims.failed
+    keys = filter(effects.__contains__, victims.keys_of(pods))
+    lines = [f"{effects[key]}. {victims.explanations.get(key, '')}".rstrip() for key in keys]
+    return [*lines, *(f"{line[0].upper()}{line[1:]}." for line in victims.caveat_lines(pods))]

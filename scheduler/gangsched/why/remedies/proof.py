@@ -89,7 +89,6 @@ class Prover:
         self._after_run = after_run
         self._overtaken = [] if self.alone else overtaken_pods(given, goal.job)
         self._evicted_anyway = after_run.evicted
-        self._failed_anyway = after_run.lifecycle.victims.failed
         self._loop_anyway = after_run.lifecycle.loops.current
         self._bound_anyway = [given.pods[key] for key in after_run.bindings if key not in self.engine.bindings]
         self._failures: dict[str, _Trial] = {}
@@ -194,10 +193,17 @@ class Prover:
             return _Trial(remedy, progress=(sum(bool(pod.node_name) for pod in pods), len(pods)))
         shrinks = any(step.kind == "lower-minimum" for step in remedy.parts)
         victims = self._victims(fork)
-        evicted = filter(None, map(self.given.pods.get, victims))
+        evicted = list(filter(None, map(self.given.pods.get, victims)))
         harms_cluster = any(belongs_to_node(pod) or pod.namespace == "kube-system" for pod in evicted)
-        fails = tuple(sorted(fork.lifecycle.victims.failed.keys() - self._failed_anyway.keys()))
-        remedy = evolve(remedy, evicts=victims, fails=fails, displaces=self._displaced(fork))
+        with_change, without = fork.lifecycle.victims, self._after_run.lifecycle.victims
+        remedy = evolve(
+            remedy,
+            evicts=victims,
+            fails=tuple(sorted(with_change.failed.keys() - without.failed.keys())),
+            restarts=tuple(sorted(key for key, _ in with_change.restarted.items() - without.restarted.items())),
+            caveats=tuple(with_change.caveat_lines(evicted)),
+            displaces=self._displaced(fork),
+        )
         usable = not harms_cluster and (not shrinks or self._every_role_runs(fork))
         return _Trial(remedy, starts=True, usable=usable, demand=demand_up_to(self.goal, start or self._start, fork))
 

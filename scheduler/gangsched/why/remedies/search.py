@@ -140,6 +140,9 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
             text += " (covered by a PodDisruptionBudget, which preemption may break)"
     if remedy.fails:
         text += f"; {listed(remedy.fails)} then fails for good, as it has no retry left"
+    if remedy.restarts:
+        text += f"; {listed(remedy.restarts)} then restarts more pods than these"
+    text += "".join(f" ({caveat})" for caveat in remedy.caveats)
     if remedy.displaces:
         text += f"; it takes the room of {listed(remedy.displaces)}"
     remedy = evolve(remedy, text=text, commands=commands_of(prover.given, prover.goal.job, remedy))

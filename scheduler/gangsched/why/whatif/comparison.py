@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Mapping
 from typing import Any
 
 from attrs import frozen
 
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
-from gangsched.host.owners import belongs_to_node, expansion_key
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.ask import groups_with_pods, waiting_jobs
 from gangsched.why.model import Answer
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import listed
-from gangsched_framework.objects import Pod
 
 _EFFECTS = {
     "starts": "starts",
@@ -41,16 +40,21 @@ class Effect:
     answer: Answer | None
     failure: str = ""
     """Why an eviction ends its workload for good, or ''."""
+    restart: str = ""
+    """Why its workload restarts more pods than the victims, or ''."""
 
     def document(self) -> dict[str, Any]:
         counts = {"boundBefore": self.before, "bound": self.after, "pods": self.pods}
         why = {"cause": self.answer.cause, "summary": self.answer.summary} if self.answer else {}
         evicted = {"evictedPods": dict(self.evicted)} if self.evicted else {}
         failure = {"fails": True, "summary": self.failure} if self.failure else {}
-        return {"job": self.job, **counts, **why, **evicted, **failure}
+        restart = {"restart": self.restart} if self.restart else {}
+        return {"job": self.job, **counts, **why, **evicted, **failure, **restart}
 
     def row(self) -> tuple[str, ...]:
         notes = [f"by {listed(dict.fromkeys(self.evicted.values()))}"] if self.evicted else []
+        if self.restart:
+            notes.append(self.restart)
         if self.failure:
             notes.append(self.failure)
         elif self.answer is not None:
@@ -84,16 +88,15 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
         evicted = {key: victims[key] for key in keys if key in victims}
         if not evicted and name not in answers and name in new and any(map(belongs_to_node, new[name].pods)):
             continue  # such pods come and go with their nodes
-        failed_anyway = () if evicted else unchanged.lifecycle.victims.failed
-        failure = _failure(changed, old.get(name) or new[name], unless=failed_anyway)
+        failure, restart = _aftermath(unchanged, changed, old.get(name) or new[name], is_victim=bool(evicted))
         is_gone = name not in new or bool(keys and not new[name].pods)
         was_victim = not unchanged.evicted.keys().isdisjoint(keys)
-        if evicted or failure:
+        if evicted or failure or restart:
             kind = "evicted"
         elif not (kind := _kind(after - before, waits=name in answers, is_gone=is_gone, was_victim=was_victim)):
             continue
         pods = len((new.get(name) or old[name]).pods) or (len(keys) if failure else 0)
-        effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure))
+        effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure, restart))
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
 
 
@@ -112,18 +115,23 @@ def _kind(more_pods: int, *, waits: bool, is_gone: bool, was_victim: bool) -> st
     return ""
 
 
-def _failure(engine: Engine, job: Job, *, unless: Container[str]) -> str:
-    """Why an eviction has ended the job's workload, or ''. The workloads in ``unless`` give ''."""
-    key = expansion_key(job.pods[0]) if job.pods else ""
-    return "" if key in unless else engine.lifecycle.victims.failed.get(key, "").removeprefix(f"{key}: ")
+def _aftermath(unchanged: Engine, changed: Engine, job: Job, *, is_victim: bool) -> tuple[str, str]:
+    """Why the job's workload fails after an eviction, and why it restarts. Each may be ''.
+
+    A job that is no victim gets only what does not happen without the change.
+    """
+    before, after = unchanged.lifecycle.victims, changed.lifecycle.victims
+    failure = _sentence(changed, job, after.failed, unless=() if is_victim else before.failed)
+    # A workload may restart one of its groups, and leave the others alone.
+    has_stopped = any(pod.node_name and getattr(changed.core.pod(pod.key), "uid", "") != pod.uid for pod in job.pods)
+    restart = _sentence(changed, job, after.restarted, unless=() if is_victim else before.restarted)
+    return failure, restart if has_stopped and not failure else ""
 
 
-def unknown_restart_rules(engine: Engine, victims: Iterable[Pod]) -> list[str]:
-    """A caveat on the evicted Jobs of which the input has only the pods."""
-    keys = {expansion_key(pod) for pod in victims if pod.workload and pod.workload[0] == "Job"}
-    absent = sorted(key for key in keys if engine.lifecycle.workloads.manifest(key) is None)
-    text = f"the input lacks {listed(absent)}, so evicted pods are assumed to be replaced; the job may fail instead"
-    return [text] if absent else []
+def _sentence(engine: Engine, job: Job, sentences: Mapping[str, str], *, unless: Container[str]) -> str:
+    """The sentence on the job's workload, without its key, or ''. The workloads in ``unless`` give ''."""
+    keys = (key for key in engine.lifecycle.victims.keys_of(job.pods[:1]) if key in sentences and key not in unless)
+    return next((sentences[key].removeprefix(f"{key}: ") for key in keys), "")
 
 
 def disagreements(unchanged: Engine) -> list[str]:

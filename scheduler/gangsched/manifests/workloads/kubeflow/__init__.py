@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.kubeflow.failure import on_lost_pod, on_lost_pod_of_mpi_job
 from gangsched.manifests.workloads.kubeflow.pods import expand_kubeflow_job
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject
@@ -12,6 +13,7 @@ class KubeflowJob(WorkloadKind):
     """What these kinds share."""
 
     api = "kubeflow.org/v1"
+    on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_kubeflow_job(workload)
@@ -43,3 +45,4 @@ class XGBoostJob(KubeflowJob):
 
 class MPIJob(KubeflowJob):
     api, kind, other_versions = "kubeflow.org/v2beta1", "MPIJob", ("v1",)
+    on_lost_pod = staticmethod(on_lost_pod_of_mpi_job)

@@ -14,6 +14,8 @@ from gangsched_framework.policies import TASK_NAME
 CLUSTER_FIELDS = {"RayCluster": "", "RayJob": "rayClusterSpec", "RayService": "rayClusterConfig"}
 """Kind -> the field of its spec that describes the cluster."""
 
+REPLICA_NAME = "ray.io/worker-group-replica-name"
+"""The label that the hosts of one replica share, if it has several."""
 _SCHEDULER, _QUEUE, _PRIORITY = "ray.io/scheduler-name", "volcano.sh/queue-name", "ray.io/priority-class-name"
 _GANG_LABELS = (_SCHEDULER, _QUEUE, "ray.io/gang-scheduling-enabled", "kai.scheduler/queue")
 _AUTOSCALER = {"requests": {"cpu": "500m", "memory": "512Mi"}}  # BuildAutoscalerContainer
@@ -98,7 +100,8 @@ def _workers(workload: Workload, group: Raw, path: tuple[Step, ...]) -> tuple[li
     prefix, labels = f"{workload.meta.name}-{name.lower()}-worker", _labels(workload, group, "worker", name)
 
     def member(index: int) -> Member:
-        return Member(f"{prefix}-{index}", f"{prefix}-", labels, {TASK_NAME: name})
+        replica = {REPLICA_NAME: f"{name}-{index // hosts}"} if hosts > 1 else {}
+        return Member(f"{prefix}-{index}", f"{prefix}-", {**labels, **replica}, {TASK_NAME: name})
 
     return workload.replicas(group.get("template"), path, replicas * hosts, member), least * hosts
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from gangsched.documents.errors import invalid, printable
 from gangsched.manifests.context import Context
+from gangsched.manifests.facts import Facts
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.hypernodes import read_network_topology
 from gangsched.manifests.metadata import Metadata
@@ -26,6 +27,7 @@ _MERGED_BY_NAME = ("replicatedJobs", "containers", "initContainers", "volumes", 
 def read_training_runtime(context: Context, manifest: Raw, meta: Metadata) -> None:
     """Make a TrainingRuntime or ClusterTrainingRuntime known to TrainJobs."""
     context.training_runtimes[f"{meta.namespace}/{meta.name}"] = deepcopy(manifest.get("spec") or {})
+    Facts(context.facts).keep(manifest)  # for ``LostPod.find``
 
 
 def expand_train_job(workload: Workload) -> list[ClusterObject]:

@@ -1,47 +1,88 @@
-"""What a lost pod does to a Volcano Job."""
+"""What a lost pod does to a Volcano Job, as in Volcano at commit ed72c7c (applyPolicies and the job's states)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Iterator
+from typing import NamedTuple
 
 from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.workloads.lost_pods import Reaction, number_at
-from gangsched_framework.objects import Pod
+from gangsched.manifests.workloads.lost_pods import RETRIES, LostPod, Reaction, for_either_signal, list_at, number_at
+from gangsched_framework.durations import parse_duration
 from gangsched_framework.policies import TASK_NAME
 from gangsched_framework.task_minimums import task_of
 
 _DEFAULT_MAX_RETRY = 3
-_VOLCANO_RESTARTS = {
-    "RestartJob": (),
-    "RestartTask": (TASK_NAME,),
-    "RestartPartition": (TASK_NAME, "volcano.sh/partition-id"),
-    "RestartPod": None,
+_EVENTS = ("PodFailed", "PodEvicted", "PodPending")
+"""What the controller sees, in order: the pod's containers are killed, it is deleted, and its replacement waits."""
+_RESTARTS = {
+    "RestartJob": "all its pods",
+    "RestartTask": "the pods of the task",
+    "RestartPartition": "the pods of the partition",
+    "RestartPod": "the pod",
 }
-_VOLCANO_ENDS = ("AbortJob", "TerminateJob", "CompleteJob")
+_ENDS = ("AbortJob", "TerminateJob", "CompleteJob")
 
 
-def on_lost_pod(victim: Pod, job: Raw, /) -> Reaction:
-    """The reaction of a Volcano Job: the first policy for PodEvicted, from the task or else the job (applyPolicies)."""
-    # Volcano's webhook gives an unnamed task the name `defaultN`.
-    tasks = {text_at(task, "name") or f"default{n}": task for n, task in enumerate(items_at(job, "spec", "tasks"))}
-    policies = (*items_at(tasks.get(task_of(victim)), "policies"), *items_at(job, "spec", "policies"))
-    policy = next(filter(_is_for_evictions, policies), {})
-    action = text_at(policy, "action")
-    # An action with a timeout is dropped if the replacement runs in time, which is assumed here.
-    if policy.get("timeout"):
+class _Action(NamedTuple):
+    timeout: int
+    event: str
+    name: str
+
+
+def on_lost_pod(loss: LostPod) -> Reaction:
+    return for_either_signal(_reaction, loss)
+
+
+def _reaction(loss: LostPod) -> Reaction:
+    action = min(_actions(loss), key=lambda each: each.timeout, default=None)
+    if action is None:
         return Reaction()
-    if action in _VOLCANO_ENDS:
-        return Reaction(retries=0, limit=f"policy PodEvicted: {action}")
-    if action not in _VOLCANO_RESTARTS:
-        return Reaction()
+    rule = f"policy {action.event}: {action.name}"
+    if action.timeout and not loss.timed_out:
+        return Reaction(rule=rule, text="Its policy acts unless the new pod runs in time.", timeout=action.timeout)
+    if action.name in _ENDS:
+        return Reaction(rule=rule, text=f"Its policy for {action.event} ends the Job.", fails=True)
+    same_labels = {
+        "RestartJob": (),
+        "RestartTask": (TASK_NAME,),
+        "RestartPartition": (TASK_NAME, "volcano.sh/partition-id"),
+    }.get(action.name)
     # The job fails when its count of restarts reaches maxRetry, so the last restart never runs.
-    restarts = (number_at(job, 0, "spec", "maxRetry") or _DEFAULT_MAX_RETRY) - 1
-    return Reaction(_VOLCANO_RESTARTS[action], restarts - number_at(job, 0, "status", "retryCount"), "maxRetry")
+    most = number_at(loss.manifest, 0, "spec", "maxRetry") or _DEFAULT_MAX_RETRY
+    is_last = number_at(loss.manifest, 0, "status", "retryCount") + loss.used[RETRIES] + 1 >= most
+    text = f"Its policy for {action.event} restarts {_RESTARTS[action.name]}"
+    return Reaction(
+        rule="maxRetry" if is_last else rule,
+        text=f"{text}, and that reaches its maxRetry of {most}." if is_last else f"{text}.",
+        restarts=() if same_labels is None else loss.pods(*same_labels),
+        fails=is_last,
+        recreates_group=action.name == "RestartJob",
+        uses=(RETRIES,),
+    )
 
 
-def _is_for_evictions(policy: Mapping[str, Any]) -> bool:
-    events = policy.get("events")
-    named = [policy.get("event"), *(events if isinstance(events, list) else ())]
-    return "PodEvicted" in named or "*" in named
+def _actions(loss: LostPod) -> Iterator[_Action]:
+    """For each event, the action of the first policy that matches. The task's policies come before the job's."""
+    # Volcano's webhook gives an unnamed task the name `defaultN`.
+    tasks = enumerate(items_at(loss.manifest, "spec", "tasks"))
+    task = next((task for n, task in tasks if (text_at(task, "name") or f"default{n}") == task_of(loss.pod)), None)
+    policies = (*items_at(task, "policies"), *items_at(loss.manifest, "spec", "policies"))
+    for event in _EVENTS:
+        policy = next((each for each in policies if _matches(each, event, loss.exit_code)), None)
+        if (name := text_at(policy, "action")) in (*_RESTARTS, *_ENDS):
+            yield _Action(_timeout(policy), event, name)
+
+
+def _matches(policy: Raw, event: str, exit_code: int | None) -> bool:
+    if event == "PodFailed" and exit_code is not None and policy.get("exitCode") == exit_code:
+        return True
+    named = [policy.get("event"), *list_at(policy, "events")]
+    return (event in named or "*" in named) and (event != "PodPending" or bool(policy.get("timeout")))
+
+
+def _timeout(policy: Raw | None) -> int:
+    try:
+        return parse_duration(text_at(policy, "timeout") or "0")
+    except ValueError:  # a negative timeout has passed already
+        return 0

@@ -1,0 +1,102 @@
+"""What a lost pod does to a JobSet, as in JobSet 0.12.0 (executeFailurePolicy).
+
+The pod's own Job decides first. Only if that Job fails does the JobSet's ``failurePolicy`` act.
+"""
+
+from __future__ import annotations
+
+from gangsched.manifests.facts import dig, items_at, key_of, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.job.failure import Verdict, verdict_of_job
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction, for_either_signal, list_at, number_at
+
+_ROLE, _JOB_INDEX = "jobset.sigs.k8s.io/replicatedjob-name", "jobset.sigs.k8s.io/job-index"
+_RESTARTS, _TOWARDS_MAX = "restarts", "restarts towards maxRestarts"
+_IGNORES_MAX = "AndIgnoreMaxRestarts"
+
+
+def on_lost_pod(loss: LostPod) -> Reaction:
+    return for_either_signal(_reaction, loss)
+
+
+def _reaction(loss: LostPod) -> Reaction:
+    verdict, policy = _verdict_of_own_job(loss), dig(loss.manifest, "spec", "failurePolicy")
+    if policy is None and (verdict.reason or verdict.fails_index):
+        return Reaction(
+            rule=f"{verdict.rule}, and no failurePolicy",
+            text=f"{verdict.text} Without a failurePolicy, a failed Job fails the JobSet.",
+            fails=True,
+            keeps_pods=not verdict.reason,
+            uses=verdict.uses,
+        )
+    if verdict.reason:
+        return _by_failure_policy(loss, policy, verdict)
+    caveat = ""
+    if verdict.fails_index:
+        caveat = "the victim is replaced, but really its index fails, and the failurePolicy acts when its Job has ended"
+    elif text_at(policy, "restartStrategy") == "InPlaceRestart":
+        caveat = "its other pods restart in place and count against maxRestarts, which is not simulated"
+    return Reaction(rule=verdict.rule, text=verdict.text, uses=verdict.uses, caveat=caveat)
+
+
+def _job_name(loss: LostPod) -> str:
+    return loss.pod.owner[1] if loss.pod.owner else ""
+
+
+def _verdict_of_own_job(loss: LostPod) -> Verdict:
+    job, role = _job_name(loss), loss.pod.labels.get(_ROLE)
+    replicated = (each for each in items_at(loss.manifest, "spec", "replicatedJobs") if each.get("name") == role)
+    spec = dig(next(replicated, None), "template", "spec")
+    # A restart creates the Job again, with all its retries unused.
+    attempt = loss.used[_RESTARTS] + loss.used[f"{job}: {_RESTARTS}"]
+    dumped = None if attempt else loss.find(key_of("Job", loss.pod.namespace, job))
+    return verdict_of_job(loss, spec, dig(dumped, "status"), f"{job}, attempt {attempt}: ")
+
+
+def _by_failure_policy(loss: LostPod, policy: object, verdict: Verdict) -> Reaction:
+    rules = (rule for rule in items_at(policy, "rules") if _applies(rule, loss, verdict))
+    action = text_at(next(rules, None), "action") or "RestartJobSet"
+    rule = f"failurePolicy: {action}"
+    if action == "FailJobSet":
+        return Reaction(rule=rule, text=f"{verdict.text} The failurePolicy then fails the JobSet.", fails=True)
+    if action.removesuffix(_IGNORES_MAX) == "RestartJob":
+        pods, counter, what = loss.pods(_ROLE, _JOB_INDEX), f"{_job_name(loss)}: {_RESTARTS}", "that Job"
+    else:
+        pods, counter, what = loss.pods(), _RESTARTS, "all Jobs"
+    uses = (counter,) if action.endswith(_IGNORES_MAX) else (counter, _TOWARDS_MAX)
+    most = number_at(policy, 0, "maxRestarts")
+    if _TOWARDS_MAX in uses and _dumped_restarts(loss.manifest) + loss.used[_TOWARDS_MAX] >= most:
+        text = f"{verdict.text} The JobSet has used its maxRestarts of {most}."
+        return Reaction(rule="maxRestarts", text=text, restarts=pods, fails=True, uses=uses)
+    text = f"{verdict.text} The failurePolicy then restarts {what}."
+    return Reaction(rule=rule, text=text, restarts=pods, uses=uses)
+
+
+def _applies(rule: Raw, loss: LostPod, verdict: Verdict) -> bool:
+    """Whether the rule matches the failed Job (ruleIsApplicable). An empty list matches every Job."""
+    reasons, roles = list_at(rule, "onJobFailureReasons"), list_at(rule, "targetReplicatedJobs")
+    patterns = list_at(rule, "onJobFailureMessagePatterns")
+    return (
+        (not reasons or verdict.reason in reasons)
+        and (not roles or loss.pod.labels.get(_ROLE) in roles)
+        and (not patterns or any(_matches(str(pattern), verdict.message) for pattern in patterns))
+    )
+
+
+def _matches(pattern: str, message: str) -> bool:
+    # RE2 has the syntax of Go's regexp, and takes linear time. Few JobSets need it, so it is imported on use.
+    import re2  # type: ignore[import-untyped]
+
+    options = re2.Options()
+    options.log_errors = False
+    try:
+        return re2.search(pattern, message, options) is not None
+    except re2.error:  # the controller passes over an invalid pattern too
+        return False
+
+
+def _dumped_restarts(job_set: Raw) -> int:
+    """The restarts that the status counts against ``maxRestarts`` (totalRestartsCountTowardsMax)."""
+    roles = items_at(job_set, "status", "replicatedJobsStatus")
+    of_jobs = (count for role in roles for count in list_at(role, "jobRestartsCountTowardsMax"))
+    return number_at(job_set, 0, "status", "restartsCountTowardsMax") + sum(n for n in of_jobs if isinstance(n, int))

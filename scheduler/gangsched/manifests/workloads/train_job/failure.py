@@ -1,0 +1,22 @@
+"""What a lost pod does to a TrainJob, as in Trainer 2.3.0: the TrainJob fails or restarts with its JobSet."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.manifests.facts import dig, key_of, text_at
+from gangsched.manifests.workloads.job_set import failure as job_set
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
+
+
+def on_lost_pod(loss: LostPod) -> Reaction:
+    namespace, reference = loss.pod.namespace, dig(loss.manifest, "spec", "runtimeRef")
+    kind = text_at(reference, "kind") or "ClusterTrainingRuntime"
+    # Prefer the JobSet of a dump. It has the restarts that are used, and the runtime may have changed since.
+    manifest = loss.find(key_of("JobSet", namespace, text_at(loss.manifest, "metadata", "name")))
+    if manifest is None:
+        runtime = loss.find(key_of(kind, namespace if kind == "TrainingRuntime" else "", text_at(reference, "name")))
+        manifest = dig(runtime, "spec", "template")
+    if manifest is None:
+        return Reaction(caveat="the input lacks its JobSet and its runtime, whose rules may restart or fail it")
+    return job_set.on_lost_pod(evolve(loss, manifest=manifest))
