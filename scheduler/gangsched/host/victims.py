@@ -124,9 +124,10 @@ class Victims:
         if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
             return Outcome(lost=gang, ends_job=True, ended_roots=[] if root is None else [root])
         outcome = self._by_rules(pod, runs_as_a_whole=timed_root is not None, node_failed=True)
-        decided = {each.key for each in (*outcome.replaced, *outcome.lost)}
-        rest = [each for each in gang if each.node_name and each.key not in decided]
-        return evolve(outcome, replaced=[*outcome.replaced, *rest])
+        lost = {each.key for each in outcome.lost}
+        running = (each for each in gang if each.node_name and each.key not in lost)
+        replaced = {each.key: each for each in (*running, *outcome.replaced)}  # the gang's pods keep their order
+        return evolve(outcome, replaced=list(replaced.values()))
 
     def _by_rules(
         self, victim: Pod, *, runs_as_a_whole: bool, node_failed: bool = False, timed_out: bool = False
