@@ -58,6 +58,7 @@ nav:
   - docs/reference/claims.md
   - docs/reference/traces.md
   - docs/reference/comparisons.md
+  - docs/reference/causes.md
   - docs/reference/volcano.md
   - docs/reference/kueue.md
   - docs/reference/kueue-topology.md

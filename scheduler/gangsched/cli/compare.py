@@ -23,6 +23,7 @@ from gangsched.experiments.finding import HEADLINE
 from gangsched.experiments.metrics import QUEUED
 from gangsched.experiments.policies import VARIED, Options, parse_policy
 from gangsched.gc_tuning import calm_collector
+from gangsched.replay.causes.result import SHARE_KEYS
 from gangsched.replay.folder import write_csv
 from gangsched.replay.result_tables import Row
 from gangsched.traces.tables.parquet import is_parquet
@@ -112,12 +113,19 @@ def _csv_rows(result: comparison.Comparison) -> list[Row]:
     for verdict in result.goals:
         cells = extra.setdefault((result.runs[-1].name, verdict["value"]), {})
         cells["goals_met"] = cells.get("goals_met", True) and verdict["met"]
+    is_by_queue = any(row["by"] == "queue" for row in result.by)
+    for row in result.causes:
+        if row["queue"] is None or is_by_queue:
+            cells = extra.setdefault((row["run"], row["queue"]), {})
+            cells |= {f"causes.{row['cause']}.{key}": row[key] for key in SHARE_KEYS}
     if result.goals:
         extra.setdefault((result.runs[-1].name, None), {})["goals_met"] = result.goals_met
     return [row | extra.get((row["run"], row.get("value")), {}) for row in (*result.table, *result.by)]
 
 
-@click.command(cls=_Experiment, params=_shared_options("load", "seed", outputs=("table", "wide", "json", "csv")))
+@click.command(
+    cls=_Experiment, params=_shared_options("load", "seed", "causes", outputs=("table", "wide", "json", "csv"))
+)
 @click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="The cluster: manifests, a table, or such as 80x8gpu.")
 @click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1)
 @click.option("--by", metavar="COLUMN", help="Add a row for each queue, or each value of another column of the trace.")
@@ -152,14 +160,18 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
     traces, folders = _traces_and_folders(sources)
     for option in context.command.params:
         typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
-        if typed and not traces and option.name in asked.keys() - {"processes", "by", "require"}:
+        if typed and not traces and option.name in asked.keys() - {"processes", "by", "require", "causes"}:
             raise click.UsageError(f"{option.opts[-1]} needs a TRACE, as run folders are not replayed")
     if context.get_parameter_source("resample") is ParameterSource.DEFAULT:
         del asked["resample"]  # --seeds has a default of its own
+    wants_causes = asked["causes"]
+    asked["causes"] = wants_causes or report is not None
     with calm_collector():
-        result = comparison.compare(*traces, runs=folders, causes=report is not None, **_arguments(**asked))
+        result = comparison.compare(*traces, runs=folders, **_arguments(**asked))
         told = {text for run in result.runs[len(folders) :] for text in run.summary.get("warnings", ())}
         warn([text for text in result.warnings if text not in {*told, *result.seed_warnings}])
+        lacking = (run.name for run in result.runs if wants_causes and "causes" not in run.summary)
+        warn(f"{name} has no causes; write it with replay --causes --out" for name in lacking)
         if report is not None:
             write_report(result, report)
     _print_comparison(result, output)

@@ -78,7 +78,7 @@ _GROUPS = {
     "Time and evictions": "--until --evicted --restart-cost --grace",
     "Results": "--by --require --output --per-run --out --report",
     "Running many replays": "--processes --scheduler --cache --no-cache",
-    "Explaining and checking": "--why --explain --trace --verbose --check --full-engine",
+    "Explaining and checking": "--causes --why --explain --trace --verbose --check --full-engine",
 }
 
 
@@ -205,6 +205,7 @@ class Grouped(Reporting):
     metavar="POD",
     help="Explain a pod when it is tried first and when it gets a node: each node's refusal or scores.",
 )
+@click.option("--causes", is_flag=True, help="Split all time in line by cause, with the idle GPUs that each one costs.")
 @click.option("--why", multiple=True, metavar="JOB", help="Split the waiting time of a job by cause. May be repeated.")
 @click.option("--trace", "traced", is_flag=True, help="Show every cycle step by step (on stderr with -o json).")
 @verbose_option

@@ -9,7 +9,6 @@ import click
 
 from gangsched.cli.output import print_text
 from gangsched.cli.progress import Progress
-from gangsched.replay.options import ReplayOptions
 from gangsched.replay.run import Replay, replay_trace
 
 if TYPE_CHECKING:
@@ -41,20 +40,14 @@ report_option = click.option(
 
 def replay_and_report(asked: dict[str, Any], path: str, progress: Progress) -> Replay:
     """Run ``replay_trace``, and write the HTML report of that run. A plain replay does not import the report code."""
-    from gangsched.experiments.causes import causes_of_longest_waits
     from gangsched.experiments.comparison import Comparison
-    from gangsched.experiments.inputs import rereadable
     from gangsched.experiments.policies import listed
     from gangsched.experiments.run import Run
 
-    with rereadable([ReplayOptions(**asked)]) as (options,):
-        replay = replay_trace(options=options, queues=options.queues or [])
-        progress.end()
-        run = Run.of(asked["policy"] or "+".join(listed(asked["config"])) or "kube", asked, replay)
-        print_text("finding the causes of the longest waits", err=True)
-        run.causes = causes_of_longest_waits(
-            run, {**options.keywords(), "on_start": None, "on_note": None, "on_progress": None}
-        )
+    with_causes_and_shares: dict[str, Any] = {**asked, "causes": True, "queues": asked["queues"] or []}
+    replay = replay_trace(**with_causes_and_shares)
+    progress.end()
+    run = Run.of(asked["policy"] or "+".join(listed(asked["config"])) or "kube", asked, replay)
     write_report(Comparison([run]), path)
     return replay
 

@@ -37,12 +37,15 @@ from gangsched.experiments.page import MOST_QUEUE_ROWS, check_report, report_pag
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.run import Run, read_run
-from gangsched.experiments.tables import by_table, goal_lines, in_blocks, metric_cells, short_by_table
+from gangsched.experiments.tables import by_table, cause_cells, goal_lines, in_blocks, metric_cells, short_by_table
+from gangsched.replay.causes.text import LEGEND
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import Replay
 from gangsched.replay.trees import whole_job_rows
 from gangsched_framework.errors import on_one_line
+
+_OF_CAUSES = ("causes", "causes_by_queue")
 
 
 class Comparison:
@@ -120,6 +123,19 @@ class Comparison:
         return all(verdict["met"] for verdict in self.goals)
 
     @cached_property
+    def causes(self) -> list[Row]:
+        """One row per run and cause of time in line. The rows for each ``queue`` follow. It needs ``causes=True``."""
+        splits: list[tuple[Run, str | None, Row]] = [(run, None, run.summary.get("causes", {})) for run in self.runs]
+        splits += [
+            (run, queue, own) for run in self.runs for queue, own in run.summary.get("causes_by_queue", {}).items()
+        ]
+        return [
+            {"run": run.name, "queue": queue, "cause": cause, **share}
+            for run, queue, split in splits
+            for cause, share in split.items()
+        ]
+
+    @cached_property
     def by_size(self) -> list[Row]:
         """One row per class of gang sizes and run."""
         rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.jobs, self._unit)]
@@ -184,7 +200,9 @@ class Comparison:
 
     def document(self) -> dict[str, Any]:
         """What ``gangsched compare -o json`` prints."""
-        tables = {"runs": self.table, "by_size": self.by_size, "first_difference": self.first_difference}
+        causes = [{key: run.summary[key] for key in _OF_CAUSES if key in run.summary} for run in self.runs]
+        runs = [row | own for row, own in zip(self.table, causes, strict=True)]
+        tables = {"runs": runs, "by_size": self.by_size, "first_difference": self.first_difference}
         recorded = {"recorded": self.recorded} if self.recorded else {}
         asked = {"by": self.by, "resamples": self.resamples, "effects": self.effects, "goals": self.goals}
         judged = {"finding": self.finding, **asked, "goals_met": self.goals_met}
@@ -227,6 +245,8 @@ class Comparison:
         outcome = self._outcome
         parts = [wrapped(self.finding["sentences"])]
         parts.append(in_blocks(metric_cells(outcome, self.recorded, self.by_size, wide=wide), width))
+        if causes := cause_cells(outcome.labels, [run.summary.get("causes") for run in self.runs]):
+            parts.append(f"{wrapped([f'{LEGEND}, by cause:'])}\n{in_blocks(causes, width)}")
         if outcome.values:
             table = by_table(outcome, None) if wide else short_by_table(outcome, width)
             footnote = f"\n{table.footnote}; -o wide shows all" if table.footnote else ""
@@ -270,7 +290,6 @@ def compare(
     by: str | None = None,
     seeds: int | Iterable[int] | None = None,
     require: str | Iterable[str] = (),
-    causes: bool = False,
     processes: int | None = 1,
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
@@ -278,7 +297,7 @@ def compare(
     """Replay ``trace`` under each policy, and put the results beside the finished ``runs`` (docs/guides/compare.md).
 
     ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
-    under ``policy``. ``causes`` replays each policy again to explain its longest waits, for the report.
+    under ``policy``. ``causes=True`` splits the time in line by cause, for ``causes`` and the report.
     ``processes=None`` uses every CPU. Raises GangschedError.
 
     ``by`` is ``queue`` or a column of the trace, and adds metrics for each of its values. ``seeds=8`` also replays
@@ -303,7 +322,7 @@ def compare(
         named = named_policies(policies, options)
         process_count(processes)
         resample = options.resample if "resample" in {*keywords, *options.keywords()} else None
-        plan = Plan(by=by, seeds=_seeds(seeds, named), resample=resample, causes=causes, processes=processes)
+        plan = Plan(by=by, seeds=_seeds(seeds, named), resample=resample, processes=processes)
         replayed, by, resamples = replay_all(named, plan, options)
         finished += replayed
     if not finished:

@@ -8,6 +8,7 @@ from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
 from gangsched.documents.columns import duration
+from gangsched.replay.causes.result import DEFINITION
 from gangsched.replay.queue_summary import jain
 from gangsched.replay.result_tables import Row
 from gangsched.replay.spread import SLOWDOWN_BOUND, Spread
@@ -75,6 +76,7 @@ DEFINITIONS = {
     "separately, so read the two together.",
     "time in line": "All time between a job's arrival and its end in which it lacks its minimum, so also after an "
     "eviction or a failure. For a job that never starts, it lasts until the replay ends. Its keys begin with queued.",
+    "causes": f"They split {DEFINITION}.",
     "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
     "Completion and slowdown leave them out.",

@@ -9,7 +9,6 @@ from contextlib import closing
 from attrs import evolve, frozen
 
 from gangsched.documents.errors import found
-from gangsched.experiments.causes import causes_of_longest_waits
 from gangsched.experiments.figures import Figures
 from gangsched.experiments.inputs import rereadable, with_own_plugins
 from gangsched.experiments.metrics import every_metric
@@ -43,7 +42,6 @@ class Plan:
     by: str | None
     seeds: Sequence[int]
     resample: Resample | None
-    causes: bool
     processes: int | None
 
 
@@ -53,7 +51,6 @@ class _Task:
     options: ReplayOptions
     seed: int | None = None
     column: str | None = None
-    causes: bool = False
     prints_progress: bool = False
 
     @property
@@ -70,11 +67,11 @@ def replay_all(
         column, resample, seeds = _look_ahead(every, plan, log)
         warnings = log.warnings
         prints = common.on_note is None and not common.quiet
-        tasks = [_Task(name, each, None, column, plan.causes, prints) for name, each in zip(named, every, strict=True)]
+        tasks = [_Task(name, each, None, column, prints) for name, each in zip(named, every, strict=True)]
         # If the seeds vary only the outages, a policy without outages gives its unchanged run each time.
         varying = [task for task in tasks if resample != "none" or task.options.mtbf is not None]
         tasks += [
-            evolve(task, seed=seed, options=evolve(task.options, seed=seed, resample=resample, out=None))
+            evolve(task, seed=seed, options=evolve(task.options, seed=seed, resample=resample, causes=False, out=None))
             for seed in seeds
             for task in varying
         ]
@@ -149,11 +146,7 @@ def _replay_one(task: _Task) -> _Result:
         options = evolve(options, on_progress=Heartbeat(task.title))
     replay, notes = replay_with_shares(options)
     run = Run.of(task.name, {}, replay)
-    if task.seed is not None:
-        return _figures(run, task.column), notes
-    if task.causes:
-        run.causes = causes_of_longest_waits(run, with_own_plugins(options).keywords())
-    return run, notes
+    return run if task.seed is None else _figures(run, task.column), notes
 
 
 def _figures(run: Run, column: str | None) -> Figures:

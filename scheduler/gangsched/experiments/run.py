@@ -16,6 +16,7 @@ from attrs import define, field
 
 from gangsched.experiments.metrics import measure, time_in_line
 from gangsched.experiments.policies import Options
+from gangsched.replay.causes.result import BIN_COLUMNS, SHARE_KEYS
 from gangsched.replay.records import Span
 from gangsched.replay.result_tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
 from gangsched.replay.run import File, Replay
@@ -27,6 +28,7 @@ from gangsched_framework.objects import COMPOSITE_POD_GROUP, DEFAULT_QUEUE
 
 _TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time", "recorded_wait")
 _NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "allocated", "deserved", "share"})
+_NUMBERS_OF_BINS = frozenset(BIN_COLUMNS) - {"cause"}
 _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
 
@@ -45,11 +47,17 @@ class Run:
     trace_sha256: str | None = None
     failed: frozenset[str] = field(default=frozenset(), kw_only=True)
     """The jobs that have failed, each by the key of its root."""
+    cause_bins: list[Row] = field(factory=list, kw_only=True)
+    """The table ``Replay.causes``."""
 
     @classmethod
     def of(cls, name: str, options: Options, replay: Replay) -> Run:
         failed = frozenset(job.root or job.key for job in replay.figures.records.jobs if job.failed)
-        return cls(name, options, replay.summary, replay.jobs, replay.pods, replay.shares, failed=failed)
+        tables = replay.jobs, replay.pods, replay.shares
+        run = cls(name, options, replay.summary, *tables, failed=failed, cause_bins=replay.causes)
+        if (causes := replay.figures.causes) is not None:
+            run.causes = {job["job"]: causes.of_wait(_key(job), job["created"]) for job, _ in run.longest_waits()}
+        return run
 
     def count_failed(self, jobs: Iterable[Row]) -> int:
         """How many of these whole jobs have failed."""
@@ -109,6 +117,8 @@ def read_run(path: File) -> Run:
         # Fail now, with the file's name, if a key that the report needs is missing or malformed.
         _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
         _ = [float(value or 0) for value in time_in_line(summary, []).values()]
+        for split in (summary["causes"], *summary["causes_by_queue"].values()) if "causes" in summary else ():
+            _ = [float(share[key]) for share in split.values() for key in SHARE_KEYS]
         "".join(summary.get("warnings", ()))
         if summary.get("recorded"):
             _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]
@@ -117,7 +127,9 @@ def read_run(path: File) -> Run:
     columns = ("time", "queue", "resource", "allocated", "deserved")
     shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
     jobs = _jobs(groups, pods, summary)
-    return Run(name, options, summary, jobs, pods, shares, trace_sha256=digest, failed=_failed(jobs, pods, summary))
+    bins = _table(folder / "causes.csv", *BIN_COLUMNS, numbers=_NUMBERS_OF_BINS) if "causes" in summary else []
+    failed = _failed(jobs, pods, summary)
+    return Run(name, options, summary, jobs, pods, shares, trace_sha256=digest, failed=failed, cause_bins=bins)
 
 
 def _failed(jobs: list[Row], pods: list[Row], summary: Row) -> frozenset[str]:
@@ -138,7 +150,8 @@ def _reading(file: Path) -> Iterator[Path]:
         raise InputError(str(file), None, f"is not as replay --out writes it: {problem!r}") from None
 
 
-def _table(file: Path, *required: str) -> list[Row]:
+def _table(file: Path, *required: str, numbers: frozenset[str] = frozenset()) -> list[Row]:
+    """``numbers`` are columns that always hold a number here, but may be a trace's own in another table."""
     with _reading(file), file.open(encoding="utf-8-sig", newline="") as stream:
         reader = csv.reader(stream, strict=True)
         header = [_unescaped(name) for name in next(reader, [])]
@@ -147,15 +160,16 @@ def _table(file: Path, *required: str) -> list[Row]:
                 str(file), 1, f"found no column {absent[0]}, but expected the table as replay --out wrote it"
             )
         try:
-            return [_row(header, cells) for cells in reader if any(cells)]
+            return [_row(header, cells, numbers) for cells in reader if any(cells)]
         except ValueError as problem:
             raise InputError(str(file), reader.line_num, str(problem)) from None
 
 
-def _row(header: list[str], cells: list[str]) -> Row:
+def _row(header: list[str], cells: list[str], numbers: frozenset[str]) -> Row:
     if len(cells) != len(header):
         raise ValueError(f"found {len(cells)} cells, but expected {len(header)} as in the header")
-    return {column: _value(column, text) for column, text in zip(header, cells, strict=True)}
+    read = (_number if column in numbers else _value for column in header)
+    return {column: value_of(column, text) for value_of, column, text in zip(read, header, cells, strict=True)}
 
 
 def _unescaped(text: str) -> str:
@@ -168,8 +182,10 @@ def _value(column: str, text: str) -> str | float | None:
         if column in _NEVER_EMPTY:
             raise ValueError(f"{column}: found an empty cell, but expected a value")
         return None
-    if column not in _NUMBERS:
-        return _unescaped(text)
+    return _number(column, text) if column in _NUMBERS else _unescaped(text)
+
+
+def _number(column: str, text: str) -> float:
     try:
         number = float(text)
     except ValueError:

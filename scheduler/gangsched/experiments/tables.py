@@ -11,6 +11,7 @@ from gangsched.experiments.figures import Value
 from gangsched.experiments.goals import Verdict
 from gangsched.experiments.metrics import GPU_TIME, METRICS, OF_JOBS, SIZE_UNITS, metric_named, shown
 from gangsched.experiments.outcome import Outcome
+from gangsched.replay.causes.text import SplitDocument, cell, hours, present, total_of
 from gangsched.replay.result_tables import Row
 
 Cells = list[list[str]]
@@ -76,6 +77,16 @@ def _shown_metrics(outcome: Outcome, records: Sequence[Row], wide: bool) -> list
 
 def _marked(cells: list[str], best: int | None) -> list[str]:
     return [Best(cell) if index == best else cell for index, cell in enumerate(cells)]
+
+
+def cause_cells(labels: Sequence[str], splits: Sequence[SplitDocument | None]) -> Cells:
+    """A column for each run, and a row for each cause that took any time. A split is None if it was not recorded."""
+    known = [split for split in splits if split is not None]
+    lines = [[cause, *("-" if each is None else cell(each, cause) for each in splits)] for cause in present(known)]
+    evicted = [None if split is None else total_of(split, "after_eviction_seconds") for split in splits]
+    if any(evicted):
+        lines.append(["of all, after evictions", *("-" if time is None else hours(time) for time in evicted)])
+    return [["", *labels], *lines] if lines else []
 
 
 def short_by_table(outcome: Outcome, width: int) -> ByTable:

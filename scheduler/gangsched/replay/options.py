@@ -122,6 +122,8 @@ class ReplayOptions:
     full_engine: bool = False
     """Replay on the engine even if the faster job-level path applies. The results are the same."""
 
+    causes: bool = False
+    """Split all time in line by cause, and count the idle GPUs that each cause is to blame for."""
     out: File | None = None
     """Write a run folder here."""
     quiet: bool = False
@@ -213,6 +215,7 @@ class ReplayKeywords(TypedDict, total=False):
     grace: Time
     check: bool
     full_engine: bool
+    causes: bool
     out: File | None
     quiet: bool
     on_note: Callable[[str], object] | None

@@ -21,6 +21,9 @@ from gangsched.manifests.marks import note_kueue
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
+from gangsched.replay.causes.account import account_for
+from gangsched.replay.causes.result import BIN_COLUMNS
+from gangsched.replay.causes.watch import CauseWatch
 from gangsched.replay.caveats import caveats
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.evictions import Fate, default_fate
@@ -100,6 +103,11 @@ class Replay:
     def shares(self) -> list[tables.Row]:
         """What each queue held and deserved over time. Empty unless the policy shares fairly or queues were given."""
         return [] if self._shares is None else list(tables.share_rows(self._shares))
+
+    @cached_property
+    def causes(self) -> list[tables.Row]:
+        """One row per bin of time and cause of time in line. Empty without the option ``causes``."""
+        return [] if self.figures.causes is None else list(self.figures.causes.rows())
 
     @property
     def bindings(self) -> dict[str, str]:
@@ -201,7 +209,8 @@ def _play_jobs(
 ) -> Replay:
     player = JobPlayer(engine, table, present, until=_until(options), shares=_measures_shares(options, engine), log=log)
     records, shares = player.play(complaints, options.on_progress), None if player.queues is None else player.queues.log
-    return Replay(summarise_records(records, shares, table.reader.left_out), shares)
+    causes = account_for(player.history(records)) if options.causes else None
+    return Replay(evolve(summarise_records(records, shares, table.reader.left_out), causes=causes), shares)
 
 
 def _has_acting_hook(options: ReplayOptions) -> bool:
@@ -231,6 +240,8 @@ def _play_events(
             player.catch_up()
         if series is not None:
             series(player)
+        if causes is not None:
+            causes.end_instant()
 
     routing = routing_of(source, engine, options.policy)
     player = Player(
@@ -257,6 +268,7 @@ def _play_events(
             engine.core.report_new_outcomes(log.add_skipped)
     notes.watch_retries(complaints.tell)
     engine.api_server.watch(notes)
+    causes = CauseWatch(engine, player.ledger) if options.causes else None
     result = player.play(
         for_engine(source, routing, in_kueue=engine.config.queues_in_kueue), [*present, *studies.hypernodes(source)]
     )
@@ -265,6 +277,8 @@ def _play_events(
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
     skipped = tuple((source.decoder.context.skipped_workloads | engine.decoder.context.skipped_workloads).values())
     figures = evolve(summarise(result, series, *of_table), skipped=skipped)
+    if causes is not None:
+        figures = evolve(figures, causes=account_for(causes.history(figures.records)))
     for text in studies.warnings(result, figures.records):
         complaints.tell(as_warning(text))
     return Replay(figures, None if series is None else series.log)
@@ -350,6 +364,8 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
     }
     if replay.figures.queues is not None:
         csvs["queues.csv"] = (tables.SHARE_COLUMNS, replay.shares)
+    if replay.figures.causes is not None:
+        csvs["causes.csv"] = (BIN_COLUMNS, replay.causes)
     config = describe(engine.config, engine.registry).as_dict()
     folder.publish({"config.json": config, "summary.json": replay.summary, "run.json": run}, csvs)
 

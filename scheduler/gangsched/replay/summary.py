@@ -10,6 +10,7 @@ from attrs import asdict, evolve, field, frozen
 
 from gangsched.manifests.context import SkippedWorkload
 from gangsched.replay import queue_summary
+from gangsched.replay.causes.result import DEFINITION, Causes
 from gangsched.replay.engine_records import records_of
 from gangsched.replay.evictions import Evictions
 from gangsched.replay.gpu_time import gpu_seconds
@@ -37,6 +38,7 @@ DEFINITIONS = {
     "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
     "queued": "time in line, of all jobs: all time between arrival and end in which a job lacks its minimum, so also "
     "after an eviction or a failure. For a job that never starts, it lasts until its deletion or the replay's end",
+    "causes": DEFINITION,
     "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
     "of finished plain pods, from arrival to end",
     "recorded": "the waits that the trace itself recorded, of all jobs that arrived in the replay and have one",
@@ -139,6 +141,7 @@ class ReplaySummary:
     failures: Mapping[str, Any] | None = None
     queued: Spread = field(default=Spread.of(()), kw_only=True)
     """The time in line."""
+    causes: Causes | None = field(default=None, kw_only=True)
 
     def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
         """The utilisation of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
@@ -178,6 +181,7 @@ class ReplaySummary:
             "failed": result.failed,
             "waiting_seconds": self.waiting.document(),
             "queued_seconds": self.queued.document(),
+            **(self.causes.document() if self.causes is not None else {}),
             "completion_seconds": self.completion.document(),
             "bounded_slowdown": dict(self.bounded_slowdown),
             **({"recorded": recorded} if self.recorded_waiting.count else {}),
@@ -210,6 +214,7 @@ class ReplaySummary:
     def _definitions(self) -> dict[str, str]:
         applies = {"preemption": self.preemption is not None, "recorded": self.recorded_waiting.count > 0}
         applies |= {"failures": self.failures is not None, "deadlock": bool(self.records.deadlock)}
+        applies["causes"] = self.causes is not None
         own = {name: text for name, text in DEFINITIONS.items() if applies.get(name, True)}
         return own | (queue_summary.DEFINITIONS if self.queues is not None else {})
 

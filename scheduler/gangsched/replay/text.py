@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from textwrap import fill
 
 from gangsched.documents.columns import columns, duration, grouped
+from gangsched.replay.causes.text import causes_text
 from gangsched.replay.match import match_sentence
 from gangsched.replay.queue_summary import queues_text
 from gangsched.replay.records import JobRecord, NeverPlaced, Stuck
@@ -50,6 +51,9 @@ def replay_text(summary: ReplaySummary) -> str:
     parts = [columns(counts, right=(1, 2, 3)), columns(spreads, right=(1, 2, 3, 4, 5)), columns(facts)]
     if match := match_sentence(result.jobs):
         parts.insert(2, fill(match, 100))
+    if summary.causes is not None:
+        causes = summary.causes.document()
+        parts.append(causes_text(causes["causes"], causes["causes_by_queue"]))
     if summary.preemption is not None:
         parts.append(_preemption(summary.preemption))
     if result.deadlock:

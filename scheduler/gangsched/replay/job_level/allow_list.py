@@ -29,7 +29,7 @@ OPTIONS = frozenset(
         *("nodes", "queues", "policy", "retry", "config", "plugins", "feature_gates", "group_scheduling"),
         # These have no effect where nothing is evicted.
         *("evicted", "grace", "restart_cost", "checkpoint"),
-        *("until", "out", "quiet", "on_note", "on_progress"),
+        *("until", "causes", "out", "quiet", "on_note", "on_progress"),
     }
 )
 FIELDS = {

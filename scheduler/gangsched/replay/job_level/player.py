@@ -10,10 +10,12 @@ from operator import attrgetter
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
+from gangsched.replay.causes.model import History
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.job_level.backfill import BackfillScheduler
 from gangsched.replay.job_level.cluster import Cluster
+from gangsched.replay.job_level.history import history_of
 from gangsched.replay.job_level.jobs import Job, in_queue_order, take_jobs
 from gangsched.replay.job_level.outputs import Decisions, JobPods
 from gangsched.replay.job_level.queues import FairScheduler, Queues
@@ -50,6 +52,7 @@ class JobPlayer:
         framework, nodes = core.profiles[trace.scheduler], core.node_infos()
         self._trace, self._until, self._log = trace, until, log
         self._names, self._capacities = [node.name for node in nodes], [node.allocatable for node in nodes]
+        self._nodes = [info.node for info in nodes]
         self._jobs = take_jobs(trace, Shapes(framework, nodes), inf if until is None else until)
         self.queues = Queues(engine.share_watch().accounts, self._jobs) if shares else None
         self._declared = {None, *core.queues}
@@ -84,6 +87,9 @@ class JobPlayer:
         if self._log is not None:
             self._log.close()
         return self._records(now, complaints)
+
+    def history(self, records: Records) -> History:
+        return history_of(self._jobs, self._nodes, records.end, backfills=bool(self._backfill))
 
     def _instant(self, now: int, progress: Progress) -> None:
         scheduler, coming, departures, queues = self._scheduler, self._coming, self._scheduler.departures, self.queues

@@ -1,0 +1,49 @@
+"""The ``History`` of a job-level replay, from which its causes are found."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from functools import cache
+from typing import cast
+
+from gangsched.replay.causes import model
+from gangsched.replay.causes.model import ALWAYS, Cause, History, NodeChange, Stay, Wait
+from gangsched.replay.job_level.jobs import Job
+from gangsched.replay.job_level.shapes import Nodes, PodKind, Shape
+from gangsched_framework.backfill import Need, Request
+from gangsched_framework.gpus import GPU
+from gangsched_framework.objects import Node, PodSpec
+from gangsched_framework.resources import CPU, MEMORY, PODS
+
+_NO_SPEC = PodSpec()
+"""On this path a need's ``node_rules`` are its nodes, so nothing reads its spec."""
+
+
+def history_of(jobs: Sequence[Job], nodes: Sequence[Node], end: int, *, backfills: bool) -> History:
+    @cache
+    def request_of(kind: PodKind) -> Request:
+        amounts = (CPU, kind.cpu), (MEMORY, kind.memory), (GPU, kind.gpus), (PODS, 1)
+        return tuple(each for each in amounts if each[1])
+
+    @cache
+    def lacked_by(shape: Shape) -> model.Shape:
+        counts = Counter(shape.kinds).items()
+        return model.Shape(tuple(Need(request_of(kind), n, kind.nodes, _NO_SPEC, kind.most == 1) for kind, n in counts))
+
+    def accepts(need: Need) -> list[bool]:
+        return [bool(cast(Nodes, need.node_rules) >> row & 1) for row in range(len(nodes))]
+
+    # Without backfill, a job is tried whenever room is freed. If it fits and waits, the nodes that its first pods got
+    # left a later pod none.
+    hold = ALWAYS[Cause.ORDER if backfills else Cause.FRAGMENTATION]
+    stays, waits = [], []
+    for job in jobs:
+        start = end if job.placed is None else job.placed
+        if job.created < start:
+            waits.append(Wait(job.created, start, lacked_by(job.shape), hold, job, after_eviction=False))
+        left = end if job.finished is None else job.finished
+        for row, kind in zip(job.nodes, job.shape.kinds, strict=False):
+            stays.append(Stay(start, left, nodes[row].name, request_of(kind)))
+    changes = [NodeChange(0, node.name, row) for row, node in enumerate(nodes)]
+    return History(end=end, nodes=nodes, node_changes=changes, stays=stays, waits=waits, accepts=accepts)
