@@ -23,6 +23,14 @@ INSTANCE = "_gangsched_instance"
 """The attribute under which a class from ``class_of_instance`` holds the user's object, in a tuple."""
 
 
+class KindPlugin:
+    """The base of ``gangsched.kinds.WorkloadKind``. Such a plugin serves the host, and no extension point."""
+
+
+def is_kind_plugin(plugin: object) -> bool:
+    return isinstance(plugin, KindPlugin) or (isinstance(plugin, type) and issubclass(plugin, KindPlugin))
+
+
 class _Classes(UserDict[str, Any]):
     """Classes by name. An entry may be ``"module:Class"``, which is imported when it is first read."""
 
@@ -47,6 +55,8 @@ class Registry:
         """The plugins added by ``supply``, in order."""
         self.session_plugins = _Classes()
         """The in-tree Volcano plugins. A registered class with ``on_session_open`` replaces the one of its name."""
+        self.kind_plugins: list[Any] = []
+        """The workload kinds, as classes or instances: the installed ones, then those that a user passes."""
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
 
@@ -110,7 +120,10 @@ class Registry:
                 raise ConfigurationError(
                     f'plugin "{point.name}" cannot be loaded from {point.value}: {reason}'
                 ) from None
-            self.register(point.name, cls)
+            if is_kind_plugin(cls):
+                self.kind_plugins.append(cls)
+            else:
+                self.register(point.name, cls)
 
     def __contains__(self, name: str) -> bool:
         return name in self._classes

@@ -36,6 +36,7 @@ from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.decoder_state import export_context, restore_context
+from gangsched.manifests.workloads.user_kinds import full_name, require_kinds, workload_kinds
 from gangsched.why.explain import Explanation, explain
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, is_timedelta, one_of, whole
@@ -64,7 +65,7 @@ class Engine:
       mapping, a list with one of each, or a ``SchedulerConfig``. None gives the default.
     - ``policy``: a preset such as ``fifo``. ``retry``: ``backoff`` or ``on-release``.
     - ``plugins``: classes, instances or ``file.py:Class``. Each runs at every extension point that it serves, unless
-      ``config`` enables it.
+      ``config`` enables it. A ``WorkloadKind`` adds a kind of workload.
     - ``feature_gates``, ``node_order`` and ``group_scheduling`` (such as ``{"childOrder": "smallest"}``) override the
       configuration.
     - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
@@ -124,7 +125,7 @@ class Engine:
         self.host = Host(self.core)
         bindings = self.host.bindings = Bindings()
         self.core.world.on_pod_left.append(bindings.drop)
-        self.decoder = Decoder()
+        self.decoder = Decoder(kinds=workload_kinds(registry.kind_plugins))
         self.decoder.heed_gates(self.gates)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
         self.api_server.kueue_config, self.api_server.queues_in_kueue = config.kueue, config.queues_in_kueue
@@ -435,6 +436,7 @@ class Engine:
         registry = plugin_registry(sources)
         with read_checkpoint(path) as state:
             require_same_plugins(state["config"], registry)
+            require_kinds(state.get("kinds", ()), workload_kinds(registry.kind_plugins))
             engine = cls.__new__(cls)
             engine._restore(state, sources, registry)
             return engine
@@ -466,6 +468,7 @@ class Engine:
         return {
             "config": self.config,
             "settings": self._settings,
+            "kinds": [full_name(kind) for kind in self.api_server.workloads.users_kinds()],
             "core": self.core.export_state(),
             "host": self.host.export_state(),
             "workloads": self.api_server.workloads.export_state(),
@@ -481,7 +484,7 @@ class Engine:
         self.host.restore_state(state["host"])
         self.api_server.workloads.restore_state(state.get("workloads"))
         self.lifecycle.restore_state(state.get("lifecycle"))
-        restore_context(self.decoder.context, state["decoder"])
+        restore_context(self.decoder.context, state["decoder"], self.api_server.workloads.applied)
         self.api_server.restore_controllers(state)
 
     # --- views --------------------------------------------------------------------------------------------------------

@@ -12,8 +12,8 @@ from gangsched.builder.reading import LimitedDecoder, warnings_of
 from gangsched.builder.scenario import Entry, decode, last_stage
 from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched.manifests.expansion import Identity, identity_of
-from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched_framework.errors import InputError
 from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject
@@ -130,5 +130,4 @@ class Simulation(Engine):
 
 
 def _is_kept_as_manifest(entry: Entry) -> bool:
-    manifest = entry.manifest
-    return (manifest.get("apiVersion"), manifest.get("kind")) in WORKLOAD_KINDS or is_of_kueue(manifest)
+    return BUILT_IN.expands(entry.manifest) or is_of_kueue(entry.manifest)

@@ -74,7 +74,7 @@ _ENTITY = _keys("group", params=_QUEUEING, members=[_QUEUED_POD], **_QUEUED_POD)
 _PLUGINS = [_keys("state attributes")]
 
 STATE = _keys(
-    "config settings",
+    "config settings kinds",
     core=_keys(
         "time cycles skipped_retries next_start outbox",
         queue=_keys("arrivals", entities=[(_ENTITY, None, None)], incomplete=[(None, _QUEUED_POD)]),
@@ -129,7 +129,7 @@ STATE = _keys(
     decoder=_keys(
         "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "
         "max_pods skipped_workloads claim_kinds has_cluster_pods from_server may_be_newer warned_of_object "
-        "not_heeded implied_classes warned group_apis created numbered facts"
+        "not_heeded implied_classes warned group_apis created numbered facts holds"
     ),
 )
 """The keys of the stored state.

@@ -77,7 +77,9 @@ class ClusterOptions:
             from gangsched.live.snapshot import snapshot
 
             client = connect(self.kubeconfig, self.kube_context)
-            cluster = snapshot(client, Inspector(engine.core).profiles, print_note, self.namespace)
+            cluster = snapshot(
+                client, Inspector(engine.core).profiles, print_note, self.namespace, engine.decoder.context.kinds
+            )
             self.namespace = cluster.namespace
             if not partial:
                 cluster.require_nodes()

@@ -13,7 +13,7 @@ from types import ModuleType
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line, unreadable
-from gangsched_framework.registry import Registry, class_of_instance
+from gangsched_framework.registry import Registry, class_of_instance, is_kind_plugin
 from gangsched_plugins.default_registry import default_registry
 
 PluginSource = object
@@ -26,7 +26,10 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
     registry.load_entry_points()
     for source in plugin_sources(plugins):
         plugin = _load_class(source) if isinstance(source, str) else source
-        registry.supply(plugin if isinstance(plugin, type) else class_of_instance(plugin))
+        if is_kind_plugin(plugin):
+            registry.kind_plugins.append(plugin)
+        else:
+            registry.supply(plugin if isinstance(plugin, type) else class_of_instance(plugin))
     return registry
 
 

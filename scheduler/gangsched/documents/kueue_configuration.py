@@ -79,7 +79,7 @@ def read_kueue_configuration(document: Mapping[str, Any]) -> KueueConfig:
         backoff_base=_value(document, f"{requeuing}.backoffBaseSeconds", int, default=60) * SECOND,
         backoff_max=_value(document, f"{requeuing}.backoffMaxSeconds", int, default=3600) * SECOND,
         excluded_prefixes=tuple(map(str, _value(document, "resources.excludeResourcePrefixes", list, default=()))),
-        frameworks=tuple(map(str, _value(document, "integrations.frameworks", list, default=()))),
+        frameworks=_frameworks(document),
         not_modelled=tuple(path for path in _NOT_MODELLED if _value(document, path, object)),
     )
 
@@ -116,3 +116,12 @@ def _value(document: Mapping[str, Any], path: str, kind: type, default: object =
     if kind is int and value < 0:
         raise found(describe(value), "at least 0", *steps)
     return value
+
+
+def _frameworks(document: Mapping[str, Any]) -> tuple[str, ...]:
+    """The integrations, as ``GROUP/kind``. An external one is written ``Kind.VERSION.GROUP``. Empty means all."""
+    own = tuple(map(str, _value(document, "integrations.frameworks", list, default=())))
+    external = (
+        str(each).split(".", 2) for each in _value(document, "integrations.externalFrameworks", list, default=())
+    )
+    return (*own, *(f"{parts[-1]}/{parts[0].lower()}" for parts in external)) if own else ()

@@ -9,8 +9,10 @@ from itertools import count
 from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.default import Host
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import ORDERED, SUSPENDED, SUSPENDED_BY_USER, Facts, has_server_uid, workload_key
+from gangsched.manifests.facts import Facts, has_server_uid, workload_key
+from gangsched.manifests.holds import Suspension
 from gangsched.manifests.limit_range import limit_violations
+from gangsched.manifests.workloads.stateful_set import StatefulSet
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
 from gangsched_framework.job_rules import is_created_on_admission
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, ResourceQuota, SelectorOwner
@@ -50,8 +52,7 @@ class Admission:
         """A cache for each OrderedReady StatefulSet: all its pods below this ordinal are ready."""
 
     def rules(self) -> Rules:
-        facts = Facts(self._context.facts)
-        return Rules(self.held, self._host, facts, self._ready_below, self.gates, self.is_exempt)
+        return Rules(self.held, self._host, self._context, self._ready_below, self.gates, self.is_exempt)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
         """The core's copy of the object, or the held pod of its name."""
@@ -63,8 +64,8 @@ class Admission:
 
     def is_suspended(self, pod: Pod) -> bool:
         """Whether the user has suspended the pod's workload. Such a pod is in no gate, and is no demand."""
-        holds = Facts(self._context.facts).holds
-        return bool(holds) and holds.get(workload_key(pod)) == SUSPENDED_BY_USER
+        holds = self._context.holds
+        return bool(holds.suspended) and holds.is_suspended_by_user(workload_key(pod))
 
     def takes(self, pod: Pod) -> bool:
         """Hold a new pod if any rule may apply to it, and return whether it is held.
@@ -73,8 +74,8 @@ class Admission:
         """
         if self._ready_below:
             self._ready_below.pop(pod.key.rpartition("-")[0], None)
-        quotas = self._core.world.resource_quotas
-        if not (self.held or quotas or self._context.facts or self.gates or pod.scheduler_name == VOLCANO):
+        quotas, context = self._core.world.resource_quotas, self._context
+        if not (self.held or quotas or context.facts or context.holds or self.gates or pod.scheduler_name == VOLCANO):
             return False
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
             self.drop(pod.key)
@@ -156,7 +157,7 @@ class Admission:
         self.retry_refused()
         if isinstance(obj, Pod | PodGroup):
             self.wake(obj.key)
-        elif isinstance(obj, SelectorOwner) and obj.kind == "StatefulSet":  # its podManagementPolicy may have changed
+        elif isinstance(obj, SelectorOwner) and obj.kind == StatefulSet.kind:  # its podManagementPolicy may differ
             self.retry_all()
 
     def release(self) -> None:
@@ -193,14 +194,15 @@ class Rules:
         self,
         held: Mapping[str, Pod],
         host: Host,
-        facts: Facts,
+        context: Context,
         ready_below: dict[str, int],
         gates: Sequence[Gate],
         is_exempt: Callable[[Pod], bool] | None,
     ) -> None:
         self._gates, self._is_exempt = gates, is_exempt
         self._ready_below = ready_below
-        self._held, self._core, self._facts = held, host.core, facts
+        self._held, self._core, self._facts = held, host.core, Facts(context.facts)
+        self._holds = context.holds
         self._has_controllers = host.controllers.enabled
         self._quotas = host.core.world.resource_quotas
         self._claims = host.core.world.store.lister(PersistentVolumeClaim)
@@ -250,8 +252,8 @@ class Rules:
         return self._of_limit_range(pod) or self._of_quota(pod)
 
     def _of_workload(self, pod: Pod) -> Obstacle | None:
-        hold = self._facts.holds.get(workload_key(pod))
-        if hold == SUSPENDED_BY_USER or (hold == SUSPENDED and not any(gate.has_resumed(pod) for gate in self._gates)):
+        suspension = self._holds.suspended.get(workload_key(pod))
+        if suspension is Suspension.BY_USER or (suspension and not any(gate.has_resumed(pod) for gate in self._gates)):
             return Obstacle("suspended", "its workload is suspended")
         for gate in self._gates:
             if obstacle := gate.obstacle(pod):
@@ -262,7 +264,7 @@ class Rules:
 
     def _of_order(self, pod: Pod) -> Obstacle | None:
         """An OrderedReady StatefulSet creates a pod when all before it are ready. A bound pod counts as ready."""
-        if not self._has_controllers or self._facts.holds.get(workload_key(pod)) != ORDERED:
+        if not self._has_controllers or workload_key(pod) not in self._holds.ordered:
             return None
         stem, _, ordinal = pod.key.rpartition("-")
         before = self._unready_before(stem, int(ordinal)) if ordinal.isdecimal() else None

@@ -26,20 +26,19 @@ from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.lookup import Found, find, find_of_kueue, suggestion, with_dependents
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions
-from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
+from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.host.rollout import Plan
 from gangsched.host.sources import Source as Source
 from gangsched.host.sources import flat, form_of, read_sources
 from gangsched.host.suspensions import Suspensions
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.manifests import Decoder
-from gangsched.manifests.expansion import Earlier, Expansion, Expansions, expansion_key_of, identity_of
-from gangsched.manifests.facts import Facts, has_server_uid, key_of_manifest
+from gangsched.manifests.expansion import Earlier, Expansion, Expansions, identity_of
+from gangsched.manifests.facts import Facts, has_server_uid, key_of_manifest, workload_key
 from gangsched.manifests.kueue import store as kueue_store
 from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
-from gangsched.manifests.uncreated import is_suspended
 from gangsched.manifests.workloads.job.pods import has_later_completions
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PriorityClass, ResourceQuota
@@ -284,7 +283,7 @@ class ApiServer:
 
     def register(self, manifest: Mapping[str, Any]) -> None:
         """Take a new workload whose pods the caller creates. Kueue reads its labels, and evictions follow its rules."""
-        key = expansion_key_of(manifest)
+        key = key_of_manifest(manifest)
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
         Facts(self._decoder.context.facts).keep(manifest)
@@ -308,7 +307,7 @@ class ApiServer:
             self.delete(deleted)
             self.apply(put)
             pods = (obj for obj in deleted if isinstance(obj, Pod) and obj.workload and not belongs_to_node(obj))
-            for key, pod in {expansion_key(pod): pod for pod in pods}.items():
+            for key, pod in {workload_key(pod): pod for pod in pods}.items():
                 if not self.jobs.by_workload().pods(self.jobs.workload_name_of(pod)):
                     self._forget_workload(key)
 
@@ -316,13 +315,12 @@ class ApiServer:
         self.admission.start_over()
 
     def _record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
-        observe(self._decoder.context, manifest, workload=True)
-        facts = Facts(self._decoder.context.facts)
-        if facts.is_suspended(key_of_manifest(manifest)) and not is_suspended(manifest):
-            facts.note_hold(key_of_manifest(manifest), "")
-        key = expansion_key_of(manifest)
+        context, key = self._decoder.context, key_of_manifest(manifest)
+        observe(context, manifest, workload=True)
+        if not context.kinds.is_suspended(manifest):
+            context.holds.suspended.pop(key, None)
         if (old := self.workloads.applied.get(key)) is not None and not is_from_server(manifest):
-            own = (obj for obj in objects if isinstance(obj, Pod | Group) and expansion_key(obj) == key)
+            own = (obj for obj in objects if isinstance(obj, Pod | Group) and workload_key(obj) == key)
             latest = {identity_of(obj): obj for obj in (*old.objects, *own)}
             self.workloads.applied[key] = evolve(old, manifest=manifest, objects=tuple(latest.values()))
             for observer in self.lifecycle.observers:
@@ -380,7 +378,7 @@ class ApiServer:
             self.lifecycle.delete(obj)
         for key in keys:
             self._forget_workload(key)
-            self._decoder.context.forget_object(key.removeprefix("Volcano"))
+            self._decoder.context.forget_object(key)
         self.update_kueue()
         self._end_request()
 
@@ -475,7 +473,7 @@ class ApiServer:
 
     def _start_next_completion(self, key: str) -> None:
         job = self.workloads.applied.get(key)
-        if job and job.manifest and job.kind in ("Job", "JobSet") and has_later_completions(job.manifest):
+        if job and job.manifest and has_later_completions(job.manifest.get("spec")):
             try:
                 with self.applying() as batch:
                     batch.add(self._decoder.decode(job.manifest, now=self._core.now))

@@ -137,7 +137,7 @@ def pinned(pod: Pod, node_name: str) -> Pod:
 
 
 def _name_of(owner: SelectorOwner) -> str:
-    return f"daemonset/{owner.namespace}/{owner.name}"
+    return f"{owner.kind.lower()}/{owner.namespace}/{owner.name}"
 
 
 def _may_stay(template: Pod, node: Node) -> bool:

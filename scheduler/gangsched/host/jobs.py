@@ -11,7 +11,11 @@ from itertools import chain, count
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.controller import Gate, GateQueue
-from gangsched.host.owners import expansion_key, node_of_daemon, top_owner_key
+from gangsched.host.owners import node_of_daemon, top_owner_key
+from gangsched.manifests.facts import workload_key
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.keys import VOLCANO_JOB
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -25,7 +29,7 @@ def state_of(bound: int, pods: int) -> str:
 
 def workload_name(obj: Pod | Group) -> str:
     """``kind/namespace/name`` of the object's workload, or '' if it has none."""
-    return expansion_key(obj).lower().replace("volcanojob/", "vcjob/", 1)
+    return workload_key(obj).replace(f"{VOLCANO_JOB}/", "vcjob/", 1).lower()
 
 
 class JobIndex:
@@ -34,8 +38,10 @@ class JobIndex:
     ``held`` are the pods that admission holds, and ``gates`` are admission's gates.
     """
 
-    def __init__(self, core: Scheduler, held: Mapping[str, Pod], gates: Sequence[Gate] = ()) -> None:
-        self.core, self.held, self.gates = core, held, gates
+    def __init__(
+        self, core: Scheduler, held: Mapping[str, Pod], gates: Sequence[Gate] = (), kinds: WorkloadKinds = BUILT_IN
+    ) -> None:
+        self.core, self.held, self.gates, self.kinds = core, held, gates, kinds
         self._world, self._forest = core.world, core.world.forest
         self._groupings: dict[str, Grouping] = {}
         self._arrival: dict[str, int] = {}

@@ -47,7 +47,7 @@ class Lifecycle:
         self._host, self._core, self._decoder, self._settle = host, host.core, decoder, settle
         self._forest = host.core.world.forest
         self.admission = Admission(host, decoder.context)
-        self.jobs = JobIndex(host.core, self.admission.held, self.admission.gates)
+        self.jobs = JobIndex(host.core, self.admission.held, self.admission.gates, decoder.context.kinds)
         self.workloads = Workloads(host.core, self.admission, decoder.context)
         self.victims = Victims(self.jobs, self.workloads)
         self.clock = Clock(host.core)

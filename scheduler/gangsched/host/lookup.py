@@ -8,17 +8,15 @@ from typing import get_args
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.names import VOLCANO_JOB, Name, allows_kind, means, names_of, readings
-from gangsched.host.owners import expansion_key
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.expansion import Expansion, identity_of
-from gangsched.manifests.kinds import KINDS
+from gangsched.manifests.facts import workload_key
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, ClusterObject, EntityKey, Group, Pod
 
-_WORKLOADS = tuple(dict.fromkeys(kind.shape for kind in KINDS if kind.expand))
 _STORED = {kind.__name__.lower(): kind for kind in get_args(VolumeObject | DeviceObject)}
 
 
@@ -32,13 +30,14 @@ def find(
 
     ``namespace`` applies if ``text`` names none. None means ``default``, or else any other.
     """
-    adopted = cache(workloads.adopted)
+    adopted, text = cache(workloads.adopted), workloads.kinds.spelt_out(text)
+    expanded = tuple(kind.name for kind in workloads.kinds if kind.is_expanded)
 
     def search(namespaces: Sequence[str]) -> list[Found]:
         names = _in_namespaces(text, namespaces)
-        if found := list(_matches(core, workloads.applied, _WORKLOADS, held, names)):
+        if found := list(_matches(core, workloads.applied, expanded, held, names)):
             return found
-        kinds = dict.fromkeys((*_WORKLOADS, *(each.kind for each in adopted().values())))  # a dump has any owner
+        kinds = dict.fromkeys((*expanded, *(each.kind for each in adopted().values())))  # a dump has any owner
         return list(_matches(core, adopted(), tuple(kinds), held, names))
 
     found = search([namespace or "default"]) or _by_name_alone(core, held, text, namespace or "default")
@@ -55,7 +54,7 @@ def _outermost(core: Scheduler, found: list[Found], text: str) -> Found | None:
     owners = {each.key for each in found if isinstance(each, Expansion)}
     groups = {each.key for each in found if isinstance(each, Group) and len(core.world.forest.pods(each.key)) == 1}
     # A workload often shares its name with its group, and a group with its only pod. The outermost one wins.
-    found = [each for each in found if not (isinstance(each, Pod | Group) and expansion_key(each) in owners)]
+    found = [each for each in found if not (isinstance(each, Pod | Group) and workload_key(each) in owners)]
     found = [each for each in found if not (isinstance(each, Pod) and each.group_key in groups)]
     if len(found) > 1:
         names = (

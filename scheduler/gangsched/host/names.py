@@ -6,29 +6,23 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from gangsched.documents.columns import listed
+from gangsched.manifests.workloads import keys
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.cron_job import CRON_JOB, CRON_JOB_SHORT_NAME
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import Group, Pod
 
-VOLCANO_JOB = "volcanojob"
+VOLCANO_JOB = keys.VOLCANO_JOB.lower()
 """The kind name that we use for Volcano's Job. Its real kind is ``Job``, as in batch/v1."""
 
 _SHORT_NAMES = {
+    **{short: kind.name.lower() for kind in BUILT_IN for short in kind.short_names},
+    CRON_JOB_SHORT_NAME: CRON_JOB.lower(),
     "po": "pod",
     "no": "node",
     "pg": "podgroup",
     "cpg": "compositepodgroup",
-    "deploy": "deployment",
-    "rs": "replicaset",
-    "sts": "statefulset",
-    "lws": "leaderworkerset",
     "quota": "resourcequota",
-    "sparkapp": "sparkapplication",
-    "vcjob": VOLCANO_JOB,
-    "vj": VOLCANO_JOB,
-    "volcanojobs": VOLCANO_JOB,
-    "cj": "cronjob",
-    "ds": "daemonset",
-    "rc": "replicationcontroller",
     "ns": "namespace",
     "svc": "service",
     "pdb": "poddisruptionbudget",
@@ -70,7 +64,7 @@ def readings(text: str) -> list[Name]:
 
 def _kind(word: str) -> str:
     """Drops the API group, as in ``jobs.batch``, and expands a short name."""
-    if word.lower().endswith(".batch.volcano.sh"):
+    if word.lower().endswith(f".{keys.VOLCANO_JOB_GROUP}"):
         return VOLCANO_JOB
     kind = word.lower().partition(".")[0]
     return _SHORT_NAMES.get(kind, kind)

@@ -4,49 +4,28 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.manifests.groups import VOLCANO_API
-from gangsched.manifests.workloads.deployment import HASH_LABEL
-from gangsched_framework.job_rules import VOLCANO_JOB_NAME
+from gangsched.manifests.facts import workload_key
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.cron_job import is_of_cron_job
+from gangsched.manifests.workloads.daemon_set import NODE_OWNERS, DaemonSet
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
-_PARENT_LABELS = {
-    "Job": ("JobSet", "jobset.sigs.k8s.io/jobset-name"),
-    "StatefulSet": ("LeaderWorkerSet", "leaderworkerset.sigs.k8s.io/name"),
-}
-
-
-def expansion_key(obj: Pod | Group) -> str:
-    """The ``Expansion.key`` of the object's workload, or ''."""
-    if obj.workload is None:
-        return ""
-    kind, name = obj.workload
-    if kind == "Job" and _is_of_volcano_job(obj, name):
-        kind = "VolcanoJob"
-    return f"{kind}/{obj.namespace}/{name}"
-
-
-def _is_of_volcano_job(obj: Pod | Group, job: str) -> bool:
-    """Volcano names the group of its own Job ``JOB-UID``, and that of a batch Job ``podgroup-UID``."""
-    if isinstance(obj, Pod):
-        return VOLCANO_JOB_NAME in obj.labels
-    return bool(obj.min_task_member) or (obj.api_group == VOLCANO_API and obj.name.startswith(f"{job}-"))
+_PARENTS = {kind.child_kind: kind for kind in BUILT_IN if kind.child_kind}
 
 
 def owner_keys(obj: ClusterObject) -> list[str]:
     """The keys of the workloads that own the object.
 
-    These are its ``expansion_key``, the parent workload if a label names one, and for a CronJob's pod its Job. Labels
+    These are its ``workload_key``, the parent workload if a label names one, and for a CronJob's pod its Job. Labels
     are used because a dump often lacks the owner in between.
     """
     if not isinstance(obj, Pod | Group) or obj.workload is None:
         return []
     kind, name = obj.workload
-    parent_kind, label = _PARENT_LABELS.get(kind, ("", ""))
-    parent = obj.labels.get(label)
-    if kind == "ReplicaSet" and name.rpartition("-")[2] == obj.labels.get(HASH_LABEL):
-        parent_kind, parent = "Deployment", name.rpartition("-")[0]
-    keys = [expansion_key(obj), *([f"{parent_kind}/{obj.namespace}/{parent}"] if parent else [])]
-    if kind == "CronJob" and isinstance(obj, Pod) and obj.owner:
+    keys = [workload_key(obj)]
+    if (parent := _PARENTS.get(kind)) is not None and (parent_name := parent.parent_name(obj, name)):
+        keys.append(f"{parent.name}/{obj.namespace}/{parent_name}")
+    if is_of_cron_job(obj) and isinstance(obj, Pod) and obj.owner:
         keys.append(f"{obj.owner[0]}/{obj.namespace}/{obj.owner[1]}")
     return keys
 
@@ -66,12 +45,12 @@ def top_owner_key(pod: Pod) -> str:
 
 def belongs_to_node(pod: Pod) -> bool:
     """A DaemonSet's pod, or the mirror of a static pod: it neither ends nor moves."""
-    return pod.owner is not None and pod.owner[0] in ("DaemonSet", "Node")
+    return pod.owner is not None and pod.owner[0] in NODE_OWNERS
 
 
 def node_of_daemon(pod: Pod) -> str:
     """The node that a DaemonSet's pod is bound or tied to. Any other pod gives ''."""
-    if pod.workload is None or pod.workload[0] != "DaemonSet":
+    if pod.workload is None or pod.workload[0] != DaemonSet.kind:
         return ""
     if pod.node_name or pod.spec.node_affinity is None:
         return pod.node_name

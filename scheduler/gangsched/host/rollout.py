@@ -9,14 +9,10 @@ from attrs import Factory, astuple, define, evolve
 from gangsched.documents.errors import invalid
 from gangsched.host.updates import merged
 from gangsched.manifests.expansion import Expansion, Identity, identity_of
-from gangsched.manifests.facts import dig
+from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 
-_ROLLED_OUT = ("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "SparkApplication")
-"""The kinds whose pods are replaced when the template changes."""
-_IMMUTABLE = ("Job", "JobSet", "VolcanoJob", "TrainJob")
-"""The kinds for which the API server or a webhook rejects a new template. Other kinds use it for new pods only."""
 _COUNTS = ("replicas", "maxReplicas", "parallelism", "completions", "minAvailable", "minCount", "numNodes", "instances")
 """The fields that scale a workload."""
 
@@ -47,6 +43,7 @@ class Rollout:
 
     def __init__(
         self,
+        kind: WorkloadKind,
         old: Expansion,
         new: Expansion,
         existing: Iterable[ClusterObject],
@@ -56,11 +53,13 @@ class Rollout:
         *,
         is_suspended: bool = False,
     ) -> None:
-        self._is_suspended = is_suspended
+        self._kind, self._is_suspended = kind, is_suspended
+        self._is_immutable, self._rolls_out = kind.new_template == "is refused", kind.rolls_out(new.manifest)
         self._old, self._new, self._held, self._plan = old, new, held, plan
         self._before = {identity_of(obj): obj for obj in old.objects}
         self._wanted = {identity_of(obj): obj for obj in new.objects}
         self._existing = {identity_of(obj): obj for obj in existing}
+        self._has_succeeded = bool(done)
         self._done = self._not_to_create(done)
         self._deleted: list[ClusterObject] = []
         # Compare the manifests to see whether only the counts changed. The pods may differ even then, if a default
@@ -72,8 +71,8 @@ class Rollout:
     def add_to_plan(self) -> None:
         """Raises InputError for an update that a cluster would refuse."""
         old, new = self._old, self._new
-        if new.kind == "Job" and old.manifest and _completion_mode(old) != _completion_mode(new):
-            raise invalid("its completionMode cannot change; delete it and apply it again", label=new.key)
+        if old.manifest and new.manifest and (name := self._kind.immutable_field(old.manifest, new.manifest)):
+            raise invalid(f"its {name} cannot change; delete it and apply it again", label=new.key)
         self._keep_joined_groups()
         self._deleted += [obj for identity, obj in self._existing.items() if identity not in self._wanted]
         for identity, obj in list(self._wanted.items()):
@@ -81,7 +80,7 @@ class Rollout:
                 self._update_pod(was, obj)
             elif isinstance(obj, PodGroup) and identity in self._before and identity in self._existing:
                 self._update_group(obj)
-        if self._done:
+        if self._has_succeeded:
             self._leave_out_finished()
         self._warn_of_replaced_dump()
         self._plan.deleted += self._deleted
@@ -90,18 +89,14 @@ class Rollout:
         self._plan.records[new.key] = evolve(record, manifest=old.manifest) if self._is_stuck else record
 
     def _not_to_create(self, done: Collection[str]) -> set[str]:
-        """The names of the pods not to create: those that succeeded, and all new ones of a Job without completions.
-
-        Such a Job creates no more pods after its first success (manageJob).
-        """
-        new = self._new
-        if done and new.kind == "Job" and dig(new.manifest, "spec", "completions") is None:
-            return {*done, *(pod.name for pod in new.pods if identity_of(pod) not in self._existing)}
-        return set(done)
+        """The names of the wanted pods that have succeeded, and of all new ones if one success ends the job."""
+        pods = self._new.pods
+        stops = bool(done) and self._kind.stops_at_first_success(self._new.manifest)
+        return {pod.name for pod in pods if pod.name in done or (stops and identity_of(pod) not in self._existing)}
 
     def _pod_that_blocks(self) -> Pod | None:
         """The unschedulable pod that blocks the rollout of an OrderedReady StatefulSet, or None."""
-        if self._new.kind != "StatefulSet" or dig(self._new.manifest, "spec", "podManagementPolicy") == "Parallel":
+        if not self._kind.creates_in_order(self._new.manifest):
             return None
         for wanted in self._new.pods:
             pod = self._existing.get(identity_of(wanted))
@@ -137,7 +132,7 @@ class Rollout:
             self._deleted.append(current)
             return
         has_manifest = self._old.manifest is not None
-        if self._new.kind in _IMMUTABLE and has_manifest and _metadata(was) != _metadata(wanted):
+        if self._is_immutable and has_manifest and _metadata(was) != _metadata(wanted):
             self._plan.kept[identity] = wanted
             return
         self._plan.kept[identity] = None
@@ -155,21 +150,21 @@ class Rollout:
         new = self._new
         if not self._template_differs(was, wanted):
             return False
-        if new.kind in _IMMUTABLE:
+        if self._is_immutable:
             raise invalid("its pod template cannot change; delete it and apply it again", label=new.key)
-        if not _rolls_out(new):
+        if not self._rolls_out:
             self._plan.warnings.append(f"{new.key}: only new pods get the new template; delete it first to replace all")
             return False
-        return not _below_partition(new, wanted)
+        return not self._kind.keeps_old_template(new.manifest, wanted)
 
     def _template_differs(self, was: Pod, wanted: Pod) -> bool:
         if self._old.manifest is not None:
-            relabelled = self._new.kind not in _IMMUTABLE and _metadata(was) != _metadata(wanted)
+            relabelled = not self._is_immutable and _metadata(was) != _metadata(wanted)
             return relabelled or not same_template(was, wanted)
         # Admission has changed the pods of a dump, so only some of their fields can be compared with the template.
         if was.incoming != wanted.incoming:
             return True
-        if not _rolls_out(self._new):
+        if not self._rolls_out:
             return False
         if was.node_name:
             return _placement(was) != _placement(wanted)
@@ -178,7 +173,7 @@ class Rollout:
     def _update_group(self, wanted: PodGroup) -> None:
         identity = identity_of(wanted)
         current = self._existing[identity]
-        may_be_replaced = _rolls_out(self._new) or self._is_suspended or not self._old.pods or not self._new.pods
+        may_be_replaced = self._rolls_out or self._is_suspended or not self._old.pods or not self._new.pods
         if _group_fields(self._before[identity]) == _group_fields(wanted):
             self._plan.kept[identity] = None
         elif may_be_replaced and not _can_update(current, wanted):
@@ -198,29 +193,6 @@ class Rollout:
         if old.manifest is None and stopped > max(len(old.pods) - len(new.pods), 0):
             text = "its running pods differ in name, group or template, and are replaced"
             self._plan.warnings.append(f"{new.key}: {text}")
-
-
-def _completion_mode(job: Expansion) -> str:
-    return dig(job.manifest, "spec", "completionMode") or "NonIndexed"
-
-
-def _rolls_out(workload: Expansion) -> bool:
-    strategy = ((workload.manifest or {}).get("spec") or {}).get("updateStrategy")
-    return workload.kind in _ROLLED_OUT and not (isinstance(strategy, dict) and strategy.get("type") == "OnDelete")
-
-
-def _below_partition(workload: Expansion, pod: Pod) -> bool:
-    """A rolling update leaves the replicas below its ``partition`` as they are."""
-    spec = dig(workload.manifest, "spec")
-    if workload.kind == "StatefulSet":
-        partition = dig(spec, "updateStrategy", "rollingUpdate", "partition")
-        index = int(pod.labels["apps.kubernetes.io/pod-index"]) - (dig(spec, "ordinals", "start") or 0)
-    elif workload.kind == "LeaderWorkerSet":
-        partition = dig(spec, "rolloutStrategy", "rollingUpdateConfiguration", "partition")
-        index = int(pod.labels["leaderworkerset.sigs.k8s.io/group-index"])
-    else:
-        return False
-    return isinstance(partition, int) and index < partition
 
 
 def _without_counts(value: object) -> object:

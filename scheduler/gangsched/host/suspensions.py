@@ -11,7 +11,6 @@ from attrs import evolve
 from gangsched.host.controller import Controller
 from gangsched.host.requests import Requests
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import SUSPENDED_BY_USER, Facts
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Pod, PodGroup
 from gangsched_framework.saved_state import State
@@ -31,7 +30,7 @@ class Suspensions(Controller):
             self._applied[key] = None
 
     def _is_to_be_suspended(self, key: str) -> bool:
-        return Facts(self._context.facts).holds.get(key) == SUSPENDED_BY_USER
+        return self._context.holds.is_suspended_by_user(key)
 
     def reconcile(self) -> None:
         while self._applied:
@@ -68,4 +67,4 @@ class Suspensions(Controller):
         )
 
     def restore_state(self, state: State | None) -> None:
-        self._suspended.update(dict.fromkeys(filter(self._is_to_be_suspended, Facts(self._context.facts).holds)))
+        self._suspended.update(dict.fromkeys(filter(self._is_to_be_suspended, self._context.holds.suspended)))

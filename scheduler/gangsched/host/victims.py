@@ -14,6 +14,7 @@ from gangsched.host.owners import owner_chain, top_owner_key
 from gangsched.host.reactions import Reactions, caveat_line
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.facts import OF_DUMPED, stands_for_dumped
+from gangsched.manifests.workloads.daemon_set import is_daemon
 from gangsched.manifests.workloads.lost_pods import RETRIES, Reaction
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
@@ -210,8 +211,7 @@ class Victims:
             node_name="",
             status=PodStatus(),
         )
-        is_daemon = old.owner is not None and old.owner[0] == "DaemonSet"
-        return pinned(new, old.node_name) if is_daemon and old.node_name else new
+        return pinned(new, old.node_name) if is_daemon(old) and old.node_name else new
 
     def _next_uid(self, old: Pod) -> str:
         return f"Pod|{old.key}#restart-{self.count}{OF_DUMPED if stands_for_dumped(old) else ''}"

@@ -14,9 +14,9 @@ from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.jobs import JobIndex, state_of
-from gangsched.host.owners import expansion_key
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.expansion import Expansion
+from gangsched.manifests.facts import workload_key
 from gangsched_framework.objects import Group, Node, Pod, Queue
 from gangsched_framework.resources import Resources
 
@@ -150,7 +150,7 @@ class ClusterView:
 
     def workload_of(self, obj: Pod | Group) -> Expansion | None:
         """The applied workload that created a pod or group."""
-        return self._workloads.applied.get(expansion_key(obj))
+        return self._workloads.applied.get(workload_key(obj))
 
 
 def _drop_changed(views: dict[str, Any], changed: list[str] | None) -> None:

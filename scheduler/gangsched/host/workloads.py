@@ -9,19 +9,16 @@ from attrs import evolve
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
-from gangsched.host.owners import expansion_key, owner_keys
+from gangsched.host.owners import owner_keys
 from gangsched.host.rollout import Plan, Rollout
 from gangsched.manifests.context import Context
 from gangsched.manifests.expansion import Earlier, Expansion, identity_of
-from gangsched.manifests.facts import Facts, has_server_uid
+from gangsched.manifests.facts import Facts, has_server_uid, workload_key
+from gangsched.manifests.succeeded import Succeeded
+from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.saved_state import State
 
-_ENDLESS = (
-    *("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "RayCluster"),
-    *("ReplicaSet", "ReplicationController", "DaemonSet"),
-)
-"""The kinds that never finish, because they replace a pod that has succeeded."""
 _WHOLE_JOB = "*"
 """A marker in the set of a job's succeeded pod names. It means that the whole job has finished."""
 
@@ -33,7 +30,7 @@ class Workloads:
         self._core, self._admission, self._context = core, admission, context
         self.kinds = context.kinds
         self.applied: dict[str, Expansion] = {}
-        self._succeeded: dict[str, dict[str, None]] = {}
+        self._succeeded: dict[str, Succeeded] = {}
         self.suspended: dict[str, None] = {}
         """The applied workloads whose pods are stopped and held."""
         self.with_ended_pods: dict[str, None] = {}
@@ -41,14 +38,21 @@ class Workloads:
 
     def manifest(self, key: str) -> Mapping[str, Any] | None:
         """The manifest of the applied or dumped workload ``Kind/namespace/name``. Do not change it."""
-        known = self.applied.get(key) or self.applied.get(f"Volcano{key}")
+        known = self.applied.get(key)
         if known is not None and known.manifest:
             return known.manifest
-        return Facts(self._context.facts).manifest(key.removeprefix("Volcano"))
+        return Facts(self._context.facts).manifest(key)
+
+    def users_kinds(self) -> list[WorkloadKind]:
+        """The plugins' kinds of which there is an applied or dumped workload."""
+        if not self.kinds.of_users:
+            return []
+        applied, facts = {each.kind for each in self.applied.values()}, Facts(self._context.facts)
+        return [kind for kind in self.kinds.of_users if kind.name in applied or facts.keys(kind.name)]
 
     def is_listed(self, pod: Pod) -> bool:
         """Whether the input lists the pod itself, and no applied workload that creates it."""
-        return expansion_key(pod) not in self.applied
+        return workload_key(pod) not in self.applied
 
     def adopted(self) -> dict[str, Expansion]:
         """The workloads that are known only from a dump or from their pods and groups. This reads every pod."""
@@ -56,8 +60,8 @@ class Workloads:
         objects: list[Pod | Group] = [*world.forest.groups(), *world.pods.values(), *self._admission.held.values()]
         owned: dict[str, list[ClusterObject]] = {key: [] for key in self._succeeded}
         for owner in world.selector_owners.values():
-            if owner.kind == "DaemonSet":
-                owned[f"DaemonSet/{owner.namespace}/{owner.name}"] = [owner]
+            if not self.kinds.of_key(owner.kind).is_expanded:
+                owned[f"{owner.kind}/{owner.namespace}/{owner.name}"] = [owner]
         for obj in objects:
             for key in owner_keys(obj):
                 owned.setdefault(key, []).append(obj)
@@ -79,32 +83,38 @@ class Workloads:
         pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.creation_timestamp))
         group = self._core.world.forest.group
         dumped = {pod.name: pod for pod in pods if pod.group_key and has_server_uid(group(pod.group_key) or pod)}
-        return Earlier(workload, [pod.name for pod in pods], self._succeeded.get(workload.key, ()), dumped)
+        return Earlier(workload, [pod.name for pod in pods], self._done(workload.key), dumped)
+
+    def _done(self, key: str) -> Succeeded:
+        return self._succeeded[key] if key in self._succeeded else Succeeded()
+
+    def _record_of(self, key: str) -> Succeeded:
+        return self._succeeded.setdefault(key, self._done(key))
 
     def succeeded(self, pod: Pod) -> None:
         """Remember that the pod's work is done, so that applying its job again does not repeat it."""
         for key in owner_keys(pod):
-            if (key in self.applied or key in self._succeeded) and key.partition("/")[0] not in _ENDLESS:
-                self._succeeded.setdefault(key, {})[pod.name] = None
+            if (key in self.applied or key in self._succeeded) and not self.kinds.of_key(key).is_service:
+                self._record_of(key).add(pod.name)
                 self.with_ended_pods[key] = None
 
     def note_dump(self, workloads: Mapping[str, bool], pods: Iterable[Pod]) -> None:
         """Record the finished workloads and succeeded pods of a dump. ``workloads`` says whether each has finished."""
         for key, finished in workloads.items():
-            if key not in self.applied and key.partition("/")[0] not in _ENDLESS:
-                self._succeeded[key] = {_WHOLE_JOB: None} if finished else {}
+            if key not in self.applied and not self.kinds.of_key(key).is_service:
+                self._succeeded[key] = Succeeded([_WHOLE_JOB] if finished else [])
         for pod in pods:
             for key in owner_keys(pod):
-                if key.partition("/")[0] not in _ENDLESS:
-                    done = self._succeeded.setdefault(key, {})
+                if not self.kinds.of_key(key).is_service:
+                    done = self._record_of(key)
                     if pod.status.phase == "Succeeded":
-                        done[pod.name] = None
+                        done.add(pod.name)
 
     def finished(self, key: str) -> None:
         """Remember that the job is over, so that applying it again creates nothing."""
-        if key.partition("/")[0] not in _ENDLESS:
+        if not self.kinds.of_key(key).is_service:
             self.with_ended_pods.pop(key, None)
-            self._succeeded[key] = {_WHOLE_JOB: None}
+            self._succeeded[key] = Succeeded([_WHOLE_JOB])
             if key in self.applied:
                 self.applied[key] = evolve(self.applied[key], objects=())
 
@@ -121,15 +131,16 @@ class Workloads:
 
     def plan(self, old: Expansion, new: Expansion, plan: Plan) -> None:
         """Add the update of one workload to ``plan``. Changes nothing. Raises InputError for a forbidden update."""
-        done = self._succeeded.get(new.key, {})
+        done = self._done(new.key)
         if _WHOLE_JOB in done:
             plan.kept.update(dict.fromkeys(map(identity_of, new.objects)))
             plan.records[new.key] = old
             plan.warnings.append(f"{new.key}: it has finished; delete it first to run it again")
         else:
-            is_suspended = new.key in self.suspended or Facts(self._context.facts).is_suspended(new.key)
+            is_suspended = new.key in self.suspended or new.key in self._context.holds.suspended
             existing, held = self.existing(old.objects), self._admission.held
-            Rollout(old, new, existing, done, held, plan, is_suspended=is_suspended).add_to_plan()
+            kind = self.kinds.of_key(new.key)
+            Rollout(kind, old, new, existing, done, held, plan, is_suspended=is_suspended).add_to_plan()
 
     def clashes(self, new: Expansion, plan: Plan) -> Iterator[str]:
         """Warn about object names that another owner already uses.
@@ -141,7 +152,7 @@ class Workloads:
             now = self._admission.known(obj) if identity_of(obj) not in deleted else None
             if isinstance(now, Pod) or (isinstance(now, Group) and now.workload):
                 if set(owner_keys(now)).isdisjoint(owner_keys(obj)):
-                    owner = expansion_key(now) or "another manifest"
+                    owner = workload_key(now) or "another manifest"
                     yield f"{new.key}: it takes over {type(obj).__name__} {obj.name} from {owner}; rename one of them"
 
     def export_state(self) -> State:
@@ -149,13 +160,13 @@ class Workloads:
             "applied": self.applied.copy(),
             "held": self._admission.held.copy(),
             "first_pods": self._admission.first_pods.copy(),
-            "succeeded": {key: names.copy() for key, names in self._succeeded.items()},
+            "succeeded": {key: done.names.copy() for key, done in self._succeeded.items()},
         }
 
     def restore_state(self, state: State | None) -> None:
         """Restore the workloads. If a checkpoint has none, they are rebuilt from the owners of its pods."""
         self.applied.update(self.adopted() if state is None else state["applied"])
-        self._succeeded = {} if state is None else state["succeeded"]
+        self._succeeded = {} if state is None else {key: Succeeded(names) for key, names in state["succeeded"].items()}
         self._admission.restore((state or {}).get("held", {}), (state or {}).get("first_pods", {}))
 
 

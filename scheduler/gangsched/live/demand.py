@@ -14,6 +14,7 @@ from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.own_annotations import INTERRUPTED, RECORDED_WAIT
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.annotations import check_group, duration_of
 from gangsched.traces.events import Identity
@@ -33,7 +34,7 @@ _STATUS = {
     "Node": ("allocatable", "capacity", "images", "declaredFeatures"),
     "Queue": ("state",),
     **dict.fromkeys(("PodGroup", "CompositePodGroup", "ResourceClaim"), ()),
-    **dict.fromkeys(("Service", "ReplicationController", "ReplicaSet", "StatefulSet"), ()),
+    **dict.fromkeys(("Service", *BUILT_IN.selector_owners), ()),
 }
 """The status fields that are recorded for these kinds. Other kinds keep their whole status."""
 

@@ -6,6 +6,7 @@ from collections import Counter
 
 from attrs import define, field
 
+from gangsched.manifests.workloads.daemon_set import is_daemon
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import Requirement
 
@@ -41,7 +42,7 @@ def comes_straight_back(pod: Pod, scheduler_name: str) -> bool:
     """Whether the pod has a controller that would replace it on the same node."""
     if pod.owner is None or pod.deleting:
         return False
-    if pod.owner[0] == "DaemonSet":
+    if is_daemon(pod):
         return True
     return pod.scheduler_name != scheduler_name and _fits_one_node_only(pod)
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from attrs import evolve
 
+from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.names import LABEL_VALUE, require_qualified
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod
@@ -65,7 +66,7 @@ def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement
     for pod in objects:
         if isinstance(pod, Pod) and pod.node_name in tainted and pod.scheduler_name != scheduler and not pod.terminal:
             # Every node has DaemonSet and static pods.
-            if pod.owner is None or pod.owner[0] not in ("DaemonSet", "Node"):
+            if not belongs_to_node(pod):
                 yield (
                     f"node {pod.node_name} is shared in spite of its taint, as pod {pod.key} of {pod.scheduler_name} "
                     "runs there; two schedulers can book the same room twice, so use a taint of your own"

@@ -1,4 +1,4 @@
-"""The only resources that are ever read. deploy/rbac.yaml grants exactly these."""
+"""The only resources that are ever read. deploy/rbac.yaml grants exactly these, except users' kinds."""
 
 from __future__ import annotations
 
@@ -8,6 +8,10 @@ from attrs import frozen
 
 from gangsched.live.client import Manifest
 from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, versions_of
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.manifests.workloads.train_job import TrainJob
 
 _CLUSTER_WIDE = {
     *("Node", "Namespace", "PriorityClass", "RuntimeClass", "DeviceClass", "ResourceSlice", "Queue", "HyperNode"),
@@ -42,10 +46,13 @@ class Resource:
         return f"{self.plural}.{self.group}".removesuffix(".")
 
 
+def _resource_of(kind: WorkloadKind) -> Resource:
+    return Resource(kind.kind, kind.resource, kind.group, kind.versions)
+
+
 NATIVE = "scheduling.k8s.io"
 _STORAGE, _DEVICES, _VOLCANO = "storage.k8s.io", ("resource.k8s.io", ("v1", "v1beta2")), "scheduling.volcano.sh"
-_KUEUE, _TRAINER = ("kueue.x-k8s.io", ("v1beta2", "v1beta1")), ("trainer.kubeflow.org", ("v1alpha1",))
-_KUBEFLOW_JOBS = ("JAXJob", "MXJob", "PaddleJob", "PyTorchJob", "TFJob", "XGBoostJob")
+_KUEUE, _TRAINER = ("kueue.x-k8s.io", ("v1beta2", "v1beta1")), (TrainJob().group, TrainJob().versions)
 
 WATCHED = (
     Resource("Node", "nodes", required=True),
@@ -54,9 +61,7 @@ WATCHED = (
     Resource("PodDisruptionBudget", "poddisruptionbudgets", "policy"),
     # The default topology spreading uses the selectors of these four.
     Resource("Service", "services"),
-    Resource("ReplicationController", "replicationcontrollers"),
-    Resource("ReplicaSet", "replicasets", "apps"),
-    Resource("StatefulSet", "statefulsets", "apps"),
+    *(_resource_of(kind) for kind in BUILT_IN if kind.has_selector),
     Resource("StorageClass", "storageclasses", _STORAGE),
     Resource("CSINode", "csinodes", _STORAGE),
     Resource("CSIDriver", "csidrivers", _STORAGE),
@@ -84,7 +89,7 @@ SCHEDULED = (*WATCHED[:-1], Resource("Pod", "pods", required=True, field_selecto
 
 CLAIM_KINDS = {each.kind for each in WATCHED if each.group in (_STORAGE, _DEVICES[0]) or "Volume" in each.kind}
 
-SNAPSHOT = (
+_BEFORE_WORKLOADS = (
     *WATCHED[:-1],
     Resource("RuntimeClass", "runtimeclasses", "node.k8s.io"),
     Resource("ResourceClaimTemplate", "resourceclaimtemplates", *_DEVICES),
@@ -98,23 +103,18 @@ SNAPSHOT = (
     Resource("ClusterQueue", "clusterqueues", *_KUEUE),
     Resource("LocalQueue", "localqueues", *_KUEUE),
     Resource("Workload", "workloads", *_KUEUE),
-    Resource("DaemonSet", "daemonsets", "apps"),
-    Resource("Deployment", "deployments", "apps"),
-    Resource("Job", "jobs", "batch"),
-    Resource("Job", "jobs", "batch.volcano.sh", ("v1alpha1",)),
-    Resource("JobSet", "jobsets", "jobset.x-k8s.io", ("v1alpha2",)),
-    Resource("LeaderWorkerSet", "leaderworkersets", "leaderworkerset.x-k8s.io"),
-    *(Resource(kind, f"{kind.lower()}s", "kubeflow.org") for kind in _KUBEFLOW_JOBS),
-    Resource("MPIJob", "mpijobs", "kubeflow.org", ("v2beta1", "v1")),
     Resource("ClusterTrainingRuntime", "clustertrainingruntimes", *_TRAINER),
     Resource("TrainingRuntime", "trainingruntimes", *_TRAINER),
-    Resource("TrainJob", "trainjobs", *_TRAINER),
-    *(Resource(kind, f"{kind.lower()}s", "ray.io") for kind in ("RayCluster", "RayJob", "RayService")),
-    Resource("SparkApplication", "sparkapplications", "sparkoperator.k8s.io", ("v1beta2",)),
-    Resource("Event", "events"),
-    Resource("Pod", "pods", required=True),
 )
-"""What a snapshot reads. It adds classes, workloads, admission objects, events and finished pods to ``WATCHED``."""
+
+
+def snapshot_resources(kinds: WorkloadKinds) -> tuple[Resource, ...]:
+    """What a snapshot reads. It adds classes, admission objects, workloads, events and finished pods to ``WATCHED``."""
+    workloads = (_resource_of(kind) for kind in kinds if not kind.has_selector)
+    return *_BEFORE_WORKLOADS, *workloads, Resource("Event", "events"), Resource("Pod", "pods", required=True)
+
+
+SNAPSHOT = snapshot_resources(BUILT_IN)
 
 _PLURALS = {resource.kind: resource.plural for resource in SNAPSHOT}
 

@@ -11,9 +11,11 @@ from attrs import frozen
 from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.profile import DEFAULT_NAME
 from gangsched.live.reflector import Reflector, UnknownVersion
-from gangsched.live.resources import SNAPSHOT, Key, Resource
+from gangsched.live.resources import Key, Resource, snapshot_resources
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.sources import Source
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning
 
 
@@ -57,7 +59,9 @@ class Snapshot:
                 raise each.error
 
 
-def snapshot(client: Client, profiles: Collection[str], tell: Tell, namespace: str | None = None) -> Snapshot:
+def snapshot(
+    client: Client, profiles: Collection[str], tell: Tell, namespace: str | None = None, kinds: WorkloadKinds = BUILT_IN
+) -> Snapshot:
     """List what the user may see. Raises ApiError if that includes no pods."""
     namespace = namespace or client.namespace
     DNS_LABEL.require(namespace or "default", "namespace")
@@ -66,7 +70,7 @@ def snapshot(client: Client, profiles: Collection[str], tell: Tell, namespace: s
     groups: dict[Key, Manifest] = {}
     first, routed, client.tell = next(iter(profiles)), 0, tell
     with closing(client):
-        for resource in SNAPSHOT:
+        for resource in snapshot_resources(kinds):
             listed = _list(client, resource, namespace or "default", unread)
             items = list(listed.values())
             if resource.kind == "PodGroup":

@@ -6,12 +6,13 @@ from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context, RuntimeClass
 from gangsched.manifests.fields import Raw, part, texts
 from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.names import validate_labels
 from gangsched.manifests.selectors import label_selector, match_labels
 from gangsched.manifests.validation.cluster import (
     validate_disruption_budget,
     validate_priority_class,
     validate_runtime_class,
-    validate_selector_owner,
+    validate_selector,
 )
 from gangsched_framework.objects import (
     PREEMPT_LOWER_PRIORITY,
@@ -82,19 +83,20 @@ def read_namespace(_context: Context, _manifest: Raw, meta: Metadata) -> Namespa
     return Namespace(meta.name, meta.labels)
 
 
-def read_selector_owner(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
-    """A Service, ReplicationController, ReplicaSet or StatefulSet: its selector."""
-    kind = manifest["kind"]
-    if context.strict:
-        validate_selector_owner(manifest)
-    plain = kind in ("Service", "ReplicationController")
+def read_service(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+    """An object whose selector is a map of labels."""
     spec: Raw = manifest.get("spec") or {}
-    selector = part(spec, "selector", _plain_selector if plain else label_selector)
-    if kind == "ReplicationController" and selector is None and spec.get("template"):
-        # The API server defaults the selector to the template's labels.
-        labels = (spec["template"].get("metadata") or {}).get("labels")
-        selector = LabelSelector(match_labels(labels))
-    return SelectorOwner(kind, meta.namespace, meta.name, selector)
+    if context.strict and spec.get("selector"):
+        validate_labels(spec["selector"], "spec", "selector")
+    return SelectorOwner(manifest["kind"], meta.namespace, meta.name, part(spec, "selector", _plain_selector))
+
+
+def read_selector_owner(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+    """A controller with a label selector."""
+    spec: Raw = manifest.get("spec") or {}
+    if context.strict:
+        validate_selector(spec)
+    return SelectorOwner(manifest["kind"], meta.namespace, meta.name, part(spec, "selector", label_selector))
 
 
 def _plain_selector(raw: Raw) -> LabelSelector:

@@ -21,9 +21,11 @@ from gangsched.documents.errors import (
 )
 from gangsched.manifests.facts import Facts, Tables, key_of, text_at
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.holds import Holds
 from gangsched.manifests.releases import REMOVED_FIELDS
 from gangsched.manifests.shapes import Shape, shape
 from gangsched.manifests.times import SECOND, epoch_nanoseconds
+from gangsched.manifests.workloads.keys import kind_name
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.objects import PriorityClass
 
@@ -124,6 +126,7 @@ class Context:
     """Whether the current object may have fields that we do not know: it is another project's kind, or has a uid."""
     facts: Tables = Factory(dict)
     """The tables that ``Facts`` reads and writes."""
+    holds: Holds = Factory(Holds)
     manifest: Raw | None = None
     """The manifest being read. If it is set, warnings are also recorded as caveats on answers about this object."""
     _warned_of_object: dict[str, None] = Factory(dict)
@@ -157,7 +160,8 @@ class Context:
         """Record that the current object has a scheduling rule that is not modelled."""
         if (manifest := self.manifest) is not None:
             name = self.label.partition("/")[2] or text_at(manifest, "metadata", "name")
-            key = key_of(text_at(manifest, "kind"), text_at(manifest, "metadata", "namespace"), name)
+            kind = kind_name(text_at(manifest, "apiVersion"), text_at(manifest, "kind"))
+            key = key_of(kind, text_at(manifest, "metadata", "namespace"), name)
             Facts(self.facts).note_caveat(key, text)
 
     def scratch(self, *, strict: bool) -> Context:
@@ -215,7 +219,7 @@ class Context:
         meta = meta if isinstance(meta, Mapping) else {}
         name = str(meta.get("name") or meta.get("generateName") or "")
         skipped = SkippedWorkload(manifest["kind"], str(meta.get("namespace") or "default"), name, reason)
-        key = key_of(skipped.kind, skipped.namespace, name)
+        key = key_of(kind_name(text_at(manifest, "apiVersion"), skipped.kind), skipped.namespace, name)
         self.skipped_workloads[key] = skipped
         self.label = f"{printable(skipped.kind)}/{printable(name)}"
         subject = key if len(self.skipped_workloads) < _MOST_NAMED else _MOST_NAMED
@@ -231,6 +235,7 @@ class Context:
     def forget_object(self, key: str) -> None:
         """Drop the facts and warnings about an object that is deleted or is being read again."""
         Facts(self.facts).forget(key)
+        self.holds.forget(key)
         self.unskip_workload(key)
         self.withdraw(f"suspended {key}")
 

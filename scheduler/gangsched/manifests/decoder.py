@@ -13,7 +13,7 @@ from gangsched.manifests.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.facts import Facts, dig, key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import read_pod_group
-from gangsched.manifests.kinds import CLASS_KINDS, GROUP_WORKLOAD, KIND_NAMES, Kind, kind_of
+from gangsched.manifests.kinds import CLASS_KINDS, GROUP_WORKLOAD, Kind, kind_names, kind_of
 from gangsched.manifests.kueue import store as kueue
 from gangsched.manifests.kueue.topology import asks, check_requests
 from gangsched.manifests.lists import flattened, is_list
@@ -128,8 +128,8 @@ class Decoder:
         """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads, holds and date."""
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
-        default, defaults = context.global_default, context.defaults
-        names = ("LimitRange", "holds", "input", KUEUE_OBJECTS, *TABLES)
+        default, defaults, holds = context.global_default, context.defaults, context.holds.copy()
+        names = ("LimitRange", "input", KUEUE_OBJECTS, *TABLES)
         tables = {name: context.facts.get(name, {}).copy() for name in names}
         was_dump = Facts(context.facts).is_dump
         had_kueue = has_kueue(context)
@@ -139,7 +139,7 @@ class Decoder:
             if not had_kueue:
                 context.facts.pop(KUEUE_IN_USE, None)
             context.priority_classes, context.runtime_classes, context.training_runtimes = classes
-            context.global_default, context.defaults = default, defaults
+            context.global_default, context.defaults, context.holds = default, defaults, holds
             if not was_dump:
                 context.facts.pop("dump", None)
             context.facts.update((name, table) for name, table in tables.items() if name in context.facts)
@@ -180,7 +180,7 @@ class Decoder:
                 objects = self._object(kind, manifest, now, current)
             except InputError as error:
                 context.label = label_of(manifest)
-                if kind.shape == "DaemonSet" and not context.from_server:
+                if kind.workload and not kind.workload.is_expanded and not context.from_server:
                     # Skip an invalid DaemonSet with a warning. Release 0.2.0 skipped every DaemonSet, and the inputs
                     # that it accepted must still be read.
                     context.warn_once(f"invalid {context.label}", f"the object is skipped: {error}")
@@ -220,7 +220,7 @@ class Decoder:
         key = key_of_manifest(manifest)
         if self.expansions.names_only:
             kind = None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
-            if manifest["kind"] not in KIND_NAMES:  # a dump may hold the pods of a CronJob, say
+            if manifest["kind"] not in kind_names(context.kinds):  # a dump may hold the pods of a CronJob, say
                 self.expansions.add(Expansion(key))
             context.forget_object(key)
             return kind
@@ -295,7 +295,7 @@ class Decoder:
         self._context.label = f"{kind.scope.kind}/{meta.name}"
         if meta.annotations and kind.expand is None:
             warn_of_unread(self._context, kind.scope.kind, meta.annotations)
-        key = f"{kind.shape}/{meta.namespace}/{meta.name}"
+        key = f"{kind.workload.name}/{meta.namespace}/{meta.name}" if kind.workload else ""
         objects: list[ClusterObject] = []
         if kind.read is not None:
             read = kind.read(self._context, manifest, meta)
@@ -328,8 +328,7 @@ class Decoder:
         None for other kinds.
         """
         context = self._context
-        is_workload = kind.expand is not None or kind.shape == "DaemonSet"
-        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and not is_workload:
+        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and kind.workload is None:
             return None
         if dig(manifest, "metadata", "generateName") and not dig(manifest, "metadata", "name"):
             context.tell(f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give its name")
@@ -337,9 +336,9 @@ class Decoder:
         meta = read_metadata(context, kind.scope, manifest, 0, None)
         if kind.shape == "Pod":
             return [Pod(namespace=meta.namespace, name=meta.name, uid=meta.uid, spec=PodSpec())]
-        if is_workload:
-            expansions.add(Expansion(f"{kind.shape}/{meta.namespace}/{meta.name}"))
-            return [SelectorOwner(kind.shape, meta.namespace, meta.name, None)] if kind.read else []
+        if kind.workload is not None:
+            expansions.add(Expansion(f"{kind.workload.name}/{meta.namespace}/{meta.name}"))
+            return [SelectorOwner(kind.scope.kind, meta.namespace, meta.name, None)] if kind.read else []
         if kind.shape == "RuntimeClass":
             context.runtime_classes.pop(meta.name, None)
             self._templates.forget()

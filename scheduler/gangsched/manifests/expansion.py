@@ -2,31 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
 from attrs import Factory, define, evolve, frozen
 
-from gangsched.manifests.facts import key_of_manifest
+from gangsched.manifests.succeeded import Succeeded, generate_name_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, SelectorOwner
 
 Identity = tuple[str, str, str]
 """Kind, namespace and name."""
 
-MAX_PREFIX = 58
-"""An API server keeps this many characters of a ``generateName``, and appends five."""
-
 
 def identity_of(obj: ClusterObject) -> Identity:
     return obj.kind if isinstance(obj, SelectorOwner) else type(obj).__name__, getattr(obj, "namespace", ""), obj.name
-
-
-def expansion_key_of(manifest: Mapping[str, Any]) -> str:
-    """The ``Expansion.key`` of a workload's manifest."""
-    key = key_of_manifest(manifest)
-    return f"Volcano{key}" if manifest["apiVersion"].startswith("batch.volcano.sh/") else key
 
 
 @frozen(eq=False)
@@ -57,17 +48,15 @@ class Earlier:
     workload: Expansion | None = None
     names: Sequence[str] = ()
     """The names of its pods. The pods that should be kept come first."""
-    succeeded: Collection[str] = ()
-    """The names of its pods that have succeeded."""
+    succeeded: Succeeded = Factory(Succeeded)
     in_dumped_groups: Mapping[str, Pod] = {}
     """Its pods that belong to a PodGroup from a dump, by name."""
 
     def names_by_prefix(self) -> dict[str, list[str]]:
-        """The existing pod names to reuse, by ``generateName``. The preferred name is last in each list."""
+        """``names`` by their ``generateName``. The preferred name is last in each list."""
         by_prefix: dict[str, list[str]] = {}
-        for name in reversed(dict.fromkeys((*self.names, *self.succeeded))):
-            prefix = name[:MAX_PREFIX] if len(name) == MAX_PREFIX + 5 else name.rpartition("-")[0] + "-"
-            by_prefix.setdefault(prefix, []).append(name)
+        for name in reversed(dict.fromkeys(self.names)):
+            by_prefix.setdefault(generate_name_of(name), []).append(name)
         return by_prefix
 
     def with_dumped_groups(self, objects: list[ClusterObject]) -> list[ClusterObject]:

@@ -8,14 +8,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.keys import kind_name, owner_key
 from gangsched_framework.objects import Group, Node, Pod
 
 Tables = dict[str, dict[str, str]]
 """Table -> key -> text. All values are text, so that a fork copies them fast. The names are part of a checkpoint."""
 
-SUSPENDED, ORDERED = "suspended", "ordered"
-SUSPENDED_BY_USER = "suspended by its user"
-"""For an applied manifest. A dumped workload is only ``SUSPENDED``: Kueue may have done that, and may resume it."""
 OF_DUMPED = "-of-dumped"
 """Ends the uid of a dumped pod's replacement."""
 
@@ -29,18 +27,19 @@ def key_of(kind: str, namespace: str, name: str) -> str:
 
 def key_of_manifest(manifest: Raw) -> str:
     meta = dig(manifest, "metadata")
-    return key_of(str(manifest.get("kind")), text_at(meta, "namespace"), text_at(meta, "name"))
+    kind = kind_name(str(manifest.get("apiVersion")), str(manifest.get("kind")))
+    return key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
 
 
 def workload_key(obj: Pod | Group) -> str:
     """The key of the workload that the object belongs to, or ''."""
-    return key_of(obj.workload[0], obj.namespace, obj.workload[1]) if obj.workload else ""
+    return owner_key(obj, obj.workload) if obj.workload else ""
 
 
 def keys_of(obj: Pod | Group) -> list[str]:
     """The keys of the object, its controller and its workload."""
     names = ((type(obj).__name__, obj.name), obj.owner if isinstance(obj, Pod) else None, obj.workload)
-    return [key_of(each[0], obj.namespace, each[1]) for each in names if each]
+    return [owner_key(obj, each) for each in names if each]
 
 
 def has_server_uid(obj: Pod | Group | Node) -> bool:
@@ -84,7 +83,7 @@ class Facts:
 
     def forget(self, key: str) -> None:
         """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
-        for table in ("caveats", "conditions", "signs", "holds", "refused", key.partition("/")[0]):
+        for table in ("caveats", "conditions", "signs", "refused", key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
 
     # --- manifests, in one table for each kind ----------------------------------------------------------------------
@@ -96,6 +95,9 @@ class Facts:
     def manifest(self, key: str) -> dict[str, Any] | None:
         text = self._get(key.partition("/")[0], key)
         return json.loads(text) if text else None
+
+    def has_manifest(self, key: str) -> bool:
+        return bool(self._get(key.partition("/")[0], key))
 
     def keys(self, kind: str) -> list[str]:
         return list(self._tables.get(kind, ()))
@@ -119,7 +121,7 @@ class Facts:
         """Whether a cluster holds the object, or the workload that will create it."""
         if not self.is_dump:
             return False
-        return stands_for_dumped(obj) or bool(obj.workload and self._get(obj.workload[0], workload_key(obj)))
+        return stands_for_dumped(obj) or self.has_manifest(workload_key(obj))
 
     @property
     def latest_time(self) -> int | None:
@@ -239,18 +241,6 @@ class Facts:
         self._set("unread", resource, kind)
 
     # --- rules ------------------------------------------------------------------------------------------------------
-
-    @property
-    def holds(self) -> Mapping[str, str]:
-        """Workload -> why its controller does not create all pods at once, such as ``SUSPENDED`` or ``ORDERED``."""
-        return self._tables.get("holds", {})
-
-    def is_suspended(self, key: str) -> bool:
-        return self.holds.get(key) in (SUSPENDED, SUSPENDED_BY_USER)
-
-    def note_hold(self, key: str, reason: str) -> None:
-        """An empty ``reason`` ends the hold."""
-        self._set("holds", key, reason)
 
     @property
     def refused(self) -> Mapping[str, str]:

@@ -15,7 +15,7 @@ from gangsched.manifests.claims.together import with_claims_first
 from gangsched.manifests.decoder import Decoder, label_of
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.hypernodes import check_tree
-from gangsched.manifests.kinds import CLASS_KINDS, WORKLOAD_KINDS
+from gangsched.manifests.kinds import CLASS_KINDS
 from gangsched.manifests.links import Links
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.marks import is_mark_of_kueue
@@ -181,11 +181,7 @@ class _Reading:
             uid, earlier = meta.get("uid"), self._latest.get(key)
             if earlier and (event or (from_server and earlier[1] == uid)):  # a later state of the same object
                 old, self._entries[earlier[0]] = self._entries[earlier[0]], None
-                if (
-                    old
-                    and not isinstance(old[1], Pod)
-                    and (str(manifest.get("apiVersion")), str(kind)) in WORKLOAD_KINDS
-                ):
+                if old and not isinstance(old[1], Pod) and self._context.kinds.expands(manifest):
                     warn_of_edit(self._context, manifest, old[1])
             self._latest[key] = (len(self._entries), uid)
             if kind == "Pod" and (uid or from_server or meta.get("ownerReferences")):

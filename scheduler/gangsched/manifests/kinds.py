@@ -1,8 +1,9 @@
-"""The kinds that the reader supports. Other kinds are skipped or rejected."""
+"""The kinds that the reader supports: these, and the workload kinds of its registry. Others are skipped or rejected."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 
 from attrs import frozen
 
@@ -13,7 +14,7 @@ from gangsched.manifests.cluster import (
     read_namespace,
     read_priority_class,
     read_runtime_class,
-    read_selector_owner,
+    read_service,
 )
 from gangsched.manifests.context import Context, RuntimeClass
 from gangsched.manifests.fields import Raw
@@ -27,9 +28,10 @@ from gangsched.manifests.queues import read_queue, read_volcano_pod_group
 from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
-from gangsched.manifests.workloads.built_in import BUILT_IN
-from gangsched.manifests.workloads.daemon_set import read_daemon_set
+from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.manifests.workloads.train_job import TrainJob
 from gangsched.manifests.workloads.train_job.pods import read_training_runtime
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject
@@ -52,6 +54,7 @@ class Kind:
     shape: str
     read: Read | None
     expand: Expand | None
+    workload: WorkloadKind | None = None
 
     @property
     def built_in(self) -> bool:
@@ -67,7 +70,6 @@ def _kind(
     name: str,
     api: str,
     read: Read | None = None,
-    expand: Expand | None = None,
     *,
     namespaced: bool = True,
     label: bool = False,
@@ -75,15 +77,13 @@ def _kind(
 ) -> Kind:
     group, _, versions = api.rpartition("/")
     scope = Scope(name, namespaced, DNS_LABEL) if label else Scope(name, namespaced)
-    return Kind(group, tuple(versions.split("|")), scope, shape or name, read, expand)
+    return Kind(group, tuple(versions.split("|")), scope, shape or name, read, None)
 
 
 def _workload_kind(kind: WorkloadKind) -> Kind:
-    api = "|".join((kind.api, *kind.other_versions))
-    if kind.name == "DaemonSet":
-        return _kind(kind.kind, api, read_daemon_set)
-    has_selector = kind.name in ("ReplicationController", "ReplicaSet", "StatefulSet")
-    return _kind(kind.kind, api, read_selector_owner if has_selector else None, kind.expand, shape=kind.name)
+    read = kind.read if kind.has_selector or not kind.is_expanded else None
+    expand = kind.expand if kind.is_expanded else None
+    return Kind(kind.group, kind.versions, Scope(kind.kind, namespaced=True), kind.shape, read, expand, kind)
 
 
 def _group_api(kind: str) -> str:
@@ -123,30 +123,21 @@ KINDS = (
     _kind("ResourceSlice", _RESOURCE, devices.read_slice, namespaced=False),
     _kind("ResourceClaim", _RESOURCE, devices.read_resource_claim, shape="DeviceResourceClaim"),
     _kind("ResourceClaimTemplate", _RESOURCE, devices.read_claim_template),
-    _kind("Service", "v1", read_selector_owner, label=True),
-    *map(_workload_kind, BUILT_IN),
+    _kind("Service", "v1", read_service, label=True),
     _kind("HyperNode", "topology.volcano.sh/v1alpha1", read_hypernode, namespaced=False),
     _kind("Queue", "scheduling.volcano.sh/v1beta1", read_queue, namespaced=False),
     _kind("PodGroup", "scheduling.volcano.sh/v1beta1", read_volcano_pod_group, shape="VolcanoPodGroup"),
     _kind("PodGroup", "scheduling.x-k8s.io/v1alpha1", read_coscheduling_pod_group, shape="CoschedulingPodGroup"),
     _kind("PodGroup", "scheduling.sigs.k8s.io/v1alpha1", read_coscheduling_pod_group, shape="CoschedulingPodGroup"),
-    _kind("TrainingRuntime", "trainer.kubeflow.org/v1alpha1", read_training_runtime),
+    _kind("TrainingRuntime", TrainJob.api, read_training_runtime),
     _kind(
         "ClusterTrainingRuntime",
-        "trainer.kubeflow.org/v1alpha1",
+        TrainJob.api,
         read_training_runtime,
         namespaced=False,
         shape="TrainingRuntime",
     ),
 )
-
-KIND_NAMES = tuple(dict.fromkeys(kind.scope.kind for kind in KINDS))
-"""The names of the supported kinds."""
-
-_BY_API = {(api, kind.scope.kind): kind for kind in KINDS for api in kind.api_versions}
-
-WORKLOAD_KINDS = frozenset(key for key, kind in _BY_API.items() if kind.expand)
-"""The (apiVersion, kind) pairs that are expanded to pods."""
 
 CLASS_KINDS = frozenset(
     {"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime", "Workload"}
@@ -160,7 +151,7 @@ _OTHERS: Mapping[str, tuple[str, ...]] = {
         *("PodTemplate", "Secret", "ServiceAccount"),
     ),
     "apps": ("ControllerRevision",),
-    "batch": ("CronJob",),
+    "batch": (CRON_JOB,),
     "node.k8s.io": (),
     "policy": (),
     "scheduling.k8s.io": ("Workload",),
@@ -171,13 +162,26 @@ A kind of these groups that is not here or in ``KINDS`` is a mistake.
 """
 
 
+@lru_cache(maxsize=8)
+def _by_api(kinds: WorkloadKinds) -> Mapping[tuple[str, str], Kind]:
+    every = (*KINDS, *map(_workload_kind, kinds))
+    return {(api, kind.scope.kind): kind for kind in every for api in kind.api_versions}
+
+
+@lru_cache(maxsize=8)
+def kind_names(kinds: WorkloadKinds) -> tuple[str, ...]:
+    """The names of the supported kinds."""
+    return tuple(dict.fromkeys(name for _, name in _by_api(kinds)))
+
+
 def kind_of(context: Context, manifest: Raw) -> Kind | None:
     """The supported kind of a manifest, or None for a kind that is skipped and counted.
 
     Raises InputError if the kind is missing or cannot exist.
     """
+    by_api = _by_api(context.kinds)
     try:
-        known = _BY_API.get((manifest.get("apiVersion"), manifest.get("kind")))  # type: ignore[arg-type]
+        known = by_api.get((manifest.get("apiVersion"), manifest.get("kind")))  # type: ignore[arg-type]
     except TypeError:
         known = None
     if known is not None:
@@ -192,25 +196,25 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
     if (api, name) == ("v1", "Status"):
         raise found(f"an API server's error ({printable(manifest.get('message'))})", "objects; repeat the request")
     group, _, _ = api.rpartition("/")
-    versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
+    versions = [version for (version, other), kind in by_api.items() if (kind.group, other) == (group, name)]
     # A known kind in an unknown API version is an error. These are skipped instead: Workloads, operators' jobs, device
     # kinds, and dumped objects outside the core group.
     if (
         versions
         and name != "Workload"
         and (not context.from_server or not group)
-        and group not in ("sparkoperator.k8s.io", "kubeflow.org", "trainer.kubeflow.org", "ray.io", "resource.k8s.io")
+        and group not in ("resource.k8s.io", *(kind.group for kind in context.kinds if kind.skips_other_versions))
     ):
         raise found(describe(api), " or ".join(versions), "apiVersion")
     if group in _OTHERS and name not in _OTHERS[group] and not context.from_server:
-        raise _unknown_kind(group, name)
+        raise _unknown_kind(by_api, group, name)
     skip(context, manifest)
     return None
 
 
-def _unknown_kind(group: str, name: str) -> Exception:
-    homes = [api for api, other in _BY_API if other == name]
+def _unknown_kind(by_api: Mapping[tuple[str, str], Kind], group: str, name: str) -> Exception:
+    homes = [api for api, other in by_api if other == name]
     if homes:
         return found(f"{name} of {group or 'v1'}", f"{name} of {' or '.join(homes)}", "apiVersion")
-    words = [kind.scope.kind for kind in KINDS if kind.group == group] + list(_OTHERS[group])
+    words = [kind.scope.kind for kind in by_api.values() if kind.group == group] + list(_OTHERS[group])
     return found(f'"{printable(name)}"', f"a kind of {group or 'v1'}", "kind", hint=closest(name, words))

@@ -10,13 +10,14 @@ from attrs import define, evolve, field, frozen
 
 from gangsched.manifests.cluster import budget_subject
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import Facts, dig, key_of, key_of_manifest, keys_of
+from gangsched.manifests.facts import Facts, dig, key_of, key_of_manifest, keys_of, workload_key
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import COSCHEDULING_API
-from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.observations import fails_to_create
 from gangsched.manifests.server import is_from_server, runs_elsewhere, wants_pods
-from gangsched.manifests.uncreated import is_suspended, lacks_pods, reports_pods, uncreated
+from gangsched.manifests.uncreated import lacks_pods, reports_pods, uncreated
+from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.errors import InputError
 from gangsched_framework.job_rules import priority_with_pods
 from gangsched_framework.objects import (
@@ -30,8 +31,6 @@ from gangsched_framework.objects import (
 
 _KEPT_OF_NAME = 40
 """Characters of a workload's name that remain when a controller shortens the name of a pod."""
-_EXPANDED = {"Pod", *(kind for _, kind in WORKLOAD_KINDS)}
-"""Owner kinds whose expansion already includes the workloads that they own."""
 _MOST_OWNERS = 8
 """The most steps up a chain of owners. The limit ends the walk if the owners form a cycle."""
 
@@ -48,29 +47,38 @@ class _Shortfall(Enum):
 class _DumpedWorkload:
     """A workload with what the dump holds of it. ``children`` are the controllers that it has created."""
 
+    kind: WorkloadKind
     manifest: Raw
     groups: list[PodGroup]
     pods: list[Pod]
     children: Sequence[Raw]
 
     @classmethod
-    def of(cls, manifest: Raw, owned: Sequence[Pod | PodGroup], children: Sequence[Raw]) -> _DumpedWorkload:
+    def of(
+        cls, kinds: WorkloadKinds, manifest: Raw, owned: Sequence[Pod | PodGroup], children: Sequence[Raw]
+    ) -> _DumpedWorkload:
         pods = [obj for obj in owned if isinstance(obj, Pod)]
-        if children and not pods and all(map(is_suspended, children)):
+        if children and not pods and all(map(kinds.is_suspended, children)):
             # Kueue may hold the Jobs of a JobSet instead of the JobSet itself.
             manifest = {**manifest, "spec": {**manifest["spec"], "suspend": True}}
-        return cls(manifest, [obj for obj in owned if isinstance(obj, PodGroup)], pods, children)
+        return cls(
+            kinds.of_manifest(manifest), manifest, [obj for obj in owned if isinstance(obj, PodGroup)], pods, children
+        )
 
     @property
     def name(self) -> str:
         return key_of_manifest(self.manifest).split("/", 2)[2]
+
+    @property
+    def is_suspended(self) -> bool:
+        return self.kind.is_suspended(self.manifest)
 
     def has_reports(self, facts: Facts) -> bool:
         return any(facts.reports(key_of_manifest(each)) for each in (self.manifest, *self.children))
 
     def awaits_admission(self) -> bool:
         return (
-            is_suspended(self.manifest)
+            self.is_suspended
             or any(group.phase in ("", "Pending") for group in self.groups)
             or dig(self.manifest, "status", "state", "phase") == "Pending"
         )
@@ -78,10 +86,9 @@ class _DumpedWorkload:
     def shortfall_beside_its_pods(self, may_be_refused: bool) -> _Shortfall:
         if _reports_more(self.manifest, self.pods):  # the missing pods exist, but the dump has left them out
             return _Shortfall.NONE
-        creates_in_order = key_of_manifest(self.manifest).startswith("StatefulSet/")
-        if may_be_refused or creates_in_order or is_suspended(self.manifest):
+        if may_be_refused or self.kind.creates_in_order(self.manifest) or self.is_suspended:
             return _Shortfall.EXPLAINED
-        return _Shortfall.UNEXPLAINED if lacks_pods(self.manifest, self.pods) else _Shortfall.NONE
+        return _Shortfall.UNEXPLAINED if lacks_pods(self.kind, self.manifest, self.pods) else _Shortfall.NONE
 
 
 @define
@@ -93,8 +100,8 @@ class Links:
     """(namespace, kind, name) -> (kind, name) of the controller."""
     _budgets: dict[tuple[str, str], Raw] = field(factory=dict)
     """The specs of the budgets without status."""
-    _expected: dict[tuple[str, str, str], str] = field(factory=dict)
-    """(namespace, kind, name) of the workloads whose pods the dump should hold -> their file."""
+    _expected: dict[str, tuple[Raw, str]] = field(factory=dict)
+    """The workloads whose pods the dump should hold, each with its file."""
     _dumped: list[Raw] = field(factory=list)
     """The workloads of a dump that have not finished."""
     _has_coscheduling: bool = False
@@ -104,18 +111,17 @@ class Links:
 
         A manifest of a skipped kind is unchecked and may have any shape.
         """
-        meta = manifest.get("metadata")
-        if is_from_server(manifest) and (manifest["apiVersion"], manifest["kind"]) in WORKLOAD_KINDS:
-            if wants_pods(manifest):
-                self._dumped.append(manifest)
+        meta, is_workload = manifest.get("metadata"), self._context.kinds.expands(manifest)
+        if is_workload and is_from_server(manifest) and wants_pods(manifest):
+            self._dumped.append(manifest)
         if isinstance(meta, dict) and isinstance(meta.get("ownerReferences"), list):
             for owner in meta["ownerReferences"]:
                 if isinstance(owner, dict) and owner.get("controller"):
                     key = (str(meta.get("namespace") or "default"), manifest["kind"], str(meta.get("name")))
                     self._owners[key] = (str(owner.get("kind")), str(owner.get("name")))
-        elif meta and self._context.has_cluster_pods and (manifest["apiVersion"], manifest["kind"]) in WORKLOAD_KINDS:
+        elif meta and self._context.has_cluster_pods and is_workload:
             if (meta.get("uid") or is_from_server(manifest)) and wants_pods(manifest):
-                self._expected[meta.get("namespace") or "default", manifest["kind"], meta.get("name") or ""] = where
+                self._expected[key_of_manifest(manifest)] = manifest, where
         if decoded and isinstance(decoded[0], PodGroup):
             self._has_coscheduling |= decoded[0].api_group == COSCHEDULING_API
         if decoded and isinstance(decoded[0], PodDisruptionBudget):
@@ -139,10 +145,10 @@ class Links:
         for index, obj in enumerate(objects):
             if isinstance(obj, (Pod, PodGroup, CompositePodGroup)) and obj.workload:
                 top = self._top_owner(obj.namespace, obj.workload, pods[obj.namespace])
-                if isinstance(obj, Pod):
-                    self._expected.pop((obj.namespace, *top), None)
                 if top != obj.workload:
                     objects[index] = obj = evolve(obj, workload=top)
+                if isinstance(obj, Pod):
+                    self._expected.pop(workload_key(obj), None)
             if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and obj.key in priorities:
                 objects[index] = evolve(obj, priority=priority_with_pods(obj, priorities[obj.key]))
             elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
@@ -165,7 +171,7 @@ class Links:
         The cause may be Volcano's enqueue action, Kueue, an admission check, a StatefulSet's order or a failing
         controller.
         """
-        facts = Facts(self._context.facts)
+        facts, kinds = Facts(self._context.facts), self._context.kinds
         owned: defaultdict[str, list[Pod | PodGroup]] = defaultdict(list)
         for obj in objects:
             if isinstance(obj, Pod | PodGroup):
@@ -176,13 +182,14 @@ class Links:
         new: list[ClusterObject] = []
         for manifest in self._dumped:
             key = key_of_manifest(manifest)
-            kind, namespace, name = key.split("/", 2)
-            owner_kind, _ = self._owners.get((namespace, kind, name), ("", ""))
-            if owner_kind in _EXPANDED or facts.manifest(key) is None:
-                if is_suspended(manifest):  # a suspended workload has no pods, so none is missing from the dump
+            _, namespace, name = key.split("/", 2)
+            owner_kind, _ = self._owners.get((namespace, manifest["kind"], name), ("", ""))
+            is_part_of_owner = owner_kind == "Pod" or bool(kinds.of_key(owner_kind).api)
+            if is_part_of_owner or not facts.has_manifest(key):
+                if kinds.is_suspended(manifest):  # a suspended workload has no pods, so none is missing from the dump
                     self._context.unskip_workload(key)
                 continue
-            workload = _DumpedWorkload.of(manifest, owned[key], children.get(key, ()))
+            workload = _DumpedWorkload.of(kinds, manifest, owned[key], children.get(key, ()))
             may_be_refused = namespace in namespaces_with_quota or workload.has_reports(facts)
             shortfall = self._shortfall(workload, may_be_refused, pods.get(namespace, {}))
             if shortfall is not _Shortfall.NONE:
@@ -195,7 +202,7 @@ class Links:
         ``pod_names`` are the names of all pods in its namespace.
         """
         manifest = workload.manifest
-        if runs_elsewhere(manifest) and not is_suspended(manifest):
+        if runs_elsewhere(manifest) and not workload.is_suspended:
             return _Shortfall.NONE
         if workload.pods:
             return workload.shortfall_beside_its_pods(may_be_refused)
@@ -221,30 +228,31 @@ class Links:
             return []
         if made:
             key = key_of_manifest(workload.manifest)
-            kind, namespace, name = key.split("/", 2)
-            _note_refusal(facts, workload.manifest, workload.children, workload.groups, workload.pods)
+            _note_refusal(facts, workload)
             if shortfall is _Shortfall.UNEXPLAINED:
                 facts.note_refused(key)
-            self._expected.pop((namespace, kind, name), None)
+            self._expected.pop(key, None)
             self._context.unskip_workload(key)
         return [*made]
 
     def _children(self) -> dict[str, list[Raw]]:
-        """The dumped Jobs of each JobSet, and the ReplicaSets of each Deployment."""
+        """The dumped workloads that each workload has created, such as the Jobs of a JobSet."""
         found: dict[str, list[Raw]] = {}
         for manifest in self._dumped:
-            kind, namespace, name = key_of_manifest(manifest).split("/", 2)
-            if (owner := self._owners.get((namespace, kind, name))) and owner[0] in ("JobSet", "Deployment"):
+            _, namespace, name = key_of_manifest(manifest).split("/", 2)
+            owner = self._owners.get((namespace, manifest["kind"], name))
+            if owner and self._context.kinds.of_key(owner[0]).child_kind:
                 found.setdefault(key_of(owner[0], namespace, owner[1]), []).append(manifest)
         return found
 
     def _name_workloads_without_pods(self, pods: Mapping[str, Mapping[str, Pod]]) -> None:
         """Report as skipped each workload whose pods are missing from the dump for no visible reason."""
-        for (namespace, kind, name), where in self._expected.items():
+        for key, (manifest, where) in self._expected.items():
+            _, namespace, name = key.split("/", 2)
             if not _any_is_named_after(name, pods.get(namespace, ())):
                 self._context.where = where
                 reason = "the dump holds none; remove its uid and resourceVersion to expand it"
-                self._context.skip_workload({"kind": kind, "metadata": {"namespace": namespace, "name": name}}, reason)
+                self._context.skip_workload(manifest, reason)
 
     def _top_owner(self, namespace: str, owner: tuple[str, str], pods: Mapping[str, Pod]) -> tuple[str, str]:
         for _ in range(_MOST_OWNERS):
@@ -262,18 +270,14 @@ def _any_is_named_after(workload: str, pod_names: Iterable[str]) -> bool:
     return any(name.startswith(f"{workload}-"[:_KEPT_OF_NAME]) for name in pod_names)
 
 
-def _note_refusal(
-    facts: Facts, manifest: Raw, below: Sequence[Raw], groups: Sequence[PodGroup], own: Sequence[Pod]
-) -> None:
-    """Record whether the cluster refuses to create the workload's pods, so that they take no room.
-
-    ``below`` are the controllers that the workload has created.
-    """
+def _note_refusal(facts: Facts, workload: _DumpedWorkload) -> None:
+    """Record whether the cluster refuses to create the workload's pods, so that they take no room."""
+    manifest, below, groups, own = workload.manifest, workload.children, workload.groups, workload.pods
     key = key_of_manifest(manifest)
     # Record no refusal while the group awaits admission or a pod awaits a node. The refusal may end when that wait
     # does.
     awaits = any(group.phase == "Pending" for group in groups) or any(not (p.node_name or p.terminal) for p in own)
-    if not (awaits or is_suspended(manifest)) and any(fails_to_create(facts, each) for each in (manifest, *below)):
+    if not (awaits or workload.is_suspended) and any(fails_to_create(facts, each) for each in (manifest, *below)):
         facts.note_refused(key)
     said = [text for each in below for text in facts.reports(key_of_manifest(each))]
     if said and not facts.reports(key):  # copy the message up, as the new pods refer only to the top workload

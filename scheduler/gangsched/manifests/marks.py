@@ -11,6 +11,7 @@ from functools import lru_cache
 from gangsched.documents.errors import printable
 from gangsched.manifests.context import KUEUE_IN_USE, Context
 from gangsched.manifests.kueue.topology import ANNOTATIONS as TOPOLOGY_REQUESTS
+from gangsched.manifests.workloads.kind import MIN_MEMBER
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
@@ -35,7 +36,6 @@ _KUEUE_OUTSIDE_ENGINE = (
     "Kueue's objects are skipped here, and its jobs are read as admitted, "
     "unless a replay has --policy kueue and those objects in --queues"
 )
-_MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
 
 _PROJECTS = {
     "YuniKorn's queues and gangs (task groups) are not modelled": ("yunikorn.apache.org/",),
@@ -54,7 +54,6 @@ _PROJECTS = {
     ),
 }
 """For each feature that is not modelled: its warning, and the prefixes of the keys and API versions that use it."""
-_READ_MIN_MEMBER = ("Deployment", "ReplicaSet", "StatefulSet", "Job")
 
 
 def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
@@ -73,8 +72,9 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
                     context.warn_not_heeded(_missing_of_kueue(context), printable(key))
             elif missing := missing_for(key):
                 context.warn_not_heeded(missing, printable(key))
-            elif key == _MIN_MEMBER and kind not in _READ_MIN_MEMBER:
-                text = f"{key}: creates no gang here; Volcano reads it on a {', '.join(_READ_MIN_MEMBER)}"
+            elif key == MIN_MEMBER and not context.kinds.of_key(kind).reads_min_member:
+                readers = sorted(each.kind for each in context.kinds if each.reads_min_member)
+                text = f"{key}: creates no gang here; Volcano reads it on a {', '.join(readers)}"
                 context.warn_per_object(f"misplaced {key}", text)
 
 

@@ -18,10 +18,10 @@ from gangsched.manifests.names import (
     validate_annotations,
     validate_labels,
 )
+from gangsched.manifests.workloads.keys import labels_from_owner
 from gangsched_framework.errors import InputError
 
 DEFAULT_NAMESPACE = "default"
-_SELECTOR_OWNERS = {"ReplicationController": "v1", "ReplicaSet": "apps/v1", "StatefulSet": "apps/v1"}
 
 
 class Metadata(NamedTuple):  # a NamedTuple is the cheapest to create, and every pod needs one
@@ -75,28 +75,25 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
     uid = raw.get("uid") or getattr(current, "uid", "")
     created, deleted = raw.get("creationTimestamp"), raw.get("deletionTimestamp")
     owners, generation = raw.get("ownerReferences"), raw.get("generation")
+    labels, owner = texts(raw, "labels"), None
+    if owners and (controller := next((each for each in owners if each.get("controller")), None)):
+        api, kind, owner_name = (controller.get(field) or "" for field in ("apiVersion", "kind", "name"))
+        labels.update(labels_from_owner(api, kind, owner_name))
+        # Prefix the API version if the kind only shares its name with a built-in selector owner, so that the two are
+        # not confused.
+        is_foreign = api != context.kinds.selector_owners.get(kind, api)
+        owner = f"{api}/{kind}" if is_foreign else kind, owner_name
     return Metadata(
         namespace,
         name,
         uid or context.new_uid(scope.kind, f"{namespace}/{name}" if namespace else name),
-        texts(raw, "labels"),
+        labels,
         texts(raw, "annotations"),
         context.engine_time(created) if created else getattr(current, "creation_timestamp", context.creation_time(now)),
         context.engine_time(deleted) if deleted else None,
         generation if generation else getattr(current, "generation", 1),
-        _controller(owners) if owners else None,
+        owner,
     )
-
-
-def _controller(owners: list[Raw]) -> tuple[str, str] | None:
-    for owner in owners:
-        if owner.get("controller"):
-            kind, version = owner.get("kind") or "", owner.get("apiVersion")
-            # Prefix the API version if the kind only shares its name with a built-in selector owner, so that the two
-            # are not confused.
-            foreign = version != _SELECTOR_OWNERS.get(kind, version)
-            return f"{version}/{kind}" if foreign else kind, owner.get("name") or ""
-    return None
 
 
 def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:

@@ -6,9 +6,11 @@ import re
 from contextlib import suppress
 
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import ORDERED, Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
+from gangsched.manifests.facts import Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.server import is_from_server, lacks_replicas
+from gangsched.manifests.workloads.cron_job import CRON_JOB, CRON_JOB_API
+from gangsched.manifests.workloads.keys import kind_name
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 
@@ -28,7 +30,7 @@ _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
 """
 NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
-OBSERVED_KINDS = ("Event", "Workload", "CronJob", *_OF_KUEUE)
+OBSERVED_KINDS = ("Event", "Workload", CRON_JOB, *_OF_KUEUE)
 """Kinds that ``why`` reads, although the engine has no object for them."""
 _TIMES = ("creationTimestamp", "deletionTimestamp")
 _METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences")
@@ -48,17 +50,20 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         for owner in items_at(manifest, "metadata", "ownerReferences") or [itself]:
             job = key_of(text_at(owner, "kind"), text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
             facts.keep(short, f"Workload/{job}")
-    elif _is_kept(api, kind, manifest):
+    elif _is_kept(api, kind, manifest) or not context.kinds.of_manifest(manifest).is_expanded:
         facts.keep(_trimmed(manifest))
-    elif (api, kind) == ("batch/v1", "CronJob") and is_from_server(manifest):
+    elif (api, kind) == (CRON_JOB_API, CRON_JOB) and is_from_server(manifest):
         suspended = ", and it is suspended" if dig(manifest, "spec", "suspend") else ""
         facts.note_ended(key, f"The input holds no active Job of it{suspended}.")
     elif is_from_server(manifest) and (workload or kind.endswith("PodGroup")):
         facts.note_dump()
         _condition(facts, key, manifest)
-        if workload and not (kind == "ReplicaSet" and dig(manifest, "metadata", "ownerReferences")):
+        if workload and not (context.kinds.of_key(key).is_revision and dig(manifest, "metadata", "ownerReferences")):
             facts.keep(_trimmed(manifest))
-    note_order(context, manifest)
+    if workload and context.kinds.of_key(key).creates_in_order(manifest):
+        context.holds.ordered[key] = None
+    elif workload:
+        context.holds.ordered.pop(key, None)
 
 
 def last_seen(manifest: Raw) -> str:
@@ -74,7 +79,7 @@ def _is_kept(api: str, kind: str, manifest: Raw) -> bool:
     """Whether to keep the manifest, because ``why`` reads fields of it that the engine's objects lack."""
     if kind == "Queue":
         return is_from_server(manifest) and bool(dig(manifest, "status", "allocated"))
-    return (api.startswith(KUEUE_API) and kind in _OF_KUEUE) or (api, kind) == ("apps/v1", "DaemonSet")
+    return api.startswith(KUEUE_API) and kind in _OF_KUEUE
 
 
 def note_ended_pod(context: Context, pod: Pod) -> None:
@@ -116,13 +121,6 @@ def fails_to_create(facts: Facts, manifest: Raw) -> bool:
     """Whether the newest event of the workload, or its condition, says that its controller could not create a pod."""
     reports = facts.reports(key_of_manifest(manifest), text_at(manifest, "metadata", "uid"))
     return any(text.partition(":")[0] in _CREATION_REASONS for text in reports) or lacks_replicas(manifest)
-
-
-def note_order(context: Context, manifest: Raw) -> None:
-    """Note whether a StatefulSet creates its pods one after another."""
-    if (manifest.get("apiVersion"), manifest.get("kind")) == ("apps/v1", "StatefulSet"):
-        parallel = dig(manifest, "spec", "podManagementPolicy") == "Parallel"
-        Facts(context.facts).note_hold(key_of_manifest(manifest), "" if parallel else ORDERED)
 
 
 def warn_of_edit(context: Context, manifest: Raw, old: Raw | None = None) -> None:
@@ -169,7 +167,9 @@ def _event(context: Context, event: Raw) -> None:
         return
     facts, reason, uid = Facts(context.facts), text_at(event, "reason"), text_at(subject, "uid")
     namespace = text_at(subject, "namespace") or text_at(event, "metadata", "namespace")
-    key = key_of(text_at(subject, "kind"), namespace, text_at(subject, "name"))
+    key = key_of(
+        kind_name(text_at(subject, "apiVersion"), text_at(subject, "kind")), namespace, text_at(subject, "name")
+    )
     if reason in (*_EVENT_REASONS, *_SCALING_REASONS):
         facts.note_event(key, time, uid, f"{reason}: {message}", of_autoscaler=reason in _SCALING_REASONS)
     elif preemptor := _PREEMPTED_BY.match(message):

@@ -10,7 +10,6 @@ from attrs import evolve
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.observations import last_seen
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.times import SECOND, epoch_nanoseconds, rfc_3339
@@ -41,7 +40,7 @@ class Present:
             return
         texts: list[object] = [last_seen(manifest)]
         if is_from_server(manifest):
-            self._has_jobs = self._has_jobs or _is_of_job(manifest)
+            self._has_jobs = self._has_jobs or _is_of_job(self._context, manifest)
             texts.append(manifest["metadata"].get("creationTimestamp"))
             if manifest.get("kind") == "Pod" and isinstance(status := manifest.get("status"), dict):
                 texts.append(status.get("startTime"))
@@ -100,6 +99,6 @@ class Present:
         return evolve(copy, deletion_timestamp=moved(pod.deletion_timestamp)) if pod.deletion_timestamp else copy
 
 
-def _is_of_job(manifest: Raw) -> bool:
-    api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
-    return kind in ("Pod", "PodGroup", "CompositePodGroup", "Workload") or (api, kind) in WORKLOAD_KINDS
+def _is_of_job(context: Context, manifest: Raw) -> bool:
+    kind = text_at(manifest, "kind")
+    return kind in ("Pod", "PodGroup", "CompositePodGroup", "Workload") or context.kinds.expands(manifest)

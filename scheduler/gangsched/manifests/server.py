@@ -36,7 +36,7 @@ def final_status(manifest: Raw) -> tuple[str, str]:
     status = manifest.get("status")
     conditions = (each for each in items_at(status, "conditions") if each.get("status") == "True")
     places: list[tuple[object, str]] = [(each, "type") for each in conditions]
-    places += [(status, "jobDeploymentStatus"), (status, "state")]
+    places += [(status, "jobDeploymentStatus"), (status, "state"), (status, "phase")]
     places += [(dig(status, "state"), "phase"), (dig(status, "applicationState"), "state")]
     for holder, name in places:
         if (word := text_at(holder, name)) in _FINISHED:

@@ -8,6 +8,7 @@ from gangsched.documents.errors import printable
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import warn_of_project
+from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched_framework.objects import KUBE_GROUP_API
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
@@ -22,12 +23,9 @@ _STILL_DECIDING = frozenset({"CompositePodGroup", "ElasticQuota", "HyperNode", "
 """The kinds that still matter in a dump with pods, because the pods do not show their effect."""
 
 _CREATE_PODS = frozenset(
-    {
-        *("CronJob", "DaemonSet", "Job", "JobSet", "LeaderWorkerSet", "TrainJob", "JobFlow", "SparkApplication"),
-        *("Workflow", "CronWorkflow", "PipelineRun", "TaskRun", "InferenceService", "FlinkDeployment"),
-    }
+    {CRON_JOB, "JobFlow", "Workflow", "CronWorkflow", "PipelineRun", "TaskRun", "InferenceService", "FlinkDeployment"}
 )
-"""Kinds that create pods, even if their manifest has no pod template."""
+"""Kinds that are not read and create pods, even if their manifest has no pod template."""
 
 
 def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
@@ -37,7 +35,8 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     still_decides = name in _STILL_DECIDING or api.startswith(f"{KUBE_GROUP_API}/")
     if context.from_server and context.has_cluster_pods and not still_decides:
         return
-    if name in _CREATE_PODS or (name != "Workload" and _holds_pod_template(manifest)):
+    is_known = bool(context.kinds.of_key(name).api)  # in another version or API group
+    if is_known or name in _CREATE_PODS or (name != "Workload" and _holds_pod_template(manifest)):
         context.skip_workload(manifest, f"{name} of {api} {why}")
     elif not warn_of_project(context, api, name) and name in _DECIDING:
         context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, its objects are skipped")

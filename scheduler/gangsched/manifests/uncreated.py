@@ -9,22 +9,23 @@ from collections.abc import Iterable, Sequence
 
 from attrs import evolve
 
-from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import SUSPENDED, Facts, dig, items_at, key_of_manifest
+from gangsched.manifests.facts import Facts, dig, items_at, key_of_manifest
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.holds import Suspension
 from gangsched.manifests.kinds import kind_of
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import read_metadata
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import lacks_replicas
 from gangsched.manifests.templates import Templates
+from gangsched.manifests.workloads.counts import values_of
+from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, PriorityClass
 from gangsched_framework.volcano.tiers import VOLCANO
 
 _POD_COUNTS = ("active", "pending", "running", "replicas", "readyReplicas", "readyWorkerReplicas")
-_PHASE_COUNTS = ("active", "pending", "running", "succeeded", "failed", "terminating", "unknown")
 _RUNNING = ("Running", "RUNNING", "SUBMITTED", "ready")
 
 
@@ -50,44 +51,23 @@ def _expanded(context: Context, manifest: Raw) -> list[ClusterObject]:
     return kind.expand(Workload(context, reader, manifest, meta, meta.creation_timestamp))
 
 
-def is_suspended(manifest: Raw) -> bool:
-    return bool(dig(manifest, "spec", "suspend") or dig(manifest, "spec", "runPolicy", "suspend"))
-
-
 def reports_pods(manifest: Raw) -> bool:
     """Whether the workload's status says that pods of it exist."""
     status = manifest.get("status")
-    parts = [status, *items_at(status, "replicatedJobsStatus"), *_values(dig(status, "replicaStatuses"))]
+    parts = [status, *items_at(status, "replicatedJobsStatus"), *values_of(dig(status, "replicaStatuses"))]
     parts += items_at(status, "jobsStatus")
     states = [dig(status, "state", "phase"), dig(status, "state"), dig(status, "applicationState", "state")]
-    states += [dig(status, "jobDeploymentStatus"), dig(status, "serviceStatus")]
+    states += [dig(status, "jobDeploymentStatus"), dig(status, "serviceStatus"), dig(status, "phase")]
     states += [each.get("type") for each in items_at(status, "conditions") if each.get("status") == "True"]
     return any(state in _RUNNING for state in states) or any(dig(each, n) for each in parts for n in _POD_COUNTS)
 
 
-def lacks_pods(manifest: Raw, pods: Sequence[Pod]) -> bool:
+def lacks_pods(kind: WorkloadKind, manifest: Raw, pods: Sequence[Pod]) -> bool:
     """Whether the workload's status counts fewer pods than its spec wants, while none of ``pods`` is pending."""
-    spec, status = manifest.get("spec"), manifest.get("status")
-    if not isinstance(spec, dict) or not all(pod.node_name or pod.terminal for pod in pods):
+    if not all(pod.node_name or pod.terminal for pod in pods):
         return False
-    if manifest["apiVersion"] == "batch/v1":  # a failed index never runs again
-        wanted = 0 if dig(status, "failedIndexes") else _sum([spec], "parallelism")
-        count = _sum([status], "active")
-    elif manifest["apiVersion"] == "apps/v1":
-        wanted, count = _sum([spec], "replicas"), _sum([status], "replicas")
-    else:  # the tasks of Volcano's Job, or the roles of Kubeflow's
-        roles = (role for name, each in spec.items() if str(name).endswith("ReplicaSpecs") for role in _values(each))
-        wanted = _sum([*items_at(spec, "tasks"), *roles], "replicas")
-        count = _sum([status, *_values(dig(status, "replicaStatuses"))], *_PHASE_COUNTS)
-    return 0 < count < wanted and count <= len(pods)
-
-
-def _values(value: object) -> Iterable[object]:
-    return value.values() if isinstance(value, dict) else ()
-
-
-def _sum(parts: Iterable[object], *names: str) -> int:
-    return sum(count for part in parts for name in names if isinstance(count := dig(part, name), int))
+    wanted, reported = kind.pod_counts(manifest)
+    return 0 < reported < wanted and reported <= len(pods)
 
 
 def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods: Sequence[Pod]) -> list[ClusterObject]:
@@ -95,17 +75,17 @@ def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods:
 
     Raises InputError.
     """
-    facts, scratch, suspended = Facts(context.facts), context.scratch(strict=False), is_suspended(manifest)
+    facts, scratch, kind = Facts(context.facts), context.scratch(strict=False), context.kinds.of_manifest(manifest)
+    suspended = kind.is_suspended(manifest)
     if groups:
         scratch.operator_gangs = "always"
-    patch = {"suspend": None} if dig(manifest, "spec", "suspend") else {"runPolicy": {"suspend": None}}
-    objects = _expanded(scratch, apply_merge_patch(manifest, {"spec": patch}) if suspended else manifest)
+    objects = _expanded(scratch, kind.resumed(manifest) if suspended else manifest)
     key, made = key_of_manifest(manifest), [obj for obj in objects if isinstance(obj, PodGroup)]
     new = _lacking(manifest, [obj for obj in objects if isinstance(obj, Pod)], pods)
-    for text in Facts(scratch.facts).caveats().get(manifest["kind"], {}).get(key, ()) if new else ():
+    for text in Facts(scratch.facts).caveats().get(kind.name, {}).get(key, ()) if new else ():
         facts.note_caveat(key, text)
     if suspended:  # a suspended workload gets no new group, which would count against a queue
-        facts.note_hold(key, SUSPENDED)
+        context.holds.suspended[key] = Suspension.IN_CLUSTER
         if not groups:
             return [evolve(pod, group_name="") if made else pod for pod in new]
     if not groups and not pods:

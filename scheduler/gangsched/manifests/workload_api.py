@@ -21,6 +21,7 @@ from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN
 from gangsched.manifests.releases import V1ALPHA1, V1ALPHA2, GroupVersion, group_version
 from gangsched.manifests.shapes import Check, Shape, Unknown, shape
 from gangsched.manifests.validation.groups import validate_policy
+from gangsched.manifests.workloads.keys import JOB
 from gangsched_framework.errors import InputError
 
 TABLES = _WORKLOADS, _WAITING, _MADE = GROUP_WORKLOADS, "waiting replicas", "made replicas"
@@ -145,7 +146,7 @@ class KnownWorkloads:
                 continue
             workload = json.loads(text)
             controller = [text_at(workload, "spec", "controllerRef", field) for field in ("kind", "name")]
-            if controller == [kind, name] and workload["owner"] != ["Job", name]:
+            if controller == [kind, name] and workload["owner"] != [JOB, name]:
                 templates += _templates(workload, workload["spec"])
         return templates
 

@@ -13,7 +13,7 @@ from attrs import evolve
 from gangsched.api import Engine
 from gangsched.documents.errors import found, invalid
 from gangsched.host.observer import Observer
-from gangsched.manifests.expansion import expansion_key_of
+from gangsched.manifests.facts import key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.skipped import skip
@@ -167,7 +167,7 @@ class Client(Observer):
         return max(1, before - len(self.known))
 
     def _apply(self, event: TraceEvent, manifest: Manifest) -> int:
-        key = expansion_key_of(manifest.content)
+        key = key_of_manifest(manifest.content)
         if key in self._api.workloads.suspended:  # a stored trace resumes a workload by adding it again
             event = evolve(event, verb="update")
         is_new = event.verb == "add"

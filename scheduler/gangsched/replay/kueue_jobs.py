@@ -15,14 +15,15 @@ from gangsched.host.kueue.pod_sets import kind_of, workload_key_of
 from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.marks import KUEUE_QUEUE
 from gangsched.manifests.own_annotations import JOB, JOB_SIZE
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.history import CONTROLLER_DELAY, is_service, submission_of
 from gangsched_framework.objects import EntityKey, Group, Pod
 
 
-def with_jobs_named(events: Sequence[TraceEvent]) -> Iterator[TraceEvent]:
+def with_jobs_named(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Iterator[TraceEvent]:
     """Annotate each pod with the key of its Workload, and a job's first pods with their number."""
-    jobs = _jobs(events)
+    jobs = _jobs(events, kinds)
     first_pods = _first_pods(events, jobs)
     sizes = Counter(jobs[position] for position in first_pods)
     marks: dict[Identity, dict[str, str]] = {}
@@ -37,7 +38,7 @@ def with_jobs_named(events: Sequence[TraceEvent]) -> Iterator[TraceEvent]:
         yield event
 
 
-def _jobs(events: Sequence[TraceEvent]) -> dict[int, str]:
+def _jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> dict[int, str]:
     """The key of the Workload for each event that adds a pod, by its position. A reused name gets a number."""
     parents = {event.obj.key: event.obj.parent_key for event in events if isinstance(event.obj, Group)}
     submissions: defaultdict[str, dict[str, int]] = defaultdict(dict)
@@ -48,9 +49,9 @@ def _jobs(events: Sequence[TraceEvent]) -> dict[int, str]:
             groups_named[str(event.obj.key)] += 1
         if event.verb != "add" or not isinstance(pod := event.obj, Pod) or belongs_to_node(pod):
             continue
-        if kind_of(workload_key_of(pod, "")) == "Workload":
+        if kind_of(workload_key_of(kinds, pod, "")) == "Workload":
             continue  # its labels name one of Kueue's own groups of pods
-        of_owner = workload_key_of(pod, next(reversed(owner_keys(pod)), ""))
+        of_owner = workload_key_of(kinds, pod, next(reversed(owner_keys(pod)), ""))
         is_alone = kind_of(of_owner) == "Pod"
         # In a cluster, Kueue admits a job with its label whole and a Deployment pod by pod, whatever their groups.
         follows_owner = is_service(pod) or (KUEUE_QUEUE in pod.labels and not is_alone)

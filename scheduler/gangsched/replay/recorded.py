@@ -50,7 +50,7 @@ def for_engine(source: EventSource, routing: Routing | None, *, in_kueue: bool =
     if in_kueue:
         from gangsched.replay.kueue_jobs import with_jobs_named  # most replays have no Kueue
 
-        return with_jobs_named(list(adapted))
+        return with_jobs_named(list(adapted), source.decoder.context.kinds)
     return adapted
 
 

@@ -18,6 +18,7 @@ from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.manifests.marks import note_kueue
+from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
@@ -174,7 +175,10 @@ def _fate(options: ReplayOptions, engine: Engine) -> Fate:
 def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
     trace, known = options.trace, None if options.format == "auto" else options.format
     rows = None if _path(trace) is not None else () if trace is None else trace
-    source = open_trace(complaints, known, pod_per_gpu=options.pod_per_gpu, columns=options.columns, rows=rows)
+    kinds = workload_kinds(plugin_registry(options.plugins).kind_plugins)
+    source = open_trace(
+        complaints, known, pod_per_gpu=options.pod_per_gpu, columns=options.columns, rows=rows, kinds=kinds
+    )
     source.decoder.context.operator_gangs = options.operator_gangs
     _vary(source, options)
     studies.shape_jobs(source, options)

@@ -12,6 +12,8 @@ from itertools import chain, islice
 from attrs import evolve
 
 from gangsched.documents.errors import found, invalid, not_one_of, printable
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
 from gangsched.traces.job_list import JobList, is_job_list
@@ -40,6 +42,7 @@ def open_trace(
     pod_per_gpu: bool = False,
     columns: str | Mapping[str, str] | None = None,
     rows: object = None,
+    kinds: WorkloadKinds = BUILT_IN,
 ) -> EventSource:
     """Open the trace ``complaints.path`` (``-``: standard input), or else ``rows``, and read its header.
 
@@ -58,7 +61,7 @@ def open_trace(
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints)
     if known is None and not given and is_job_list(text):
-        return JobList(text)
+        return JobList(text, kinds)
     if known not in ("native", "swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
         table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
@@ -72,7 +75,7 @@ def open_trace(
                 "applies to job tables only; leave it out for a native trace",
                 "--pod-per-gpu" if pod_per_gpu else "--columns",
             )
-        return NativeTrace(text)
+        return NativeTrace(text, kinds)
     table, layout = _table(text, known, given)
     return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
 

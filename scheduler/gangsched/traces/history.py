@@ -18,16 +18,21 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.own_annotations import DURATION, PREFIX, RECORDED_WAIT
+from gangsched.manifests.workloads import job_set
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
+from gangsched.manifests.workloads.job import is_of_batch_job
+from gangsched.manifests.workloads.job.pods import INDEX
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.admissions import submitted_uid, without_kueues_decisions
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.group_restarts import without_restarted_groups
 from gangsched.traces.lives import DELETED, EVICTED, Life, note_interruption, own_annotations, read_lives
 from gangsched_framework.durations import SECOND
-from gangsched_framework.job_rules import VOLCANO_JOB_NAME, is_created_on_admission
+from gangsched_framework.job_rules import is_created_on_admission
 from gangsched_framework.objects import EntityKey, Pod, PodGroup
 
-SERVICE_OWNERS = ("DaemonSet", "Node", "ReplicaSet", "ReplicationController", "StatefulSet")
+SERVICE_OWNERS = (*NODE_OWNERS, *BUILT_IN.selector_owners)
 """The kinds of owner whose pods run until somebody deletes them, because their work never ends."""
 
 OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
@@ -35,8 +40,6 @@ OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
 
 _SUBMISSION = f"{PREFIX}submission"
 """An annotation on a decoded pod or PodGroup. It distinguishes two submissions of a job with the same name."""
-_JOBSET_UID = "jobset.sigs.k8s.io/jobset-uid"
-_COMPLETION_INDEX = "batch.kubernetes.io/job-completion-index"
 CONTROLLER_DELAY = 60 * SECOND
 """The longest time that a controller needs to create its pods, if nothing holds it back."""
 _PREEMPTOR_DELAY = 10 * SECOND
@@ -52,7 +55,7 @@ def controller_key(pod: Pod) -> str:
 
 def submission_of(obj: Pod | PodGroup) -> str:
     """The uid of the job that the object was created for, or ''. A JobSet's pods give that of the JobSet."""
-    return obj.labels.get(_JOBSET_UID) or obj.annotations.get(_SUBMISSION, "")
+    return obj.labels.get(job_set.UID_LABEL) or obj.annotations.get(_SUBMISSION, "")
 
 
 def controller_of(manifest: Raw) -> Raw | None:
@@ -70,7 +73,7 @@ def with_submission(event: TraceEvent, manifest: Raw) -> TraceEvent:
     # Identify a service by its name alone, because a LeaderWorkerSet restarts a group by recreating its StatefulSet.
     if not isinstance(pod, Pod) or pod.owner is None or is_service(pod):
         return event
-    if jobset := pod.labels.get(_JOBSET_UID):  # a JobSet restarts by creating its Jobs again
+    if jobset := pod.labels.get(job_set.UID_LABEL):  # a JobSet restarts by creating its Jobs again
         submission = f"{jobset}-{pod.owner[1]}"
     else:
         submission = text_at(controller_of(manifest), "uid")
@@ -88,10 +91,6 @@ def interruption_of(pod: Raw) -> str:
 
 def is_service(pod: Pod) -> bool:
     return pod.owner is not None and pod.owner[0] in SERVICE_OWNERS
-
-
-def _is_of_batch_job(pod: Pod) -> bool:
-    return pod.owner is not None and pod.owner[0] == "Job" and VOLCANO_JOB_NAME not in pod.annotations
 
 
 def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
@@ -165,9 +164,9 @@ def _place(pod: Pod) -> tuple[str, ...] | None:
     controller = controller_key(pod)
     if not controller or pod.owner is None:
         return None
-    if _is_of_batch_job(pod):
-        return controller, pod.annotations.get(_COMPLETION_INDEX, "")
-    if pod.owner[0] in ("ReplicaSet", "ReplicationController"):
+    if is_of_batch_job(pod):
+        return controller, pod.annotations.get(INDEX, "")
+    if BUILT_IN.of_key(pod.owner[0]).has_random_pod_names:
         return controller, ""
     return controller, pod.group_name, pod.name
 
@@ -214,7 +213,7 @@ def _mark_later_pods(lives: Sequence[Life]) -> None:
     """
     ends: defaultdict[str, list[int]] = defaultdict(list)
     for life in lives:
-        if life.is_replacement or not _is_of_batch_job(life.pod):
+        if life.is_replacement or not is_of_batch_job(life.pod):
             continue
         unanswered = ends[controller_key(life.pod)]
         if unanswered and unanswered[0] <= life.arrived:

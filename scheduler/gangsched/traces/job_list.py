@@ -20,7 +20,11 @@ from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, RECORDED_WAIT
 from gangsched.manifests.server import final_status
 from gangsched.manifests.times import epoch_nanoseconds
-from gangsched.manifests.workloads.gangs import MIN_MEMBER
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
+from gangsched.manifests.workloads.keys import JOB
+from gangsched.manifests.workloads.kind import MIN_MEMBER
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import as_advice, as_warning
 from gangsched.traces.events import TraceEvent, TraceHeader
 from gangsched.traces.history import (
@@ -79,8 +83,8 @@ class _Step(NamedTuple):
 class JobList:
     """Implements ``EventSource``. Time 0 is the creation of the first job."""
 
-    def __init__(self, text: TraceText) -> None:
-        self._text, self._complaints = text, text.complaints
+    def __init__(self, text: TraceText, kinds: WorkloadKinds = BUILT_IN) -> None:
+        self._text, self._complaints, self._kinds = text, text.complaints, kinds
         self.variation = Variation()
         try:
             self._take(list(_manifests(text)))
@@ -94,13 +98,13 @@ class JobList:
         self._left_out = {_SERVICES_ELSEWHERE: 0, _WITHOUT_TIMES: 0}  # the number of pods, by warning
         start = datetime.fromtimestamp(self._zero // SECOND, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         self.header = TraceHeader("kubectl", start=start, recorded=True)
-        self.decoder = Decoder(Defaults(start=start))
+        self.decoder = Decoder(Defaults(start=start), kinds=kinds)
         self.decoder.context.has_cluster_pods = True
         self._nodes = {text_at(each, "metadata", "name") for each in self._others if each.get("kind") == "Node"}
 
     def _take(self, manifests: list[Raw]) -> None:
         self._manifests = manifests
-        self._workloads = ListedWorkloads(manifests)
+        self._workloads = ListedWorkloads(manifests, self._kinds)
         self._pods = sorted((each for each in manifests if each.get("kind") == "Pod"), key=_created)
         self._others = list(filter(self._is_other, manifests))
         self._arrivals = self._arrival_times()
@@ -134,7 +138,7 @@ class JobList:
         kind = manifest.get("kind")
         if kind == "PodGroup":
             return not self._workloads.is_left_behind(manifest)
-        return kind not in ("Job", "Pod") and not is_kueues_workload(manifest)
+        return kind not in (JOB, "Pod") and not is_kueues_workload(manifest)
 
     def _arrival_times(self) -> dict[str, int]:
         """Each pod's arrival time, by uid. A job's first pods arrive with the job, even if they were created later."""
@@ -265,7 +269,7 @@ def _label(manifest: Raw) -> str:
 
 
 def _belongs_to_node(pod: Raw) -> bool:
-    return text_at(controller_of(pod), "kind") in ("DaemonSet", "Node")
+    return text_at(controller_of(pod), "kind") in NODE_OWNERS
 
 
 def _is_service(pod: Raw) -> bool:
@@ -274,7 +278,7 @@ def _is_service(pod: Raw) -> bool:
 
 def _are_first_pods(job: Raw, created: Sequence[int]) -> bool:
     """Whether the job wanted all these pods from its start. ``created`` has their creation times, in order."""
-    if job["kind"] == "Job":
+    if job["kind"] == JOB:
         return len(created) <= _pods_at_once(job)
     return created[-1] <= created[0] + CONTROLLER_DELAY
 

@@ -7,16 +7,16 @@ from collections.abc import Iterator, Sequence
 
 from attrs import evolve
 
-from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import dig, items_at, key_of_manifest, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.marks import KUEUE_QUEUE, is_mark_of_kueue, warn_of_marks
 from gangsched.manifests.server import final_status
-from gangsched.manifests.uncreated import expand_apart, is_suspended
+from gangsched.manifests.uncreated import expand_apart
 from gangsched.manifests.workloads.gangs import total_requests
+from gangsched.manifests.workloads.keys import JOB
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.admissions import ADMITTED_FROM
 from gangsched.traces.events import Identity, Manifest, TraceEvent
 from gangsched.traces.history import controller_of, submission_of
@@ -26,8 +26,6 @@ from gangsched_framework.objects import Pod, PodGroup
 from gangsched_framework.task_minimums import task_of
 
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-_JOB_KINDS = ("Job", "JobSet", "SparkApplication")
-"""The endings of the kinds whose work ends."""
 _DEEPEST = 4
 """The most owners above a pod. The bound ends a cycle of ownerReferences."""
 _SMALLER_GANGS = "gangs that have fewer pods in the list than their minimum start with those that it has: {:,}"
@@ -37,38 +35,37 @@ _UNKNOWN_FLAVORS = (
 )
 
 
-def is_listed_workload(manifest: Raw) -> bool:
+def is_listed_workload(kinds: WorkloadKinds, manifest: Raw) -> bool:
     """Whether this is a workload from a cluster, whose controller has created its pods there."""
-    kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
-    return kind in WORKLOAD_KINDS and bool(_uid(manifest))
+    return kinds.expands(manifest) and bool(_uid(manifest))
 
 
 def is_kueues_workload(manifest: Raw) -> bool:
     return manifest.get("kind") == "Workload" and is_of_kueue(manifest)
 
 
-def workload_event(time: int, line: int, manifest: Raw) -> TraceEvent:
+def workload_event(kinds: WorkloadKinds, time: int, line: int, manifest: Raw) -> TraceEvent:
     """Tells the engine about the workload."""
-    submitted = Manifest(_as_submitted(manifest), has_listed_pods=True)
+    submitted = Manifest(_as_submitted(kinds, manifest), has_listed_pods=True)
     return TraceEvent(time, line, "add", identity_in(manifest), manifest=submitted)
 
 
-def _as_submitted(manifest: Raw) -> Raw:
+def _as_submitted(kinds: WorkloadKinds, manifest: Raw) -> Raw:
     """The workload without what the cluster wrote: its status, which counts its retries, and Kueue's ``suspend``."""
     own = {name: text for name, text in _mapping(manifest, "metadata", "annotations").items() if name != _LAST_APPLIED}
     named = identity_in(manifest)
     meta = {"name": named.name, "namespace": named.namespace, "labels": _labels(manifest), "annotations": own}
-    spec = _mapping(manifest, "spec")
-    if is_suspended(manifest):
-        spec = apply_merge_patch(spec, {"suspend": None} if spec.get("suspend") else {"runPolicy": {"suspend": None}})
+    kind = kinds.of_manifest(manifest)
+    spec = _mapping(kind.resumed(manifest) if kind.is_suspended(manifest) else manifest, "spec")
     return {"apiVersion": text_at(manifest, "apiVersion"), "kind": manifest["kind"], "metadata": meta, "spec": spec}
 
 
 class ListedWorkloads:
     """The workloads of a list from kubectl."""
 
-    def __init__(self, manifests: Sequence[Raw]) -> None:
-        workloads = (each for each in manifests if each.get("kind") == "Job" or is_listed_workload(each))
+    def __init__(self, manifests: Sequence[Raw], kinds: WorkloadKinds) -> None:
+        self._kinds = kinds
+        workloads = (each for each in manifests if each.get("kind") == JOB or is_listed_workload(kinds, each))
         self._by_uid = {_uid(each) or key_of_manifest(each): each for each in workloads}
         self._owners = {_owner_uid(each) for each in manifests if each.get("kind") != "PodGroup"}
         self._selected: dict[
@@ -97,7 +94,7 @@ class ListedWorkloads:
     def jobs_without_pods(self) -> Iterator[Raw]:
         """The jobs that own neither a listed pod nor another listed job."""
         return (
-            each for uid, each in self._by_uid.items() if each["kind"].endswith(_JOB_KINDS) and uid not in self._owners
+            each for uid, each in self._by_uid.items() if self._kinds.is_job(each["kind"]) and uid not in self._owners
         )
 
     def is_left_behind(self, group: Raw) -> bool:
@@ -122,7 +119,7 @@ class ListedWorkloads:
             elif marks:
                 context.label = key_of_manifest(manifest)
                 warn_of_marks(context, manifest["kind"], marks)
-            yield workload_event(0, 0, manifest)
+            yield workload_event(self._kinds, 0, 0, manifest)
 
     # --- flavors ------------------------------------------------------------------------------------------------------
 
@@ -163,9 +160,9 @@ class ListedWorkloads:
     def _rebuilt(self, pods: Sequence[Pod], context: Context) -> PodGroup | None:
         """The group that the pods' workload asks for. None if it is not listed, or asks for none or several."""
         workload = self._by_uid.get(submission_of(pods[0]))
-        if workload is None or not is_listed_workload(workload):
+        if workload is None or not is_listed_workload(self._kinds, workload):
             return None
-        submitted = _as_submitted(workload)
+        submitted = _as_submitted(self._kinds, workload)
         submitted["metadata"]["creationTimestamp"] = dig(workload, "metadata", "creationTimestamp")
         try:
             objects = expand_apart(context, submitted, strict=False, from_server=True)

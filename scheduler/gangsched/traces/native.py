@@ -10,6 +10,9 @@ from typing import Any, NoReturn
 
 from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
+from gangsched.manifests.facts import text_at
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
@@ -45,13 +48,13 @@ class WrittenFloat(float):
 class NativeTrace:
     """Reads a native trace. The header is read at once, events as they are asked for."""
 
-    def __init__(self, text: TraceText) -> None:
+    def __init__(self, text: TraceText, kinds: WorkloadKinds = BUILT_IN) -> None:
         self._text = text
         self._complaints = text.complaints
         line, header = text.first
         try:
             self._header = _header(parse_line(header))
-            self._decoder = _decoder(self._header.start)
+            self._decoder = _decoder(self._header.start, kinds)
             self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
@@ -123,12 +126,13 @@ class NativeTrace:
 
     def _events_of(self, time: int, line: int, verb: str, body: Any) -> Iterator[TraceEvent]:
         if verb == "delete":
-            yield from self._objects.delete(time, line, _identity(body))
+            yield from self._objects.delete(time, line, _identity(body), text_at(body, "apiVersion"))
             return
         if not isinstance(body, Mapping):
             raise found(describe(body), "an object of the Kubernetes API", verb)
-        if self._header.recorded and verb == "add" and is_listed_workload(body):
-            yield workload_event(time, line, body)
+        kinds = self._decoder.context.kinds
+        if self._header.recorded and verb == "add" and is_listed_workload(kinds, body):
+            yield workload_event(kinds, time, line, body)
         try:
             for event in self._objects.apply(time, line, body, update=verb == "update"):
                 yield with_submission(event, body) if self._header.recorded else event
@@ -239,11 +243,11 @@ def _typed(value: Mapping[str, Any], name: str, kind: type, allowed: str, defaul
     return item
 
 
-def _decoder(start: str) -> Decoder:
+def _decoder(start: str, kinds: WorkloadKinds) -> Decoder:
     if not start:
-        return Decoder()
+        return Decoder(kinds=kinds)
     try:
-        return Decoder(Defaults(start=start))
+        return Decoder(Defaults(start=start), kinds=kinds)
     except InputError as problem:
         raise problem.under("start") from None
 

@@ -18,11 +18,13 @@ from attrs import evolve, frozen
 from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.manifests import Decoder
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import CLASS_KINDS, KIND_NAMES, WORKLOAD_KINDS
+from gangsched.manifests.kinds import CLASS_KINDS, kind_names
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.skipped import skip
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import CLUSTER_WIDE, Identity, Manifest, TraceEvent
@@ -58,14 +60,14 @@ class NativeObjects:
         self._optional: set[Identity] = set()
         # For each manifest that is not an object itself, the objects that it gave. A trace may delete such a manifest.
         self._expanded: dict[Identity, dict[Identity, None]] = {}
-        self._passed_on: dict[
-            Identity, Raw
-        ] = {}  # the manifests that the engine reads, as far as a deletion needs them
+        # The manifests that the engine reads, as far as a deletion needs them, by API group. Two groups have a Job.
+        self._passed_on: dict[Identity, dict[str, Raw]] = {}
+        self._kinds = decoder.context.kinds
 
-    def delete(self, time: int, line: int, identity: Identity) -> Iterator[TraceEvent]:
+    def delete(self, time: int, line: int, identity: Identity, api_version: str = "") -> Iterator[TraceEvent]:
         """The events of a deletion. A workload takes its pods and groups with it."""
         self._decoder.forget(identity.kind, identity.name, identity.namespace)
-        if (content := self._passed_on.pop(identity, None)) is not None:
+        if (content := self._take_passed_on(identity, api_version)) is not None:
             # The kinds that 0.1.0 skipped have always taken their pods with them.
             manifest = self._manifest(line, content, ("delete",), spares=not was_skipped(content))
             yield TraceEvent(time, line, "delete", identity, manifest=manifest)
@@ -76,10 +78,19 @@ class NativeObjects:
                 if owned in self._optional:
                     yield from self.delete(time, line, owned)
             return
-        if identity.kind not in KIND_NAMES:
-            raise not_one_of(identity.kind, KIND_NAMES, "delete", "kind")
+        if identity.kind not in kind_names(self._kinds):
+            raise not_one_of(identity.kind, kind_names(self._kinds), "delete", "kind")
         yield TraceEvent(time, line, "delete", identity, optional=identity in self._optional)
         self._optional.discard(identity)
+
+    def _take_passed_on(self, identity: Identity, api_version: str) -> Raw | None:
+        """Of several with that name, this takes the one of ``api_version``, or else the latest."""
+        if not (by_group := self._passed_on.pop(identity, None)):
+            return None
+        content = by_group.pop(_group_of(api_version), None) or by_group.popitem()[1]
+        if by_group:
+            self._passed_on[identity] = by_group
+        return content
 
     def apply(self, time: int, line: int, body: Raw, *, update: bool) -> Iterator[TraceEvent]:
         """The events of an added or updated manifest or list."""
@@ -87,7 +98,7 @@ class NativeObjects:
         for steps, content, objects in self._decode_all(time, line, body, update):
             if objects is None or _is_class(content):
                 named = identity_in(content)
-                self._passed_on[named] = (
+                self._passed_on.setdefault(named, {})[_group_of(content["apiVersion"])] = (
                     content if is_of_kueue(content) else _reference_to(named, content["apiVersion"])
                 )
                 manifest = self._manifest(line, content, (verb, *steps), spares=update)
@@ -96,7 +107,7 @@ class NativeObjects:
                 yield from self._events_of_objects(time, line, verb, content, objects)
 
     def _manifest(self, line: int, content: Raw, path: tuple[Step, ...], *, spares: bool) -> Manifest:
-        if not _is_workload(content):
+        if not _is_workload(self._kinds, content):
             return Manifest(content, path, is_class=not is_of_kueue(content))
         # Until 0.3.0 no controller removed a workload's pods, so a stored trace does that itself, by name.
         return Manifest(content, path, spared=_NamedLater(line, self._last_line_about) if spares else ())
@@ -174,7 +185,7 @@ class NativeObjects:
         def decode(raw: Raw) -> list[ClusterObject]:
             return self._decoder.decode(raw, where=context.where, now=time, current=current)
 
-        if _is_workload(manifest) or _is_set_in_kueue(manifest):
+        if _is_workload(self._kinds, manifest) or _is_set_in_kueue(manifest):
             return None
         if manifest.get("kind") == "PodGroup" and (named := identity_in(manifest)) in self._optional:
             # Forget the old PodGroup, because the new one may be of another API group.
@@ -200,11 +211,15 @@ def _reference_to(identity: Identity, api_version: str) -> Raw:
     return {"apiVersion": api_version, "kind": identity.kind, "metadata": meta}
 
 
-def _is_workload(manifest: Raw) -> bool:
+def _group_of(api_version: str) -> str:
+    return api_version.rpartition("/")[0]
+
+
+def _is_workload(kinds: WorkloadKinds, manifest: Raw) -> bool:
     """Whether this is a workload whose pods no real controller has created."""
-    api, kind, meta = manifest.get("apiVersion"), manifest.get("kind"), manifest.get("metadata")
-    if not (isinstance(api, str) and isinstance(kind, str) and (api, kind) in WORKLOAD_KINDS):
+    if not kinds.expands(manifest):
         return False
+    meta = manifest.get("metadata")
     return not (
         isinstance(meta, Mapping) and (meta.get("uid") or meta.get("ownerReferences") or is_from_server(manifest))
     )
@@ -213,7 +228,7 @@ def _is_workload(manifest: Raw) -> bool:
 def _is_class(manifest: Raw) -> bool:
     """Whether workloads may refer to the object, as they do to a PriorityClass."""
     kind = manifest.get("kind")
-    return kind in KIND_NAMES and kind in CLASS_KINDS and not is_of_kueue(manifest)
+    return kind in kind_names(BUILT_IN) and kind in CLASS_KINDS and not is_of_kueue(manifest)
 
 
 def _is_set_in_kueue(manifest: Raw) -> bool:

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from gangsched.manifests.facts import items_at, key_of_manifest, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.times import epoch_nanoseconds
+from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
@@ -57,7 +58,7 @@ def _links(manifest: Raw) -> Iterator[str]:
     """Keys that the object shares with its owners, its dependents and the members of its group."""
     yield text_at(manifest, "metadata", "uid") or key_of_manifest(manifest)
     for owner in items_at(manifest, "metadata", "ownerReferences"):
-        if owner.get("kind") != "CronJob" and text_at(owner, "uid"):  # each run of a CronJob arrives by itself
+        if owner.get("kind") != CRON_JOB and text_at(owner, "uid"):  # each run of a CronJob arrives by itself
             yield text_at(owner, "uid")
     yield from (f"{text_at(manifest, 'metadata', 'namespace')}/{group}" for group in _groups(manifest))
 

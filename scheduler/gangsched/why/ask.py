@@ -57,7 +57,7 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
     given = Cluster(engine)
     if text is None:
         return _Question(given).every_job(namespace)
-    return _one_job(given, text, namespace)
+    return _one_job(given, given.kinds.spelt_out(text), namespace)
 
 
 def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:

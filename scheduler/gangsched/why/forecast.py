@@ -10,22 +10,18 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.observer import Observer
-from gangsched.host.owners import belongs_to_node, expansion_key
+from gangsched.host.owners import belongs_to_node
 from gangsched.host.playback import Playback
-from gangsched.manifests.facts import dig, has_server_uid, items_at, keys_of, text_at, workload_key
+from gangsched.manifests.facts import dig, has_server_uid, keys_of, text_at, workload_key
 from gangsched.manifests.fields import Raw
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import Goal, role_of
+from gangsched.why.state.jobs import Goal
 from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 
 MAX_CYCLES = 20_000
-_SERVICES = (
-    *("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "LeaderWorkerSet", "RayCluster"),
-    *("RayService", "InferenceService", "Notebook"),
-)
 
 
 def never_ends(cluster: Cluster, pod: Pod) -> bool:
@@ -35,16 +31,12 @@ def never_ends(cluster: Cluster, pod: Pod) -> bool:
     if estimate_of(pod) != FOREVER:
         return False
     kind = pod.workload[0].rpartition("/")[2] if pod.workload else ""
+    kinds = cluster.kinds
     # A job's controller deletes even pods with restartPolicy Always, such as Ray's head, when the work is done.
-    restarts = "Job" not in kind and pod.spec.restart_policy == "Always" and pod.spec.active_deadline is None
-    kept = kind == "RayJob" and _keeps_cluster(cluster.manifest(workload_key(pod)))
-    return belongs_to_node(pod) or kind in _SERVICES or restarts or kept
-
-
-def _keeps_cluster(manifest: Raw | None) -> bool:
-    """Whether this is a RayJob whose pods stay after it has ended, which is the default."""
-    fields = ("shutdownAfterJobFinishes", "deletionStrategy", "deletionPolicy")
-    return dig(manifest, "kind") == "RayJob" and not any(dig(manifest, "spec", name) for name in fields)
+    restarts = not kinds.is_job(kind) and pod.spec.restart_policy == "Always" and pod.spec.active_deadline is None
+    if belongs_to_node(pod) or kinds.is_service(kind) or restarts:
+        return True
+    return kinds.of_pod(pod).keeps_pods_after_end(cluster.manifest(workload_key(pod)))
 
 
 def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
@@ -140,16 +132,16 @@ class _Ends:
         return self._workloads[keys]
 
     def _limits(self, pod: Pod, manifest: Raw | None) -> tuple[int, bool]:
+        kind = self._given.kinds.of_manifest(manifest)
         spec, start = dig(manifest, "spec"), pod.creation_timestamp
         if self._given.facts.is_observed(pod):
             with suppress(InputError):
                 start = self._given.engine.decoder.context.engine_time(text_at(manifest, "status", "startTime"))
             start += self._shift if start else 0
         else:
-            own = (each for each in items_at(spec, "replicatedJobs") if text_at(each, "name") == role_of(pod))
-            spec = dig(next(own, None), "template", "spec") or spec
+            spec = kind.spec_of_role(manifest, self._given.jobs.role_of(pod))
         seconds = _count(spec, "activeDeadlineSeconds") or _count(spec, "runPolicy", "activeDeadlineSeconds")
-        seconds = 0 if _keeps_cluster(manifest) else seconds
+        seconds = 0 if kind.keeps_pods_after_end(manifest) else seconds
         left = _count(spec, "completions") - _count(manifest, "status", "succeeded")
         return start + seconds * SECOND if seconds else FOREVER, left > (_count(spec, "parallelism") or 1)
 
@@ -210,7 +202,7 @@ class _Run(Observer):
     def succeeded(self, pod: Pod) -> None:
         self._ended.append((self._engine.now, pod))
         if self._engine.now >= self._ends.of_workload(pod):  # a Job that is past its deadline starts no further pod
-            self._engine.lifecycle.workloads.finished(expansion_key(pod))
+            self._engine.lifecycle.workloads.finished(workload_key(pod))
 
     def cycle_ended(self, report: CycleReport) -> None:
         self.cycles += 1

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, InputError
-from gangsched.manifests.kinds import WORKLOAD_KINDS
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.kubeflow.pods import JOBS
 from gangsched_framework.claims.volumes import StorageClass
 from gangsched_framework.testing import make_node
@@ -65,7 +65,7 @@ def uids(engine):
 
 
 @pytest.mark.parametrize("seed", range(2))
-@pytest.mark.parametrize("api, kind", sorted(WORKLOAD_KINDS))
+@pytest.mark.parametrize("api, kind", sorted(BUILT_IN.expanded))
 def test_applying_twice_equals_once_and_deleting_leaves_nothing(api, kind, seed, tmp_path):
     dice, engine = random.Random(f"{api} {kind} {seed}"), cluster()
     for _ in range(4):

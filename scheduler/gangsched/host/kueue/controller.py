@@ -37,12 +37,12 @@ from gangsched.host.kueue.topology.controller import TopologyController
 from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
-from gangsched.host.owners import expansion_key
 from gangsched.host.requests import Requests
 from gangsched.host.victims import has_controller
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, workload_key
+from gangsched.manifests.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.holds import Suspension
 from gangsched.manifests.kueue.objects import FlavorResource
 from gangsched.manifests.kueue.store import CHANGES
 from gangsched.manifests.marks import KUEUE_OBJECTS
@@ -64,6 +64,7 @@ class Kueue(Gate):
     def __init__(self, api: Requests, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
         self._api, self._admission, self._core = api, api.admission, api.jobs.core
         self._context, self._given_config, self._takes_all = context, config, takes_all
+        self._kinds = context.kinds
         self.members = Members(context, api.jobs, api.workloads.manifest, self._admission.pod, takes_all=takes_all)
         self.elsewhere: dict[str, Usage] = {}
         """By ClusterQueue: the usage that a dump reports for Workloads that are missing from the dump."""
@@ -174,10 +175,10 @@ class Kueue(Gate):
         if isinstance(obj, Pod) and obj.key in self.members.of_pod:
             workload, pod_set = self.members.of_pod[obj.key]
             # A history deletes the pods whose work is over.
-            if pod_set.pods[obj.key] and replaces_deleted_pods(workload) and not self._takes_all:
+            if pod_set.pods[obj.key] and replaces_deleted_pods(self._kinds, workload) and not self._takes_all:
                 pod_set.deleted += 1
                 self.members.leave(obj.key)
-        elif isinstance(obj, Group) and (owner := self.members.workloads.get(expansion_key(obj))) is not None:
+        elif isinstance(obj, Group) and (owner := self.members.workloads.get(workload_key(obj))) is not None:
             owner.expect_no_replacement()
             self.members.changed[owner] = None
 
@@ -432,7 +433,7 @@ class Kueue(Gate):
         workload.usage, workload.size, workload.is_dumped = entry.usage, workload.count, False
         for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
             pod_set.admitted, pod_set.flavors = count, flavors
-            pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
+            pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._each_pod(pod_set.pods))
         if self.queues.placing:
             self._topology.assign(workload, entry.placements)
         self.queues.charge(workload)
@@ -483,7 +484,9 @@ class Kueue(Gate):
 
     def _return_quota(self, workload: Workload) -> None:
         queue = self.queues.all.get(workload.admitted_by)
-        counts = [count_with_quota(workload, each, self._each_pod(each.pods)) for each in workload.pod_sets]
+        counts = [
+            count_with_quota(self._kinds, workload, each, self._each_pod(each.pods)) for each in workload.pod_sets
+        ]
         if queue is not None and counts != [pod_set.admitted for pod_set in workload.pod_sets]:
             before = Counter(self._usage_of(workload, queue))
             for pod_set, count in zip(workload.pod_sets, counts, strict=True):
@@ -543,7 +546,7 @@ class Kueue(Gate):
     # --- waitForPodsReady ---------------------------------------------------------------------------------------------
 
     def _watch_readiness(self, workload: Workload) -> None:
-        if is_ready(workload):
+        if is_ready(self._kinds, workload):
             self._starting.pop(workload, None)
             workload.was_ready, workload.timer = True, None
         elif workload not in self._starting:
@@ -575,10 +578,11 @@ class Kueue(Gate):
     # --- what a cluster has decided -----------------------------------------------------------------------------------
 
     def _is_suspended_in_dump(self, workload: Workload) -> bool:
-        holds = Facts(self._context.facts).holds
-        if workload.admission or not holds:
+        suspended = self._context.holds.suspended
+        if workload.admission or not suspended:
             return False
-        return any(holds.get(workload_key(pod)) == SUSPENDED for pod in self._pods(workload.pod_keys()[:1]))
+        first = self._pods(workload.pod_keys()[:1])
+        return any(suspended.get(workload_key(pod)) is Suspension.IN_CLUSTER for pod in first)
 
     def _has_started(self, workload: Workload) -> bool:
         """Whether the job has pods, though the input has no Workload for it and the simulation has not admitted it."""
@@ -605,7 +609,7 @@ class Kueue(Gate):
             self._topology.take_over(workload, pod_set)
             pod_set.admitted = max(pod_set.admitted, sum(pod_set.pods.values()) or pod_set.declared)
             if outside or not pod_set.pods_per_job:
-                pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
+                pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._each_pod(pod_set.pods))
         workload.size = max(workload.size, placed)
 
     def _adopt(self, workload: Workload) -> None:

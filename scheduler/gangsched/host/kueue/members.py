@@ -24,9 +24,9 @@ from gangsched.host.kueue.pod_sets import (
 )
 from gangsched.host.kueue.topology.pins import with_leaf
 from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload, placement_of
-from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
+from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import has_server_uid
+from gangsched.manifests.facts import has_server_uid, workload_key
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.topology import TopologyRequest, request_in
 from gangsched.manifests.marks import KUEUE_DEFAULT_QUEUE, KUEUE_QUEUE
@@ -90,7 +90,7 @@ class Members:
         if not workload.pod_sets or workload.pod_sets[0].declared:
             workload.pod_sets = []
         marks = self._marks_of(workload.owner) or _NO_MARKS
-        pod_set = pod_set_for(workload, pod, self.submitted.get(pod.spec, pod.spec), marks)
+        pod_set = pod_set_for(self._context.kinds, workload, pod, self.submitted.get(pod.spec, pod.spec), marks)
         pod_set.pods[pod.key] = False
         pod_set.deleted = max(0, pod_set.deleted - 1)
         if len(pod_set.pods) == 1 and workload.key == workload.owner and not self._was_dumped(workload):
@@ -121,10 +121,15 @@ class Members:
         recorded_job = pod.annotations.get(JOB)
         if (queued := self._queued_owner(pod)) is not None:
             owner, marks = queued
-            key, priority = recorded_job if recorded_job and not owner else workload_key_of(pod, owner), pod.priority
+            key, priority = (
+                recorded_job if recorded_job and not owner else workload_key_of(self._context.kinds, pod, owner),
+                pod.priority,
+            )
         elif self._takes_all:
             owner, marks = next(each for each in self._owners(pod) if not each[1].exemption)
-            key = recorded_job or self._jobs.root_of(pod) or workload_key_of(pod, expansion_key(pod))
+            key = (
+                recorded_job or self._jobs.root_of(pod) or workload_key_of(self._context.kinds, pod, workload_key(pod))
+            )
             priority = pod.priority
             if key not in self.workloads:
                 marks = evolve(marks, local_queue=self._jobs.scheduler_queue_of(pod))
@@ -229,7 +234,7 @@ class Members:
     def _marks_of(self, key: str) -> Marks | None:
         if key not in self._marks:
             manifest = self._manifest_of(key) if key else None
-            self._marks[key] = None if manifest is None else marks_of(kind_of(key), manifest)
+            self._marks[key] = None if manifest is None else marks_of(self._context.kinds.of_key(key), manifest)
         return self._marks[key]
 
     def read_marks_again(self, keys: Iterable[str]) -> None:

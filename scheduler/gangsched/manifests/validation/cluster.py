@@ -80,19 +80,6 @@ def validate_disruption_budget(manifest: Raw) -> None:
         raise found(describe(allowed), "at least 0", "status", "disruptionsAllowed")
 
 
-def validate_selector_owner(manifest: Raw) -> None:
-    """Validate the selector.
-
-    A Service or ReplicationController may have a map of labels. Others need a label selector.
-    """
-    spec = manifest.get("spec") or {}
-    if manifest["kind"] in ("Service", "ReplicationController"):
-        if spec.get("selector"):
-            validate_labels(spec["selector"], "spec", "selector")
-        return
-    validate_selector(spec)
-
-
 def validate_selector(spec: Raw) -> None:
     """Raise InputError unless the controller's spec has a valid label selector."""
     if not spec.get("selector"):

@@ -31,21 +31,32 @@ The controller adds these tolerations in AddOrUpdateDaemonPodTolerations.
 
 class DaemonSet(WorkloadKind):
     api, kind = "apps/v1", "DaemonSet"
+    short_names = ("ds",)
+    is_service = True
+    is_expanded = False
+    new_template = "rolls out"
+
+    def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+        """Read a DaemonSet's pod template.
+
+        The template of a dumped DaemonSet keeps the server's uid. From that uid, the host knows that the real
+        controller has already created the pods for the dumped nodes.
+        """
+        template = None
+        if context.from_server or manifest["metadata"].get("uid"):
+            with suppress(InputError):  # leave out an unreadable template; its pods are read anyway
+                template = evolve(_template(context.scratch(strict=False), manifest, meta), uid=meta.uid)
+        else:
+            template = _template(context, manifest, meta)
+        return SelectorOwner(self.kind, meta.namespace, meta.name, None, template)
 
 
-def read_daemon_set(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
-    """Read a DaemonSet's pod template.
+NODE_OWNERS = (DaemonSet.kind, "Node")
+"""The owners of the pods that belong to a node. A Node owns the mirror of a static pod."""
 
-    The template of a dumped DaemonSet keeps the server's uid. From that uid, the host knows that the real controller
-    has already created the pods for the dumped nodes.
-    """
-    template = None
-    if context.from_server or manifest["metadata"].get("uid"):
-        with suppress(InputError):  # an unreadable template is left out; the dumped pods are read anyway
-            template = evolve(_template(context.scratch(strict=False), manifest, meta), uid=meta.uid)
-    else:
-        template = _template(context, manifest, meta)
-    return SelectorOwner("DaemonSet", meta.namespace, meta.name, None, template)
+
+def is_daemon(pod: Pod) -> bool:
+    return pod.owner is not None and pod.owner[0] == DaemonSet.kind
 
 
 def _template(context: Context, manifest: Raw, meta: Metadata) -> Pod:

@@ -13,17 +13,22 @@ from gangsched.manifests.fields import Raw
 from gangsched.manifests.selectors import label_selector
 from gangsched.manifests.validation.cluster import validate_selector
 from gangsched.manifests.workloads.gangs import with_min_member
-from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.replica_set import Replicated
 from gangsched.manifests.workloads.workload import Member, Owner, Workload, require_matching_labels
-from gangsched_framework.objects import ClusterObject, SelectorOwner
+from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
 from gangsched_framework.pod_spec import LabelSelector
 
 HASH_LABEL = "pod-template-hash"
 _PATH = ("spec", "template")
 
 
-class Deployment(WorkloadKind):
+class Deployment(Replicated):
     api, kind = "apps/v1", "Deployment"
+    short_names = ("deploy",)
+    child_kind = "ReplicaSet"
+    new_template = "rolls out"
+    keeps_old_pods_in_rollout = True
+    kueue_quota = "pod by pod"
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         """The ReplicaSet, as an owner with a selector, and its pods."""
@@ -48,6 +53,10 @@ class Deployment(WorkloadKind):
             SelectorOwner("ReplicaSet", meta.namespace, name, chosen),
             *with_min_member(workload, pods, meta.name, meta.annotations),
         ]
+
+    def parent_name(self, obj: Pod | Group, child: str) -> str:
+        name, _, digest = child.rpartition("-")
+        return name if digest == obj.labels.get(HASH_LABEL) else ""
 
 
 def _earlier_hash(workload: Workload, template: Raw) -> str:

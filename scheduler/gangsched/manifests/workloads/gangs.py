@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 from gangsched.documents.errors import Step, printable
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
+from gangsched.manifests.workloads.kind import MIN_MEMBER
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import NetworkTopology
@@ -17,7 +18,6 @@ from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_
 from gangsched_framework.pod_requests import amounts_of_pod
 
 VOLCANO = "volcano"
-MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
 _GANG_SCHEDULERS = (VOLCANO, "scheduler-plugins", "coscheduling", "kai-scheduler", "koord-scheduler", "yunikorn")
 """A ``schedulerName`` that contains one of these words is taken to be a gang scheduler."""
 

@@ -2,25 +2,77 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
+from gangsched.documents.patch import apply_merge_patch
+from gangsched.manifests.facts import dig
+from gangsched.manifests.workloads.counts import PodCounts
+from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch, minimum_in, templates_in
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
+from gangsched_framework.registry import KindPlugin
 
 if TYPE_CHECKING:
+    from gangsched.manifests.context import Context
+    from gangsched.manifests.fields import Raw
+    from gangsched.manifests.metadata import Metadata
     from gangsched.manifests.workloads.workload import Workload
-    from gangsched_framework.objects import ClusterObject
+    from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
 
 
-class WorkloadKind:
-    """A kind of object whose controller creates pods. Set ``api`` and ``kind``, and write ``expand``."""
+NewTemplate = Literal["is for new pods", "rolls out", "restarts the job", "is refused"]
+KueueQuota = Literal["none", "whole", "per job", "per pod", "pod by pod"]
+
+MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
+_MUTABLE = {"replicas", "parallelism", "minAvailable", "minCount", "minMember", "minResources"}
+"""The fields that a controller heeds in an existing workload, even if it does not roll out a new template."""
+
+
+class Role(NamedTuple):
+    """One pod set of a job: its role, the number of its pods, and how many of them have a node."""
+
+    name: str
+    pods: int
+    bound: int
+
+
+class WorkloadKind(KindPlugin):
+    """A kind of object whose controller creates pods. Set ``api`` and ``kind``, and write ``expand``.
+
+    Every other member has a default, which is also what an unknown owner gets. The methods must depend only on their
+    arguments, because a checkpoint stores nothing of a kind.
+    """
 
     # --- identity -----------------------------------------------------------------------------------------------------
 
     api: str = ""
     """The ``apiVersion``, such as ``example.com/v1``."""
     kind: str = ""
+    """The ``kind`` of its manifests."""
     other_versions: tuple[str, ...] = ()
     """More versions of the same API group that ``expand`` can read."""
+    plural: str = ""
+    """The resource that a snapshot lists. The default is the kind in lower case, with an s."""
+    short_names: tuple[str, ...] = ()
+    """What kubectl also accepts for the kind."""
+
+    skips_other_versions: bool = False
+    """Whether a manifest in an unknown version is skipped with a warning. Otherwise it is an error."""
+    is_users: bool = False
+    """Set when a plugin is registered. No field table checks its manifests."""
+
+    @property
+    def resource(self) -> str:
+        return self.plural or f"{self.kind.lower()}s"
+
+    @property
+    def shape(self) -> str:
+        """Its type in the field tables."""
+        return "CustomWorkload" if self.is_users else self.name
+
+    @property
+    def is_of_kubernetes(self) -> bool:
+        return bool(self.api) and "." not in self.group
 
     @property
     def group(self) -> str:
@@ -37,9 +89,190 @@ class WorkloadKind:
 
     # --- pods and groups ----------------------------------------------------------------------------------------------
 
+    is_service: bool = False
+    """Whether it never finishes, because its controller replaces a pod that has succeeded."""
+    needs_all_pods: bool = False
+    """Whether its pods do no work until all of them run, even without a gang."""
+    role_label: str = ""
+    """The label in which the controller writes a pod's role, such as ``worker``."""
+    suspend_path: tuple[str, ...] = ("spec", "suspend")
+    """The field that suspends it."""
+
+    is_expanded: bool = True
+    """False if its pods depend on the nodes, so that the host creates them."""
+    has_selector: bool = False
+    """Whether the scheduler spreads its pods by its selector."""
+    has_random_pod_names: bool = False
+    is_revision: bool = False
+    """Whether one that has an owner is only a revision of that owner, so that its manifest need not be kept."""
+    reads_min_member: bool = False
+    """Whether Volcano's podgroup controller makes a gang from its annotation."""
+    child_kind: str = ""
+    """The kind of the workloads that own its pods, if their marks lead back to it. See ``parent_name``."""
+
     def expand(self, workload: Workload) -> list[ClusterObject]:
-        """All pods and groups that the controller wants for ``workload``."""
+        """All pods and groups that the controller wants for ``workload``. Raise InputError to refuse the manifest."""
         raise NotImplementedError
+
+    def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner | None:
+        """The workload itself, if the scheduler or the host stores it."""
+        return None
+
+    def parent_name(self, obj: Pod | Group, child: str) -> str:
+        """The name of the workload that has created ``child``, which owns ``obj``. '' if it is not of this kind."""
+        return ""
+
+    def creates_in_order(self, manifest: Raw | None) -> bool:
+        """Whether the controller creates a pod only when those before it are ready."""
+        return False
+
+    def is_suspended(self, manifest: Raw | None) -> bool:
+        return bool(dig(manifest, *self.suspend_path))
+
+    def resumed(self, manifest: Raw) -> Raw:
+        """A copy of the manifest that is not suspended."""
+        patch: Any = False
+        for step in reversed(self.suspend_path):
+            patch = {step: patch}
+        edited: Raw = apply_merge_patch(manifest, patch)
+        return edited
+
+    def pod_counts(self, manifest: Raw) -> PodCounts:
+        return PodCounts()
+
+    def is_stalled(self, bound: Sequence[Pod], *, has_gang: bool) -> bool:
+        """Whether the ``bound`` pods are idle while the others wait. A gang has its minimum at this point."""
+        return self.needs_all_pods and not has_gang
+
+    def keeps_pods_after_end(self, manifest: Raw | None) -> bool:
+        return False
+
+    def spec_of_role(self, manifest: Raw | None, role: str) -> Raw | None:
+        """The part of the manifest that has the deadline and the completions of this role's pods."""
+        spec: Raw | None = dig(manifest, "spec")
+        return spec
+
+    def late_roles(self, manifest: Raw | None) -> tuple[list[str], str]:
+        """The roles that are created only after the others run, and the field that says so."""
+        return [], ""
+
+    # --- updates ------------------------------------------------------------------------------------------------------
+
+    new_template: NewTemplate = "is for new pods"
+    """What happens to a changed pod template.
+
+    - ``is for new pods``: the pods that exist stay as they are.
+    - ``rolls out``: the controller replaces them, so ``why`` prints a patch.
+    - ``restarts the job``: the controller replaces them, and their work is lost.
+    - ``is refused``: applying it is an error.
+
+    Unless it rolls out, ``why`` advises to delete the workload and submit it again.
+    """
+
+    keeps_old_pods_in_rollout: bool = False
+    """Whether old pods, even pending ones, stay until the new ones are ready."""
+    keeps_pending_pods: bool = False
+    """Whether a rollout passes over pending pods, so that somebody must delete them."""
+    adopts_orphans: bool = False
+    """Whether its pods can run on while it is deleted and created again."""
+    may_be_deleted: bool = True
+    """Whether ``why`` may advise deleting it."""
+
+    def rolls_out(self, manifest: Raw | None) -> bool:
+        """Whether a new template replaces the pods."""
+        on_delete = dig(manifest, "spec", "updateStrategy", "type") == "OnDelete"
+        return self.new_template in ("rolls out", "restarts the job") and not on_delete
+
+    def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
+        """Whether a rollout leaves this pod out."""
+        return False
+
+    def immutable_field(self, old: Raw, new: Raw) -> str:
+        """The name of a field outside the template that has changed and must not, or ''."""
+        return ""
+
+    def stops_at_first_success(self, manifest: Raw | None) -> bool:
+        """Whether it creates no more pods once one has succeeded."""
+        return False
+
+    # --- Kueue --------------------------------------------------------------------------------------------------------
+
+    kueue_quota: KueueQuota = "none"
+    """How Kueue admits it, and when it returns its quota.
+
+    - ``none``: Kueue has no integration for it.
+    - ``whole``: as one Workload, which keeps all its quota until its last pod ends.
+    - ``per job``: as one Workload, which returns the quota of each of its Jobs when that ends.
+    - ``per pod``: as one Workload, which returns the quota of each pod when that ends.
+    - ``pod by pod``: each pod is a Workload.
+    """
+
+    role_order: tuple[str, ...] = ()
+    """The order of its pod sets, if the manifest has none."""
+    has_partial_admission: bool = False
+
+    def is_ready_in_part(self, roles: Iterable[Role]) -> bool:
+        """Whether ``waitForPodsReady`` counts the job as ready, although some of its pods have no node."""
+        return False
+
+    def kueue_exemption(self, manifest: Raw) -> str:
+        """Why Kueue leaves this workload alone although it manages the kind, or ''."""
+        return ""
+
+    def kueue_priority_class(self, manifest: Raw) -> str:
+        """The PriorityClass of the job as a whole, which outranks those of its pods."""
+        return ""
+
+    def kueue_workload_key(self, key: str, pod: Pod) -> str:
+        """The key of the pod's Workload. ``key`` is that of the job."""
+        return key
+
+    def has_leader_pod_set(self, manifest: Raw) -> bool:
+        return False
+
+    # --- remedies -----------------------------------------------------------------------------------------------------
+
+    refusal_note: str = ""
+    """What ``why`` adds when a ResourceQuota refuses its pods."""
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        """Write ``patch``, a merge patch of the spec of its ``group``, into the manifest.
+
+        The patch may have ``minMember``, ``schedulingPolicy.gang.minCount`` or ``priorityClassName``. ``why`` offers
+        no remedy that leaves the manifest as it is.
+        """
+        if (minimum := minimum_in(patch)) and dig(manifest, "metadata", "annotations", MIN_MEMBER):
+            manifest["metadata"]["annotations"][MIN_MEMBER] = str(minimum)
+
+    def add_replicas(self, manifest: Manifest, like: Pod, now: int, more: int) -> None:
+        """Edit the manifest, which has ``now`` pods, so that it has ``more`` pods ``like`` this one."""
+
+    def pod_specs(self, manifest: Manifest) -> Iterator[tuple[Manifest, str]]:
+        """Where the manifest has fields of a pod spec: each object, and the name of its field that holds them."""
+        return ((template, "spec") for template in templates_in(manifest["spec"]))
+
+    def edit_beside_templates(self, manifest: Manifest, patches: Sequence[PodPatch]) -> None:
+        """Write the pods' patches into the other fields that they depend on."""
+
+    def writes_min_resources(self, manifest: Raw | None) -> bool:
+        """Whether the manifest sets minResources. Otherwise the controller sums the pods' requests."""
+        return False
+
+    def is_edited_in_place(self, fields: set[str]) -> bool:
+        """Whether a patch of the fields with these names takes effect. Otherwise it must be submitted again."""
+        return self.new_template == "rolls out" or fields <= {*_MUTABLE, self.suspend_path[-1]}
+
+    def before_resubmitting(self, manifest: Raw) -> list[Operation]:
+        """The operations that drop what the cluster has generated, and would refuse in a new workload."""
+        return []
+
+    def lost_by_resubmitting(self, manifest: Raw) -> str:
+        """A clause on what is deleted with it, other than its pods, or ''."""
+        return ""
+
+    def backoff_note(self, manifest: Raw | None) -> str:
+        """A sentence if its status explains why the controller creates no pod now, or ''."""
+        return ""
 
     # --- failures -----------------------------------------------------------------------------------------------------
 

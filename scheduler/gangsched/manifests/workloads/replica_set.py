@@ -2,16 +2,47 @@
 
 from __future__ import annotations
 
+from attrs import evolve
+
+from gangsched.manifests.cluster import read_selector_owner, read_service
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.selectors import match_labels
+from gangsched.manifests.workloads.counts import PodCounts, total
+from gangsched.manifests.workloads.editing import Manifest
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Pod, SelectorOwner
+from gangsched_framework.pod_spec import LabelSelector
 
 _PATH = ("spec", "template")
 
 
-class ReplicaSet(WorkloadKind):
+class Replicated(WorkloadKind):
+    """What the controllers of Kubernetes share that keep ``spec.replicas`` pods running."""
+
+    is_service = True
+    reads_min_member = True
+
+    def pod_counts(self, manifest: Raw) -> PodCounts:
+        return PodCounts(total([manifest.get("spec")], "replicas"), total([manifest.get("status")], "replicas"))
+
+    def add_replicas(self, manifest: Manifest, like: Pod, now: int, more: int) -> None:
+        manifest["spec"]["replicas"] = now + more
+
+
+class ReplicaSet(Replicated):
     api, kind = "apps/v1", "ReplicaSet"
+    short_names: tuple[str, ...] = ("rs",)
+    has_selector = True
+    has_random_pod_names = True
+    is_revision = True
+
+    def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+        return read_selector_owner(context, manifest, meta)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         """The pods of a ReplicaSet or ReplicationController."""
@@ -27,3 +58,13 @@ class ReplicaSet(WorkloadKind):
 
 class ReplicationController(ReplicaSet):
     api, kind = "v1", "ReplicationController"
+    short_names = ("rc",)
+    is_revision = False
+    reads_min_member = False
+
+    def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+        """Its selector is a map of labels, like a Service's. The default is the template's labels."""
+        owner = read_service(context, manifest, meta)
+        if owner.selector is None and (template := dig(manifest, "spec", "template")):
+            return evolve(owner, selector=LabelSelector(match_labels(dig(template, "metadata", "labels"))))
+        return owner

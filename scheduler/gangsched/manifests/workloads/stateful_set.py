@@ -3,16 +3,28 @@
 from __future__ import annotations
 
 from gangsched.manifests.claims.of_pods import claim_templates, with_claim_templates, without_replaced_volumes
+from gangsched.manifests.cluster import read_selector_owner
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.workloads.gangs import with_min_member
-from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.replica_set import Replicated
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Pod, SelectorOwner
 
 _PATH = ("spec", "template")
+_POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
-class StatefulSet(WorkloadKind):
+class StatefulSet(Replicated):
     api, kind = "apps/v1", "StatefulSet"
+    short_names = ("sts",)
+    has_selector = True
+    new_template = "rolls out"
+    keeps_pending_pods = True
+    adopts_orphans = True
+    kueue_quota = "whole"
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         """The pods of a StatefulSet, all of them, whatever its ``podManagementPolicy``."""
@@ -28,9 +40,23 @@ class StatefulSet(WorkloadKind):
         pods = with_claim_templates(workload.pods(template, _PATH, members, workload.owner), claims)
         return with_min_member(workload, pods, workload.meta.name, workload.meta.annotations)
 
+    def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+        return read_selector_owner(context, manifest, meta)
+
+    def creates_in_order(self, manifest: Raw | None) -> bool:
+        return bool(dig(manifest, "spec", "podManagementPolicy") != "Parallel")
+
+    def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
+        partition = dig(manifest, "spec", "updateStrategy", "rollingUpdate", "partition")
+        index = int(pod.labels[_POD_INDEX]) - (dig(manifest, "spec", "ordinals", "start") or 0)
+        return isinstance(partition, int) and index < partition
+
+    def is_edited_in_place(self, fields: set[str]) -> bool:
+        return "podManagementPolicy" not in fields
+
 
 def stateful_member(name: str, ordinal: int, labels: dict[str, str] | None = None) -> Member:
     """The pod of a StatefulSet ``name`` with that ordinal."""
     pod = f"{name}-{ordinal}"
-    own = {"statefulset.kubernetes.io/pod-name": pod, "apps.kubernetes.io/pod-index": str(ordinal)}
+    own = {"statefulset.kubernetes.io/pod-name": pod, _POD_INDEX: str(ordinal)}
     return Member(pod, labels={**own, **(labels or {})})

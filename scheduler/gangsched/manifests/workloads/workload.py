@@ -9,17 +9,21 @@ from attrs import define, evolve, field, frozen
 
 from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.context import Context
-from gangsched.manifests.expansion import MAX_PREFIX, Earlier
-from gangsched.manifests.facts import SUSPENDED_BY_USER, Facts, key_of
+from gangsched.manifests.expansion import Earlier
+from gangsched.manifests.facts import dig, key_of
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
+from gangsched.manifests.holds import Suspension
 from gangsched.manifests.kueue.topology import asks, check_requests
 from gangsched.manifests.marks import is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
+from gangsched.manifests.succeeded import MAX_PREFIX
+from gangsched.manifests.workloads.keys import kind_name
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+from gangsched_framework.policies import TASK_NAME
 
 _POD = Scope("Pod", namespaced=True)
 
@@ -68,6 +72,8 @@ class Workload:
     """The pods so far, by the path of their template."""
     _names: dict[str, list[str]] = field(init=False)
     """By ``generateName``: the names of the pods that the workload already has. They are used before new ones."""
+    _judged: set[str] = field(factory=set, init=False)
+    """The prefixes for which ``_names`` has either gained or lost the names of the pods that have succeeded."""
     _pods: int = field(default=0, init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -81,13 +87,19 @@ class Workload:
         return spec  # type: ignore[no-any-return]
 
     @property
+    def name(self) -> str:
+        return self.meta.name
+
+    @property
     def identity(self) -> tuple[str, str]:
         """(kind, name), which every pod and group of the workload carries."""
         return self.manifest["kind"], self.meta.name
 
     @property
     def key(self) -> str:
-        return key_of(self.manifest["kind"], self.meta.namespace, self.meta.name)
+        return key_of(
+            kind_name(self.manifest["apiVersion"], self.manifest["kind"]), self.meta.namespace, self.meta.name
+        )
 
     @property
     def owner(self) -> Owner:
@@ -150,28 +162,72 @@ class Workload:
         self.reserve(count, *path, "replicas")
         return self.pods(template, (*path, "template"), map(member, range(count)), self.owner)
 
+    def role(self, name: str, template: Raw | None, count: int, *path: Step) -> list[Pod]:
+        """``count`` pods ``WORKLOAD-ROLE-INDEX`` of the role ``name``. ``path`` leads to the template, for errors.
+
+        Each pod has the role in the kind's ``role_label``.
+        """
+        self.reserve(count, *path[:-1])
+        if template is not None:
+            try:
+                self.context.check("PodTemplateSpec", template)
+            except InputError as error:
+                raise error.under(*path) from None
+        label = self.context.kinds.of_manifest(self.manifest).role_label
+        labels = {label: name} if label else {}
+        members = (Member(f"{self.name}-{name}-{index}", "", labels, {TASK_NAME: name}) for index in range(count))
+        return self.pods(template, path, members, self.owner)
+
+    def wrapped(self, manifest: Raw, *path: Step) -> list[ClusterObject]:
+        """The pods and groups of a Pod or a workload that this one creates. ``path`` leads to its ``manifest``.
+
+        An object of another kind gives none, and a warning unless it is of the core API group.
+        """
+        api, kinds = str(dig(manifest, "apiVersion")), self.context.kinds
+        if (api, dig(manifest, "kind")) == ("v1", "Pod"):
+            self.reserve(1, *path)
+            meta = manifest.get("metadata") or {}
+            member = Member(meta.get("name") or "", meta.get("generateName") or "")
+            return [*self.pods(manifest, path, [member], self.owner)]
+        if not kinds.expands(manifest):
+            if api != "v1":
+                self.unmodelled(f"{path_text(path)} ({api} {dig(manifest, 'kind')})")
+            return []
+        kind = kinds.of_manifest(manifest)
+        try:
+            self.context.check(kind.shape, manifest)
+            named = {"metadata": {**(manifest.get("metadata") or {}), "namespace": self.meta.namespace}}
+            meta = read_metadata(self.context, Scope(kind.kind, namespaced=True), named, self.now, self.meta)
+            child = Workload(self.context, self.reader, manifest, meta, self.now, self.earlier)
+            child._pods = self._pods
+            objects = kind.expand(child)
+        except InputError as error:
+            raise error.under(*path) from None
+        self._pods = child._pods
+        self.templates.update(((*path, *own), pods) for own, pods in child.templates.items())
+        return [evolve(obj, workload=self.identity) if isinstance(obj, Pod | PodGroup) else obj for obj in objects]
+
     def take_succeeded(self, prefix: str) -> int:
         """How many pods of this ``generateName`` have succeeded. The expansion then leaves their names out."""
-        count = 0
-        for names in self._names_of(prefix):
-            count += len(names)
-            names[:] = [name for name in names if name not in self.earlier.succeeded]
-            count -= len(names)
+        count, succeeded = 0, self.earlier.succeeded
+        for each in _as_stored(prefix) if succeeded else ():
+            if each not in self._judged:
+                self._judged.add(each)
+                self._names[each] = [name for name in self._names.get(each, ()) if name not in succeeded]
+                count += len(succeeded.generated_from(each))
         return count
 
-    def _names_of(self, prefix: str) -> list[list[str]]:
-        """The lists of existing pod names that may have been generated from ``prefix``.
-
-        A cluster truncates a long prefix, and an Indexed Job keeps the index at its end (podGenerateNameWithIndex).
-        """
-        prefixes = [prefix]
-        if len(prefix) > MAX_PREFIX:
-            index = prefix[prefix.rfind("-", 0, -1) :]
-            prefixes += [prefix[:MAX_PREFIX], prefix[: MAX_PREFIX - len(index)] + index]
-        return [self._names[each] for each in dict.fromkeys(reversed(prefixes)) if each in self._names]
+    def _names_of(self, prefix: str) -> list[str]:
+        """The names to reuse. Unless they were taken out, those of succeeded pods come after those of existing ones."""
+        if prefix not in self._judged and (done := self.earlier.succeeded.generated_from(prefix)):
+            self._judged.add(prefix)
+            existing = self._names.get(prefix, [])
+            self._names[prefix] = [*reversed(dict.fromkeys((*reversed(existing), *done)))]
+        return self._names.get(prefix, [])
 
     def _name(self, member: Member) -> dict[str, str]:
-        for names in self._names_of(member.generate_name) if self._names else ():
+        for prefix in _as_stored(member.generate_name) if self._names or self.earlier.succeeded else ():
+            names = self._names_of(prefix)
             while names:
                 name = names.pop()
                 if not member.name or not name.rpartition("-")[2].isdecimal():
@@ -198,9 +254,11 @@ class Workload:
         value = raw.get(name)
         if value is None:
             return default
+        if isinstance(value, bool) or not isinstance(value, int):  # no field table has checked a user's kind
+            raise found(describe(value), "a whole number", *path, name)
         if value < 0:
             raise found(describe(value), "at least 0", *path, name)
-        return int(value)
+        return value
 
     def reserve(self, pods: int, *path: Step) -> None:
         """Count ``pods`` towards the workload's total before creating them.
@@ -221,15 +279,15 @@ class Workload:
             f"{self.manifest['kind']} {field_path}", f"{field_path}: is not modelled and decides nothing here"
         )
 
-    def suspended(self, raw: Raw, *path: Step) -> bool:
-        """Whether the expansion leaves out the pods because of ``raw["suspend"]``.
+    def suspended(self, raw: Raw, *path: Step, name: str = "suspend") -> bool:
+        """Whether the expansion leaves out the pods because of ``raw[name]``.
 
         A job in a Kueue queue is suspended only until Kueue admits it, so Kueue holds its pods instead.
         """
-        if not raw.get("suspend") or is_queued_in_kueue(self.context, self.meta.namespace, self.meta.labels):
+        if not raw.get(name) or is_queued_in_kueue(self.context, self.meta.namespace, self.meta.labels):
             return False
         if not self.is_suspended:
-            field_path = path_text((*path, "suspend"))
+            field_path = path_text((*path, name))
             self.context.warn_once(f"suspended {self.key}", f"{field_path}: is true, so no pods are created")
         self.is_suspended = True
         return not self.ignores_suspend
@@ -250,7 +308,7 @@ class Workload:
             self.context.note_caveat(f"{self.context.label}: {text}")
         self._check_topology_requests()
         if self.is_suspended:
-            Facts(self.context.facts).note_hold(self.key, SUSPENDED_BY_USER)
+            self.context.holds.suspended[self.key] = Suspension.BY_USER
             if any(isinstance(obj, Pod) and obj.node_name for obj in objects):  # such a pod would count as running
                 return self._without_pods(expand)
         return objects
@@ -264,6 +322,17 @@ class Workload:
     def _without_pods(self, expand: Callable[[Workload], list[ClusterObject]]) -> list[ClusterObject]:
         self.context.withdraw(f"suspended {self.key}")
         return expand(evolve(self, ignores_suspend=False))
+
+
+def _as_stored(prefix: str) -> Iterable[str]:
+    """How the names of pods that were generated from ``prefix`` may begin.
+
+    A cluster truncates a long prefix, and an Indexed Job keeps the index at its end (podGenerateNameWithIndex).
+    """
+    if len(prefix) <= MAX_PREFIX:
+        return (prefix,)
+    index = prefix[prefix.rfind("-", 0, -1) :]
+    return dict.fromkeys((prefix[: MAX_PREFIX - len(index)] + index, prefix[:MAX_PREFIX], prefix))
 
 
 def with_spec(template: Raw, **fields: Any) -> Raw:

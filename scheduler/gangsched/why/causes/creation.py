@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from gangsched.host.controller import Obstacle
-from gangsched.manifests.facts import text_at, workload_key
+from gangsched.manifests.facts import workload_key
 from gangsched.why.evidence.observed import blame_controller
 from gangsched.why.state.attempt import of_session
 from gangsched.why.state.cluster import Cluster, Finding
@@ -67,8 +67,8 @@ def _over_quota(cluster: Cluster, goal: Goal, needed: list[Pod], quota: Resource
         users[cluster.jobs.of_pod(pod).name] += quota_usage([pod])[name]
     others = [f"{job} ({quota_number(name, n)})" for job, n in users.most_common() if n and job != goal.job.name]
     details = [f"The quota is used by {listed(others)}."] if others else []
-    if text_at(cluster.manifest(workload_key(needed[0])), "apiVersion").startswith("batch.volcano.sh/"):
-        details.append("Volcano's controller may terminate a Job whose pods are refused, instead of letting it wait.")
+    if note := cluster.kinds.of_manifest(cluster.manifest(workload_key(needed[0]))).refusal_note:
+        details.append(note)
     return Finding("quota", summary, details, goal.group, needed)
 
 

@@ -9,7 +9,6 @@ from gangsched.manifests.facts import text_at
 from gangsched.manifests.marks import NO_KUEUE_QUEUES
 from gangsched.manifests.observations import KUEUE_API
 from gangsched.manifests.server import runs_elsewhere
-from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.causes.creation import holding
 from gangsched.why.causes.kueue_topology import summary_of, without_place
 from gangsched.why.evidence.kueue import Queued, is_held
@@ -90,7 +89,7 @@ def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> A
             forecast=queued.place() if alone else None,
         )
     manifest = given.manifest(key) or {}
-    if runs_elsewhere(manifest) and not is_suspended(manifest):
+    if runs_elsewhere(manifest) and not given.kinds.is_suspended(manifest):
         summary = "MultiKueue runs it in another cluster (managedBy), so ask there."
         return evolve(waiting, state="unknown", cause="unknown", summary=summary, reported=tuple(queued.conditions()))
     return None

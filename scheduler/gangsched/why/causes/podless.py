@@ -9,9 +9,7 @@ from attrs import evolve
 from gangsched.host.names import means
 from gangsched.manifests.facts import dig, keys_of
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import final_status, wants_pods
-from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.causes import kueue
 from gangsched.why.causes.not_started import is_unhandled
 from gangsched.why.causes.suspension import SUSPENDED_TEXT
@@ -64,13 +62,15 @@ def _ended(given: Cluster, text: str, namespace: str | None) -> Answer | None:
 def _ended_by_eviction(given: Cluster, key: str) -> str:
     """A sentence on how an eviction ended the workload, or '' if none did."""
     failed = given.engine.lifecycle.victims.failed
-    reason = (failed.get(key) or failed.get(f"Volcano{key}", "")).partition(": ")[2]
+    reason = failed.get(key, "").partition(": ")[2]
     return f"{reason[0].upper()}{reason[1:]}." if reason else ""
 
 
 def _keys(given: Cluster) -> dict[str, None]:
-    applied = (key.removeprefix("Volcano") for key in given.engine.api_server.workloads.applied)
-    dumped = (key for kind in sorted({kind for _, kind in WORKLOAD_KINDS}) for key in given.facts.keys(kind))
+    applied = given.engine.api_server.workloads.applied
+    dumped = (
+        key for kind in sorted(each.name for each in given.kinds if each.is_expanded) for key in given.facts.keys(kind)
+    )
     queued = (key.removeprefix("Workload/") for key in given.facts.keys("Workload"))
     return dict.fromkeys((*given.engine.decoder.context.skipped_workloads, *applied, *dumped, *queued))
 
@@ -99,4 +99,4 @@ def _answer(given: Cluster, key: str, *, alone: bool) -> Answer | None:
         return evolve(
             answer, state="unknown", cause="unknown", summary=summary, not_modelled=(skipped.reason,), reported=said
         )
-    return evolve(answer, cause="gated", summary=SUSPENDED_TEXT) if is_suspended(manifest) else None
+    return evolve(answer, cause="gated", summary=SUSPENDED_TEXT) if given.kinds.is_suspended(manifest) else None

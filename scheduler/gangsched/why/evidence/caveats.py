@@ -14,7 +14,7 @@ from gangsched.manifests.marks import missing_for
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import reports_pods
 from gangsched.manifests.unsupported import consequence
-from gangsched.why.evidence.start_order import late_roles
+from gangsched.manifests.workloads.keys import real_kind
 from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
@@ -45,7 +45,7 @@ class Caveats:
 
     def __init__(self, engine: Simulator) -> None:
         self._engine, self._view = engine, Inspector(engine.core)
-        self._facts = Facts(engine.decoder.context.facts)
+        self._context, self._facts = engine.decoder.context, Facts(engine.decoder.context.facts)
         self._noted = self._facts.caveats()
         workloads = engine.decoder.context.skipped_workloads
         self.skipped = _skipped_text(workloads.values())
@@ -136,7 +136,9 @@ class Caveats:
                 yield from (text for key, texts in noted.items() if key.split("/")[1] in namespaces for text in texts)
         uses |= dict.fromkeys(("Node", "Pod", "Event", "ResourceQuota", "LimitRange"), True) | {"Queue": sessions}
         uses |= dict.fromkeys(("Workload", "LocalQueue", "ClusterQueue"), any(map(self._is_held, samples)))
-        uses |= {"PodGroup": any(pod.group_name for pod in samples)} | {key.partition("/")[0]: True for key in keys}
+        uses |= {"PodGroup": any(pod.group_name for pod in samples)} | {
+            real_kind(key.partition("/")[0]): True for key in keys
+        }
         if unread := [resource for resource, kind in self._facts.unread.items() if uses.get(kind)]:
             yield f"what could not be listed in the cluster: {', '.join(unread)}"
 
@@ -172,13 +174,13 @@ class Caveats:
             yield _not_dumped(names)
         yield from self.of_volumes(pods)
         for key in dict.fromkeys(workload_key(pod) for pod in pods if pod.group_name):
-            roles, field = late_roles(self._facts.manifest(key))
+            roles, field = self._context.kinds.of_key(key).late_roles(self._facts.manifest(key))
             if roles:
                 kind, _, name = key.split("/", 2)
-                yield f"{kind}/{name}: {field}: is not modelled and decides nothing here"
+                yield f"{real_kind(kind)}/{name}: {field}: is not modelled and decides nothing here"
 
     def _is_held(self, pod: Pod) -> bool:
-        return self._facts.is_suspended(workload_key(pod)) or bool(pod.scheduling_gates)
+        return workload_key(pod) in self._context.holds.suspended or bool(pod.scheduling_gates)
 
     def _of_pod(self, pod: Pod) -> Iterator[str]:
         yield from map(consequence, pod.spec.unsupported)

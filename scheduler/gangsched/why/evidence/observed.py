@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
-from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
+from gangsched.manifests.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause
@@ -101,10 +101,7 @@ def blame_controller(given: Cluster, goal: Goal) -> Finding:
     reasons = (
         "Likely reasons: the API server or a webhook refuses them; or the controller is not running, or backs off."
     )
-    if key.startswith("Job/") and dig(given.manifest(key), "status", "failed"):
-        reasons = (
-            "Pods of it have failed, and its controller waits longer after each failure before it creates new ones."
-        )
+    reasons = given.kinds.of_key(key).backoff_note(given.manifest(key)) or reasons
     return _awaits_readiness(given, goal) or Finding("unknown", summary, [reasons])
 
 
@@ -136,7 +133,7 @@ def _awaits_readiness(given: Cluster, goal: Goal) -> Finding | None:
 
     The model itself treats every bound pod as ready.
     """
-    if given.facts.holds.get(workload_key(goal.pending[0])) != ORDERED:
+    if workload_key(goal.pending[0]) not in given.holds.ordered:
         return None
     for pod in goal.job.pods:
         if pod.node_name and ((ready := pod.condition("Ready")) is None or ready.status != "True"):
@@ -201,8 +198,9 @@ def old_pods_of_rollout(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
 
     They are the pods of its oldest ReplicaSet that has no pending pod.
     """
-    if not pods or not (key := workload_key(pods[0])).startswith("Deployment/"):
+    if not pods or not given.kinds.of_pod(pods[0]).keeps_old_pods_in_rollout:
         return []
+    key = workload_key(pods[0])
     if not isinstance(wanted := dig(given.manifest(key), "spec", "replicas"), int) or len(pods) <= wanted:
         return []
     waiting = {pod.owner for pod in given.jobs.pending(pods)}

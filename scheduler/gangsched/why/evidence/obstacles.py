@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from gangsched.manifests.facts import workload_key
+from gangsched.manifests.workloads.editing import templates_in
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import too_few_pods
 from gangsched.why.evidence.observed import is_observed, never_created
 from gangsched.why.evidence.start_order import deadlock
 from gangsched.why.model import Simulator
-from gangsched.why.remedies.edits import templates_in
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.state.nodes import requests_of

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.manifests.facts import has_server_uid, workload_key
+from gangsched.manifests.facts import has_server_uid
 from gangsched.why.model import Change, Simulator
 from gangsched.why.remedies.commands import restarts_job
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import Job, role_of
+from gangsched.why.state.jobs import Job
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodStatus
 
 _GATE = "gangsched.dev/not-submitted-yet"
@@ -28,13 +28,13 @@ def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
     if any(_keeps_its_place(given, pod) for pod in pods if pod.key in given.held):
         return []
     edited = {obj.key: obj for obj in change.put if isinstance(obj, Pod)}
-    spec_of_role = {role_of(pod): pod.spec for pod in edited.values()}
-    restarts = restarts_job(change)
+    spec_of_role = {given.jobs.role_of(pod): pod.spec for pod in edited.values()}
+    restarts = restarts_job(given, change)
     late = []
     for pod in pods:
         if pod.node_name:
             if restarts and not pod.deleting:
-                spec = spec_of_role.get(role_of(pod), pod.spec)
+                spec = spec_of_role.get(given.jobs.role_of(pod), pod.spec)
                 late.append(evolve(pod, uid=f"{pod.uid}+", spec=spec, node_name="", status=PodStatus()))
         elif pod.key in edited or not has_server_uid(pod):
             late.append(edited.get(pod.key, pod))
@@ -79,7 +79,7 @@ def apply_with_job_last(engine: Simulator, change: Change, late: list[Pod]) -> N
             continue
         if not has_server_uid(old):
             engine.delete(old)
-        elif not workload_key(old).startswith("Deployment/"):  # a Deployment's old pods are left to compete
+        elif not engine.decoder.context.kinds.of_pod(old).keeps_old_pods_in_rollout:  # those are left to compete
             # Gate the old pod instead of deleting it. It must keep its part of a ResourceQuota, because its replacement
             # is created within a second.
             engine.apply(evolve(old, uid=f"{old.uid}-", scheduling_gates=(_GATE,), node_name="", status=PodStatus()))

@@ -6,7 +6,8 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.facts import dig, has_server_uid, items_at, key_of_manifest, keys_of, text_at, workload_key
+from gangsched.manifests.facts import dig, has_server_uid, key_of_manifest, keys_of, text_at, workload_key
+from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.why.documents import manifest_of
 from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
 from gangsched.why.state.cluster import Cluster
@@ -14,13 +15,8 @@ from gangsched.why.state.jobs import Job
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
 from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, Group, Node, Pod, Queue
 
-_ROLLING = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet")
-"""These kinds replace their pods when the template changes. Other kinds refuse the edit, or keep their pods."""
-_MUTABLE = ("suspend", "replicas", "parallelism", "minAvailable", "minCount", "minMember", "minResources")
-"""The fields that can be edited in place in a workload that is not in ``_ROLLING``."""
 _MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
 """The fields that can be edited in place in a pod or a group without a workload."""
-_OF_JOB_CONTROLLER = ("controller-uid", "batch.kubernetes.io/controller-uid")
 _API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.sh"}
 
 
@@ -55,26 +51,26 @@ def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[Command, ...]
 
 def edited_key(obj: Pod | Group) -> str:
     """The key of the workload to edit for the object. An edit of a CronJob would not reach the Job that waits."""
-    key = workload_key(obj)
-    return keys_of(obj)[1] if key.startswith("CronJob/") else key
+    return keys_of(obj)[1] if is_of_cron_job(obj) else workload_key(obj)
 
 
-def restarts_job(change: Change) -> bool:
+def restarts_job(given: Cluster, change: Change) -> bool:
     """Whether the commands also delete a workload's running pods. A StatefulSet keeps its pods by orphaning them."""
-    return any(_is_replaced(edit) and edit.manifest["kind"] != "StatefulSet" for edit in _merged(change.workloads))
+    replaced = (edit for edit in _merged(change.workloads) if _is_replaced(given, edit))
+    return any(not given.kinds.of_manifest(edit.manifest).adopts_orphans for edit in replaced)
 
 
 def disruption(given: Cluster, change: Change) -> str:
     """A clause on what the commands delete in order to make the edit; '' if they delete nothing."""
     for edit in _merged(change.workloads):
-        if _is_replaced(edit):
+        if _is_replaced(given, edit):
             losses = ["delete the job and submit it again"]
-            if restarts_job(change) and any(pod.node_name for pod in _pods_of(given, edit)):
+            if restarts_job(given, change) and any(pod.node_name for pod in _pods_of(given, edit)):
                 losses.append("its running pods start anew")
             if dig(edit.manifest, "status", "succeeded"):
                 losses.append("its completed pods run again")
-            if _without_generated_claims(edit.manifest):
-                losses.append("the claims that Volcano has created for it are deleted")
+            if loss := given.kinds.of_manifest(edit.manifest).lost_by_resubmitting(edit.manifest):
+                losses.append(loss)
             return "; ".join(losses)
         if _stale_pods(given, edit):
             return "and delete its Pending pods, which the StatefulSet does not replace"
@@ -83,7 +79,8 @@ def disruption(given: Cluster, change: Change) -> str:
 
 
 def _has_manifest(given: Cluster, obj: Pod | Group) -> bool:
-    return obj.workload is not None and (obj.workload[0] in _ROLLING or given.manifest(edited_key(obj)) is not None)
+    rolls_out = given.kinds.of_pod(obj).new_template == "rolls out"
+    return obj.workload is not None and (rolls_out or given.manifest(edited_key(obj)) is not None)
 
 
 def _merged(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
@@ -124,8 +121,8 @@ def _targets(objects: Sequence[ClusterObject]) -> Command:
 
 
 def _target_of_manifest(manifest: Mapping[str, Any]) -> Command:
-    kind, namespace, name = key_of_manifest(manifest).split("/", 2)
-    return _target(kind, manifest["apiVersion"].rpartition("/")[0], namespace, name)
+    _, namespace, name = key_of_manifest(manifest).split("/", 2)
+    return _target(manifest["kind"], manifest["apiVersion"].rpartition("/")[0], namespace, name)
 
 
 def _create(obj: ClusterObject) -> Iterator[Command]:
@@ -158,7 +155,7 @@ def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
     refused = next((pod for pod in job.pods if pod.key in given.held), None)
     manifest = given.manifest(edited_key(refused)) if refused is not None else None
     version = text_at(manifest, "metadata", "resourceVersion")
-    if manifest is not None and version and manifest["apiVersion"] in ("apps/v1", "batch/v1"):
+    if manifest is not None and version and given.kinds.of_manifest(manifest).is_of_kubernetes:
         yield "kubectl", "annotate", *_target_of_manifest(manifest), "--overwrite", f"retried-at-version={version}"
 
 
@@ -215,11 +212,9 @@ def _replace(patch: Command, cascade: str = "foreground") -> list[Command]:
     ]
 
 
-def _is_replaced(edit: WorkloadEdit) -> bool:
+def _is_replaced(given: Cluster, edit: WorkloadEdit) -> bool:
     fields = {operation["path"].rpartition("/")[2] for operation in edit.operations}
-    if edit.manifest["kind"] in _ROLLING:
-        return "podManagementPolicy" in fields
-    return not fields.issubset(_MUTABLE)
+    return not given.kinds.of_manifest(edit.manifest).is_edited_in_place(fields)
 
 
 def _pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
@@ -233,18 +228,19 @@ def _edits_template(edit: WorkloadEdit) -> bool:
 
 def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
     """The Pending pods that must be deleted by hand, since a StatefulSet does not give them its new template."""
-    if edit.manifest["kind"] != "StatefulSet" or not _edits_template(edit):
+    if not given.kinds.of_manifest(edit.manifest).keeps_pending_pods or not _edits_template(edit):
         return []
     return given.jobs.pending(_pods_of(given, edit))
 
 
 def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
     manifest, operations = edit.manifest, list(edit.operations)
-    if _is_replaced(edit):
-        operations += [*_without_generated_selector(manifest), *_without_generated_claims(manifest)]
+    kind = given.kinds.of_manifest(manifest)
+    if _is_replaced(given, edit):
+        operations += kind.before_resubmitting(manifest)
     command = ("kubectl", "patch", *_target_of_manifest(manifest), "--type=json", "-p", _json(operations))
-    if _is_replaced(edit):
-        yield from _replace(command, "orphan" if manifest["kind"] == "StatefulSet" else "foreground")
+    if _is_replaced(given, edit):
+        yield from _replace(command, "orphan" if kind.adopts_orphans else "foreground")
     else:
         yield command
     for pod in _stale_pods(given, edit):
@@ -258,34 +254,10 @@ def _release_quota(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
 
     A rollout keeps old Pending pods until the new ones are ready, and a quota may not have room for both.
     """
-    if edit.manifest["kind"] != "Deployment" or not _edits_template(edit):
+    if not given.kinds.of_manifest(edit.manifest).keeps_old_pods_in_rollout or not _edits_template(edit):
         return
     pods = [pod for pod in _pods_of(given, edit) if has_server_uid(pod) and not pod.deleting]
     waiting = [pod for pod in pods if not pod.node_name and given.rules.quotas_of(pod)]
     for kind, name in dict.fromkeys(pod.owner for pod in waiting if pod.owner):
         bound = sum(pod.owner == (kind, name) and bool(pod.node_name) for pod in pods)
         yield "kubectl", "scale", *_target(kind, "apps", pods[0].namespace, name), f"--replicas={bound}"
-
-
-def _without_generated_selector(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Patch operations that drop a Job's generated selector and labels, which the API server refuses in a new Job."""
-    if text_at(manifest, "apiVersion") != "batch/v1" or dig(manifest, "spec", "manualSelector"):
-        return []
-    labels = dig(manifest, "spec", "template", "metadata", "labels") or {}
-    own = {
-        key: value for key, value in labels.items() if key not in _OF_JOB_CONTROLLER and not key.endswith("job-name")
-    }
-    return [
-        {"op": "add", "path": "/spec/selector", "value": None},
-        {"op": "add", "path": "/spec/template/metadata/labels", "value": own},
-    ]
-
-
-def _without_generated_claims(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Patch operations that drop the claim names which Volcano generated. Its webhook refuses them in a new Job."""
-    volumes = items_at(manifest, "spec", "volumes") if manifest["apiVersion"].startswith("batch.volcano.sh/") else []
-    return [
-        {"op": "remove", "path": f"/spec/volumes/{at}/volumeClaimName"}
-        for at, volume in enumerate(volumes)
-        if volume.get("volumeClaim") and volume.get("volumeClaimName")
-    ]

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from gangsched.manifests.facts import dig, workload_key
-from gangsched.manifests.uncreated import is_suspended
-from gangsched.why.causes.suspension import resumed
 from gangsched.why.documents import NEW_CLAIM_SIZE, claim_manifest, quantity
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.edits import CONTAINER_RESOURCES
@@ -25,12 +23,13 @@ _SMALL = {CPU: "100m", MEMORY: "128Mi"}
 def resume(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     pending = prover.goal.pending
     manifest = cluster.manifest(workload_key(pending[0])) if pending else None
-    if manifest is None or not is_suspended(manifest):  # only a RayJob's cluster is suspended, say
+    if manifest is None or not cluster.kinds.is_suspended(manifest):  # only a RayJob's cluster is suspended, say
         return
     if dig(manifest, "metadata", "ownerReferences"):  # its owner would suspend it again
         return
-    edit = workload_edit(manifest, dict(resumed(manifest)))
-    yield prover.proved(Remedy("resume", "set suspend to false", Change(workloads=(edit,))))
+    kind = cluster.kinds.of_manifest(manifest)
+    edit = workload_edit(manifest, dict(kind.resumed(manifest)))
+    yield prover.proved(Remedy("resume", f"set {kind.suspend_path[-1]} to false", Change(workloads=(edit,))))
 
 
 def set_resources(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:

@@ -11,17 +11,16 @@ from attrs import evolve
 
 from gangsched.config.scheduler_plugins import COSCHEDULING
 from gangsched.host.owners import belongs_to_node
-from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
+from gangsched.manifests.facts import has_server_uid, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.marks import missing_for
 from gangsched.why.documents import fields_of, quantity
 from gangsched.why.evidence.kueue import labels_of_flavors
 from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.model import Change, Remedy, WorkloadEdit
-from gangsched.why.remedies.edits import json_patch, written_min_resources
+from gangsched.why.remedies.edits import json_patch
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
-from gangsched.why.state.jobs import role_of
 from gangsched.why.state.nodes import Exclusion
 from gangsched.why.state.queues import overstated
 from gangsched.why.state.reasons import RULES
@@ -70,7 +69,9 @@ def _group_as_given(prover: Prover, key: EntityKey) -> Group:
 def lower_minimum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     """Lower the minimum of the failed group, or else of an ancestor. A gang larger than two keeps at least two pods."""
     jobs, left = cluster.jobs, finding.left
-    if all(role_of(pod) in _ONE_PER_JOB for pod in prover.goal.job.pods):  # the workers are not created yet
+    if all(
+        prover.given.jobs.role_of(pod) in _ONE_PER_JOB for pod in prover.goal.job.pods
+    ):  # the workers are not created yet
         return
     for each in jobs.forest.climb(finding.group, 4) if finding.group else ():
         group = _group_as_given(prover, each.key)
@@ -96,7 +97,9 @@ def _lowered(cluster: Cluster, group: Group, by: int) -> Remedy:
         scaled = {r: n * per_unit(r) * minimum // (group.required * UNIT) for r, n in group.min_resources.items()}
         new = evolve(new, min_resources={name: value * UNIT // per_unit(name) for name, value in scaled.items()})
         spec["minResources"] = {name: quantity(name, value) for name, value in scaled.items()}
-        if not group.workload or written_min_resources(cluster.manifest(workload_key(group))):
+        if not group.workload or cluster.kinds.of_pod(group).writes_min_resources(
+            cluster.manifest(workload_key(group))
+        ):
             text += ", and minResources with it"
     if len(group.min_task_member) > 1 and minimum < sum(group.min_task_member.values()) <= group.required:
         text += " (the minimums of its tasks then no longer apply)"
@@ -120,9 +123,9 @@ def add_members(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
         return
     members, missing = jobs.members[key], jobs.missing(key, lambda _: True)
     tasks = jobs.missing_tasks(_group_as_given(prover, key), members)
-    workers = [pod for pod in members if role_of(pod) not in _ONE_PER_JOB]
+    workers = [pod for pod in members if jobs.role_of(pod) not in _ONE_PER_JOB]
     model = next((pod for pod in members if task_of(pod) in tasks), (workers or members)[-1])
-    if role_of(model) in _ONE_PER_JOB and task_of(model) not in tasks:
+    if jobs.role_of(model) in _ONE_PER_JOB and task_of(model) not in tasks:
         return
     if missing > min(cluster.nodes.slots(model, empty=True).sum(), 20_000):
         return
@@ -149,7 +152,7 @@ def remove_topology(_cluster: Cluster, _finding: Finding, prover: Prover) -> Ite
 
 def create_in_parallel(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     key = workload_key(finding.left[0]) if finding.left else ""
-    if cluster.facts.holds.get(key) == ORDERED and (manifest := cluster.manifest(key)):
+    if key in cluster.holds.ordered and (manifest := cluster.manifest(key)):
         edited = {**manifest, "spec": {**manifest["spec"], "podManagementPolicy": "Parallel"}}
         change = Change(workloads=(WorkloadEdit(edited, tuple(json_patch(manifest, edited))),))
         yield prover.proved(Remedy("create-in-parallel", "set podManagementPolicy to Parallel", change))

@@ -16,7 +16,7 @@ from gangsched.why.remedies.arrival import apply_with_job_last, late_pods, move_
 from gangsched.why.remedies.rewriting import as_written
 from gangsched.why.remedies.sizes import Demand, demand_up_to, first_true, first_true_near
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import Goal, role_of
+from gangsched.why.state.jobs import Goal
 from gangsched.why.state.nodes import requests_of
 from gangsched_framework.objects import Pod
 
@@ -255,7 +255,7 @@ class Prover:
 
         def role(pod: Pod) -> Hashable:
             images = (each.image for each in pod.spec.containers)
-            return role_of(pod) or (pod.workload, *requests_of(pod.spec).items(), *images)
+            return self.given.jobs.role_of(pod) or (pod.workload, *requests_of(pod.spec).items(), *images)
 
         pods = self.goal.job.pods
         bound = (pod for pod in pods if _is_bound(fork, pod))

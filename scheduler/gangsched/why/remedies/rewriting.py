@@ -15,20 +15,11 @@ from attrs import evolve, fields
 
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import expand_apart
+from gangsched.manifests.workloads.editing import Manifest
 from gangsched.why.model import Change, WorkloadEdit
 from gangsched.why.remedies.commands import edited_key, restarts_job
-from gangsched.why.remedies.edits import (
-    CONTAINER_RESOURCES,
-    Manifest,
-    add_replicas,
-    edit_annotations,
-    edit_group,
-    edit_templates,
-    json_patch,
-    tolerate_in_train_job,
-)
+from gangsched.why.remedies.edits import CONTAINER_RESOURCES, edit_annotations, edit_templates, json_patch
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import role_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, PriorityClass
 
@@ -56,12 +47,13 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
     patches = [(obj, patch) for obj, patch in change.patch if _belongs_to(key, obj)]
     added = [obj for obj in change.add if isinstance(obj, Pod) and _belongs_to(key, obj)]
     edited = _with_patches(given, manifest, patches)
-    if key.startswith("DaemonSet/"):  # a DaemonSet is not expanded, so its pods' patches are kept
+    kind = given.kinds.of_manifest(manifest)
+    if not kind.is_expanded:  # so its pods' patches are kept
         return change.then(Change(workloads=(workload_edit(manifest, edited),)))
 
     before = _expanded(given, change, manifest)
     if added:
-        add_replicas(edited, added[0], sum(isinstance(obj, Pod) for obj in before), len(added))
+        kind.add_replicas(edited, added[0], sum(isinstance(obj, Pod) for obj in before), len(added))
     if edited == manifest:
         return None
     after = _expanded(given, change, edited)
@@ -73,10 +65,12 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
 
     # Leave out the patches of container resources. Only the workload's edit can express those.
     patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch.get("spec", ())}
-    made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(_replaceable(given, key), before, after)]
+    made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(given, _replaceable(given, key), before, after)]
     others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]
     written = evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))
-    return evolve(written, add=(*written.add, *_returning(given, key, after))) if restarts_job(written) else written
+    if restarts_job(given, written):
+        return evolve(written, add=(*written.add, *_returning(given, key, after)))
+    return written
 
 
 def _returning(given: Cluster, key: str, expanded: Sequence[ClusterObject]) -> list[Pod]:
@@ -100,18 +94,18 @@ def _with_patches(
 ) -> Manifest:
     """A copy of the manifest with the patches of its groups and pods written into its own fields."""
     edited: Manifest = json.loads(json.dumps(manifest))
+    kind = given.kinds.of_manifest(manifest)
     for obj, patch in patches:
         if isinstance(obj, PodGroup):
-            edit_group(edited, patch["spec"], obj)
+            kind.edit_group(edited, patch["spec"], obj)
     of_pods = [(obj, patch) for obj, patch in patches if isinstance(obj, Pod)]
     if of_pods:  # a remedy makes the same edit in all pods
         pod, patch = of_pods[-1]
         if "metadata" in patch:
             edit_annotations(edited, patch["metadata"]["annotations"], given.pods[pod.key])
         else:
-            edit_templates(edited, patch["spec"], given.pods[pod.key])
-    if manifest["kind"] == "TrainJob":
-        tolerate_in_train_job(edited, of_pods)
+            edit_templates(kind, edited, patch["spec"], given.pods[pod.key])
+            kind.edit_beside_templates(edited, [(obj, each.get("spec", {})) for obj, each in of_pods])
     return edited
 
 
@@ -129,7 +123,7 @@ def _replaceable(given: Cluster, key: str) -> list[Pod | PodGroup]:
 
 
 def _changed(
-    actual: Sequence[Pod | PodGroup], before: Sequence[ClusterObject], after: Sequence[ClusterObject]
+    given: Cluster, actual: Sequence[Pod | PodGroup], before: Sequence[ClusterObject], after: Sequence[ClusterObject]
 ) -> Iterator[Pod | PodGroup]:
     """Apply the difference between ``before`` and ``after`` to the ``actual`` objects, and yield the changed ones.
 
@@ -137,7 +131,8 @@ def _changed(
     """
 
     def likenesses(obj: ClusterObject) -> list[object]:
-        return [(type(obj), "name", obj.name), (type(obj), role_of(obj) if isinstance(obj, Pod) else ""), type(obj)]
+        role = given.jobs.role_of(obj) if isinstance(obj, Pod) else ""
+        return [(type(obj), "name", obj.name), (type(obj), role), type(obj)]
 
     @cache  # keeps equal specs shared between pods, which the accelerators rely on
     def spec(own: PodSpec, old: PodSpec, new: PodSpec) -> PodSpec:

@@ -7,7 +7,7 @@ from itertools import chain, islice
 
 from attrs import evolve, frozen
 
-from gangsched.manifests.facts import workload_key
+from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Remedy
 from gangsched.why.remedies.commands import commands_of, disruption, needs_administrator
@@ -132,7 +132,7 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     in_cluster = any(map(prover.given.facts.is_observed, prover.goal.job.pods[:1]))
     if in_cluster and (deletion := disruption(prover.given, remedy.change)):
         text += f" ({deletion})"
-    if remedy.change.workloads and any(workload_key(pod).startswith("CronJob/") for pod in prover.goal.job.pods[:1]):
+    if remedy.change.workloads and any(map(is_of_cron_job, prover.goal.job.pods[:1])):
         text += "; edit the CronJob too, for its next Jobs"
     if remedy.evicts:
         text += f"; this evicts {counted(len(remedy.evicts), 'pod')}: {listed(remedy.evicts, 4)}"

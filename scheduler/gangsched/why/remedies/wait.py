@@ -9,6 +9,7 @@ import numpy as np
 from attrs import evolve
 
 from gangsched.manifests.facts import workload_key
+from gangsched.manifests.workloads.keys import real_kind
 from gangsched.why.forecast import never_ends
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
@@ -43,9 +44,14 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
     yield remedy if prover.alone and not prover.small else prover.proved(_ended(chosen))
 
 
+def _may_be_deleted(cluster: Cluster, job: Job) -> bool:
+    return all(cluster.kinds.of_pod(obj).may_be_deleted for obj in (job.pods or job.groups)[:1])
+
+
 def delete_stuck(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     """Delete admitted jobs that cannot start, since they still count against the limit. Empty groups go first."""
-    jobs = sorted(admitted_ahead(cluster, prover.goal, finding.attempt), key=lambda job: bool(job.pods))
+    jobs = [job for job in admitted_ahead(cluster, prover.goal, finding.attempt) if _may_be_deleted(cluster, job)]
+    jobs.sort(key=lambda job: bool(job.pods))
 
     def remedy(count: int) -> Remedy:
         state = "cannot start" if jobs[count - 1].pods else "without pods"
@@ -63,7 +69,7 @@ def delete_quota_holders(cluster: Cluster, finding: Finding, prover: Prover) -> 
     jobs = [
         job
         for job in dict.fromkeys(map(cluster.jobs.of_pod, holders))
-        if job is not prover.goal.job and not any(pod.node_name for pod in job.pods)
+        if job is not prover.goal.job and not any(pod.node_name for pod in job.pods) and _may_be_deleted(cluster, job)
     ]
     jobs.sort(key=lambda job: size_of(job.pods), reverse=True)
 
@@ -84,7 +90,7 @@ def _owners(cluster: Cluster, jobs: Sequence[Job]) -> str:
     def name(job: Job) -> str:
         key = workload_key(job.pods[0]) if job.pods else ""
         kind, _, rest = key.partition("/")
-        return f"{kind.lower()}/{rest}" if job.pods and sizes[key] == len(job.pods) else job.name
+        return f"{real_kind(kind).lower()}/{rest}" if job.pods and sizes[key] == len(job.pods) else job.name
 
     return listed(map(name, jobs))
 

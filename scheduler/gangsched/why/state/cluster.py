@@ -78,6 +78,7 @@ class Cluster:
         self.engine, self.core = engine, engine.core
         self.view = Inspector(engine.core)
         self.facts = Facts(engine.decoder.context.facts)
+        self.kinds, self.holds = engine.decoder.context.kinds, engine.decoder.context.holds
         self.held, self.rules = engine.api_server.admission.held, engine.api_server.admission.rules()
         self.jobs = Jobs(engine.lifecycle.jobs)
         self.pods = self.jobs.pods

@@ -11,16 +11,15 @@ from gangsched.engine.inspection import Inspector
 from gangsched.host.jobs import JobIndex
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.names import Name, means_volcano_job, names_of, select
-from gangsched.host.owners import expansion_key
+from gangsched.manifests.facts import workload_key
+from gangsched.manifests.workloads.keys import JOB, VOLCANO_JOB, real_kind
+from gangsched.manifests.workloads.leader_worker_set import role_in_group
+from gangsched.manifests.workloads.spark import is_spark_driver
 from gangsched_framework.job_rules import count_with_tasks
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Group, Pod
 from gangsched_framework.task_minimums import missing_by_task, task_of
 
-_ROLE_LABELS = (
-    *("training.kubeflow.org/replica-type", "jobset.sigs.k8s.io/replicatedjob-name", "ray.io/group", "spark-role"),
-    *("replica-type", "role", "app.kubernetes.io/component"),
-)
-_ALL_AT_ONCE = ("PyTorchJob", "TFJob", "MPIJob", "JAXJob", "PaddleJob", "XGBoostJob", "MXJob", "TrainJob", "JobSet")
+_COMMON_ROLE_LABELS = ("replica-type", "role", "app.kubernetes.io/component")
 
 
 def size_of(pods: Iterable[Pod]) -> tuple[int, ...]:
@@ -92,8 +91,8 @@ class Jobs:
         found = select(text, namespace, index)
         jobs = index[found]
         if found.kind == "job":  # a Job of Volcano may have the name of a batch Job
-            kind = "VolcanoJob/" if means_volcano_job(text) else "Job/"
-            jobs = [job for job in jobs if job.pods and expansion_key(job.pods[0]).startswith(kind)] or jobs
+            kind = VOLCANO_JOB if means_volcano_job(text) else JOB
+            jobs = [job for job in jobs if job.pods and workload_key(job.pods[0]).startswith(f"{kind}/")] or jobs
         if found.kind == COMPOSITE_POD_GROUP:  # under Volcano, each of its PodGroups is a job
             jobs = list(dict.fromkeys(map(self.of_pod, self.below(EntityKey(str(found)))))) or jobs
         return found, jobs
@@ -125,13 +124,13 @@ class Jobs:
             return False
         if job.root is not None and not self.started(job.root):
             return True
-        kind = job.pods[0].workload[0] if job.pods[0].workload else ""
-        bound = list(filter(self.is_bound, job.pods))
-        if all(pod.labels.get("spark-role") == "driver" for pod in bound):
-            return True
-        if kind == "RayJob":
-            return all(pod.labels.get("ray.io/node-type") != "worker" for pod in bound)
-        return job.root is None and kind in (*_ALL_AT_ONCE, "LeaderWorkerSet")
+        bound, kind = list(filter(self.is_bound, job.pods)), self.index.kinds.of_pod(job.pods[0])
+        return all(map(is_spark_driver, bound)) or kind.is_stalled(bound, has_gang=job.root is not None)
+
+    def role_of(self, pod: Pod) -> str:
+        """The pod's task or replica type, such as ``worker``; '' if it has none."""
+        of_kind = role_in_group(pod) or self.index.kinds.role_of(pod)
+        return (of_kind or next(filter(None, map(pod.labels.get, _COMMON_ROLE_LABELS)), task_of(pod))).lower()
 
     def below(self, key: EntityKey) -> list[Pod]:
         return [pod for leaf in self.forest.leaves_below(key) for pod in self.members.get(leaf, ())]
@@ -214,14 +213,7 @@ class Jobs:
 def name_of_key(key: str) -> Name:
     """The name of the object that ``Facts`` calls ``Kind/namespace/name``."""
     kind, *rest = key.split("/", 2)
-    return Name(kind.lower(), *rest)
-
-
-def role_of(pod: Pod) -> str:
-    """The pod's task or replica type, such as ``worker``; '' if it has none."""
-    if (index := pod.labels.get("leaderworkerset.sigs.k8s.io/worker-index")) is not None:
-        return "leader" if index == "0" else "worker"
-    return next(filter(None, map(pod.labels.get, _ROLE_LABELS)), task_of(pod)).lower()
+    return Name(real_kind(kind).lower(), *rest)
 
 
 def is_ungated(pod: Pod) -> bool:

@@ -7,7 +7,7 @@ from difflib import get_close_matches
 
 from gangsched.why.state.attempt import Attempt
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import Goal, Job, role_of
+from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.state.nodes import total_of
 from gangsched.why.wording import amount, listed, number, per_unit
 from gangsched_framework.fair_order import queue_refusal
@@ -124,7 +124,7 @@ def overstated(cluster: Cluster, goal: Goal, attempt: Attempt) -> dict[str, int]
     pods = goal.job.pods
     group = cluster.root_of(pods[0]) if pods and not attempt.enqueued else None
     # A job with only a driver is not overstated: Spark's minResources also cover the executors, which do not exist yet.
-    if group is None or len(pods) < group.required or all(role_of(pod) == "driver" for pod in pods):
+    if group is None or len(pods) < group.required or all(cluster.jobs.role_of(pod) == "driver" for pod in pods):
         return {}
     total, asked = total_of(pods), group.min_resources or {}
     return {name: total[name] for name, value in asked.items() if value * per_unit(name) // UNIT > total[name] > 0}

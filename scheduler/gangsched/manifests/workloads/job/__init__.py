@@ -2,16 +2,73 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.counts import PodCounts, total
+from gangsched.manifests.workloads.editing import Manifest, Operation, edit_scheduling
 from gangsched.manifests.workloads.job.failure import on_lost_pod
 from gangsched.manifests.workloads.job.pods import expand_job
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+_UID_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
 class Job(WorkloadKind):
     api, kind = "batch/v1", "Job"
+    new_template = "is refused"
+    kueue_quota = "per pod"
+    has_partial_admission = True
+    reads_min_member = True
     on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_job(workload)
+
+    def pod_counts(self, manifest: Raw) -> PodCounts:
+        has_failed_index = dig(manifest, "status", "failedIndexes")  # such an index never runs again
+        wanted = 0 if has_failed_index else total([manifest.get("spec")], "parallelism")
+        return PodCounts(wanted, total([manifest.get("status")], "active"))
+
+    def immutable_field(self, old: Raw, new: Raw) -> str:
+        modes = {dig(each, "spec", "completionMode") or "NonIndexed" for each in (old, new)}
+        return "completionMode" if len(modes) > 1 else ""
+
+    def stops_at_first_success(self, manifest: Raw | None) -> bool:
+        return dig(manifest, "spec", "completions") is None  # manageJob
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        if (scheduling := manifest["spec"].get("scheduling")) is not None:
+            edit_scheduling(scheduling, patch)
+        else:
+            super().edit_group(manifest, patch, group)
+
+    def add_replicas(self, manifest: Manifest, like: Pod, now: int, more: int) -> None:
+        spec = manifest["spec"]
+        for name in ("parallelism", *(["completions"] if spec.get("completions") is not None else [])):
+            spec[name] = max(spec.get(name) or 0, now + more)
+
+    def before_resubmitting(self, manifest: Raw) -> list[Operation]:
+        """The API server refuses its own generated selector and labels in a new Job."""
+        if dig(manifest, "spec", "manualSelector"):
+            return []
+        labels = dig(manifest, "spec", "template", "metadata", "labels") or {}
+        own = {key: value for key, value in labels.items() if key not in _UID_LABELS and not key.endswith("job-name")}
+        return [
+            {"op": "add", "path": "/spec/selector", "value": None},
+            {"op": "add", "path": "/spec/template/metadata/labels", "value": own},
+        ]
+
+    def backoff_note(self, manifest: Raw | None) -> str:
+        if not dig(manifest, "status", "failed"):
+            return ""
+        return "Pods of it have failed, and its controller waits longer after each failure before it creates new ones."
+
+
+def is_of_batch_job(pod: Pod) -> bool:
+    return pod.owner is not None and pod.owner[0] == Job.kind and VOLCANO_JOB_NAME not in pod.annotations

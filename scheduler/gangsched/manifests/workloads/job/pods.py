@@ -7,14 +7,12 @@ which a real controller would append a hash.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import islice
 from typing import Any
 
 from attrs import evolve
 
 from gangsched.documents.errors import Step, describe, found, missing, not_one_of
 from gangsched.manifests.context import GROUPS
-from gangsched.manifests.facts import dig, items_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.group_template import with_template_group
@@ -87,14 +85,23 @@ def _indexes(workload: Workload, spec: Raw, name: str, pods: int) -> Iterable[in
     if completions <= pods:
         return range(pods)
     if spec.get("completionMode") == "Indexed":
-        return islice((index for index in range(completions) if not workload.take_succeeded(f"{name}-{index}-")), pods)
+        succeeded = workload.earlier.succeeded
+        return succeeded.open_indexes(
+            name, completions, pods, lambda index: workload.take_succeeded(f"{name}-{index}-")
+        )
     return range(workload.take_succeeded(f"{name}-"), completions)[:pods]
 
 
-def has_later_completions(manifest: Raw) -> bool:
-    """Whether a Job, or any Job of a JobSet, has more completions than it runs at once."""
-    specs = (dig(each, "template", "spec") for each in items_at(manifest, "spec", "replicatedJobs"))
-    return any((dig(spec, "completions") or 0) > (dig(spec, "parallelism") or 1) for spec in (manifest["spec"], *specs))
+def has_later_completions(value: object) -> bool:
+    """Whether a Job anywhere in a workload's spec has more completions than it runs at once."""
+    if isinstance(value, list | tuple):
+        return any(map(has_later_completions, value))
+    if not isinstance(value, Mapping) or "containers" in value:
+        return False
+    completions, parallelism = value.get("completions"), value.get("parallelism") or 1
+    if isinstance(completions, int) and isinstance(parallelism, int):
+        return completions > parallelism
+    return any(map(has_later_completions, value.values()))
 
 
 def _members(

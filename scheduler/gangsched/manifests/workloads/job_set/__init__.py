@@ -2,16 +2,51 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
+from gangsched.manifests.facts import dig, items_at, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.editing import Manifest, edit_scheduling
 from gangsched.manifests.workloads.job_set.failure import on_lost_pod
 from gangsched.manifests.workloads.job_set.pods import expand_job_set
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+UID_LABEL = "jobset.sigs.k8s.io/jobset-uid"
+"""On its pods. Unlike the uids of its Jobs, this one stays when it restarts."""
 
 
 class JobSet(WorkloadKind):
     api, kind = "jobset.x-k8s.io/v1alpha2", "JobSet"
     on_lost_pod = staticmethod(on_lost_pod)
+    needs_all_pods = True
+    role_label = "jobset.sigs.k8s.io/replicatedjob-name"
+    child_kind = "Job"
+    new_template = "is refused"
+    kueue_quota = "per job"
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_job_set(workload)
+
+    def parent_name(self, obj: Pod | Group, child: str) -> str:
+        return obj.labels.get("jobset.sigs.k8s.io/jobset-name", "")
+
+    def spec_of_role(self, manifest: Raw | None, role: str) -> Raw | None:
+        own = (each for each in items_at(manifest, "spec", "replicatedJobs") if text_at(each, "name") == role)
+        return dig(next(own, None), "template", "spec") or super().spec_of_role(manifest, role)
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        if (scheduling := _scheduling_of(manifest, group)) is not None:
+            edit_scheduling(scheduling, patch)
+
+
+def _scheduling_of(manifest: Manifest, group: Group) -> Any:
+    """``spec.scheduling``, or the entry in it that makes the group."""
+    scheduling = manifest["spec"].get("scheduling")
+    for entry in dig(scheduling, "replicatedJobs") or ():
+        name = group.name if entry.get("job") is None else group.name.rpartition("-")[0]
+        if name.removeprefix(f"{manifest['metadata']['name']}-") in (entry.get("targetReplicatedJobs") or ()):
+            return entry if entry.get("job") is None else entry["job"]
+    return scheduling

@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.workloads.kind import WorkloadKind
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from gangsched.manifests.facts import dig, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.counts import PodCounts, total, values_of
+from gangsched.manifests.workloads.editing import Manifest, minimum_in, put
+from gangsched.manifests.workloads.kind import KueueQuota, Role, WorkloadKind
 from gangsched.manifests.workloads.kubeflow.failure import on_lost_pod, on_lost_pod_of_mpi_job
-from gangsched.manifests.workloads.kubeflow.pods import expand_kubeflow_job
+from gangsched.manifests.workloads.kubeflow.pods import JOBS, expand_kubeflow_job
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Group, Pod
+from gangsched_framework.task_minimums import task_of
+
+_POLICY = ("spec", "runPolicy", "schedulingPolicy")
 
 
 class KubeflowJob(WorkloadKind):
@@ -14,9 +24,42 @@ class KubeflowJob(WorkloadKind):
 
     api = "kubeflow.org/v1"
     on_lost_pod = staticmethod(on_lost_pod)
+    skips_other_versions = True
+    needs_all_pods = True
+    role_label = "training.kubeflow.org/replica-type"
+    suspend_path = ("spec", "runPolicy", "suspend")
+    kueue_quota: KueueQuota = "whole"
+    role_order = ("chief", "master", "launcher", "ps", "worker", "evaluator")
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_kubeflow_job(workload)
+
+    def pod_counts(self, manifest: Raw) -> PodCounts:
+        roles = values_of(dig(manifest, "spec", JOBS[self.kind][0]))
+        statuses = values_of(dig(manifest, "status", "replicaStatuses"))
+        return PodCounts(total(roles, "replicas"), total(statuses, "active", "succeeded", "failed"))
+
+    def is_ready_in_part(self, roles: Iterable[Role]) -> bool:
+        """Kueue checks the job's Running condition, which needs only one pod of the leading role."""
+        leading = next((role for role in roles if role.name in ("chief", "master", "worker")), None)
+        return leading is not None and leading.bound > 0
+
+    def kueue_priority_class(self, manifest: Raw) -> str:
+        return text_at(manifest, *_POLICY, "priorityClass")
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        put(manifest, (*_POLICY, "minAvailable"), minimum_in(patch))
+        put(manifest, (*_POLICY, "priorityClass"), patch.get("priorityClassName"))
+        if self.writes_min_resources(manifest):
+            put(manifest, (*_POLICY, "minResources"), patch.get("minResources"))
+
+    def writes_min_resources(self, manifest: Raw | None) -> bool:
+        return bool(dig(manifest, *_POLICY, "minResources"))
+
+    def add_replicas(self, manifest: Manifest, like: Pod, now: int, more: int) -> None:
+        for name, role in manifest["spec"][JOBS[self.kind][0]].items():
+            if name.lower() == task_of(like) == "worker":
+                role["replicas"] = (role.get("replicas") or 1) + more
 
 
 class JAXJob(KubeflowJob):
@@ -25,6 +68,7 @@ class JAXJob(KubeflowJob):
 
 class MXJob(KubeflowJob):
     kind = "MXJob"
+    kueue_quota = "none"
 
 
 class PaddleJob(KubeflowJob):
@@ -46,3 +90,10 @@ class XGBoostJob(KubeflowJob):
 class MPIJob(KubeflowJob):
     api, kind, other_versions = "kubeflow.org/v2beta1", "MPIJob", ("v1",)
     on_lost_pod = staticmethod(on_lost_pod_of_mpi_job)
+
+    def is_ready_in_part(self, roles: Iterable[Role]) -> bool:
+        return False
+
+    def late_roles(self, manifest: Raw | None) -> tuple[list[str], str]:
+        is_late = dig(manifest, "spec", "launcherCreationPolicy") == "WaitForWorkersReady"
+        return ["launcher"] if is_late else [], "spec.launcherCreationPolicy"

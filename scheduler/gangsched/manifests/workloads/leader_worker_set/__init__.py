@@ -2,16 +2,46 @@
 
 from __future__ import annotations
 
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.leader_worker_set.failure import on_lost_pod
 from gangsched.manifests.workloads.leader_worker_set.pods import expand_leader_worker_set
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+_GROUP_INDEX, _WORKER_INDEX = "leaderworkerset.sigs.k8s.io/group-index", "leaderworkerset.sigs.k8s.io/worker-index"
 
 
 class LeaderWorkerSet(WorkloadKind):
     api, kind = "leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet"
+    short_names = ("lws",)
+    is_service = True
+    needs_all_pods = True
+    child_kind = "StatefulSet"
+    new_template = "rolls out"
+    kueue_quota = "whole"
     on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_leader_worker_set(workload)
+
+    def parent_name(self, obj: Pod | Group, child: str) -> str:
+        return obj.labels.get("leaderworkerset.sigs.k8s.io/name", "")
+
+    def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
+        partition = dig(manifest, "spec", "rolloutStrategy", "rollingUpdateConfiguration", "partition")
+        return isinstance(partition, int) and int(pod.labels[_GROUP_INDEX]) < partition
+
+    def kueue_workload_key(self, key: str, pod: Pod) -> str:
+        """Kueue admits each group by itself."""
+        return f"{key}-{pod.labels.get(_GROUP_INDEX, '0')}"
+
+    def has_leader_pod_set(self, manifest: Raw) -> bool:
+        return bool(dig(manifest, "spec", "leaderWorkerTemplate", "leaderTemplate"))
+
+
+def role_in_group(pod: Pod) -> str:
+    """``leader`` or ``worker`` for a pod of a LeaderWorkerSet, and '' for any other."""
+    index = pod.labels.get(_WORKER_INDEX)
+    return "" if index is None else "leader" if index == "0" else "worker"

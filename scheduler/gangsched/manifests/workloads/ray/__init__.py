@@ -2,26 +2,58 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.workloads.kind import WorkloadKind
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.editing import Manifest, put
+from gangsched.manifests.workloads.kind import Role, WorkloadKind
 from gangsched.manifests.workloads.ray.failure import on_lost_pod_of_cluster, on_lost_pod_of_job
 from gangsched.manifests.workloads.ray.pods import expand_ray
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Group, Pod
 
 
 class RayCluster(WorkloadKind):
     api, kind = "ray.io/v1", "RayCluster"
     other_versions = ("v1alpha1",)
     on_lost_pod = staticmethod(on_lost_pod_of_cluster)
+    skips_other_versions = True
+    is_service = True
+    role_label = "ray.io/group"
+    kueue_quota = "whole"
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_ray(workload)
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        put(manifest, ("metadata", "labels", "ray.io/priority-class-name"), patch.get("priorityClassName"))
 
 
 class RayJob(RayCluster):
     kind = "RayJob"
     on_lost_pod = staticmethod(on_lost_pod_of_job)
+    is_service = False
+
+    def is_stalled(self, bound: Sequence[Pod], *, has_gang: bool) -> bool:
+        return all(pod.labels.get("ray.io/node-type") != "worker" for pod in bound)
+
+    def keeps_pods_after_end(self, manifest: Raw | None) -> bool:
+        """By default its cluster stays."""
+        fields = ("shutdownAfterJobFinishes", "deletionStrategy", "deletionPolicy")
+        return manifest is not None and not any(dig(manifest, "spec", name) for name in fields)
+
+    def is_ready_in_part(self, roles: Iterable[Role]) -> bool:
+        """Only the Ray cluster counts, and not the submitter, which has no role."""
+        return all(role.bound == role.pods for role in roles if role.name)
+
+    def kueue_exemption(self, manifest: Raw) -> str:
+        has_selector = dig(manifest, "spec", "clusterSelector")
+        return "Kueue does not manage a RayJob with a clusterSelector" if has_selector else ""
 
 
 class RayService(RayCluster):
     kind = "RayService"
+    new_template = "rolls out"  # KubeRay starts a second cluster, and then moves the traffic
+    may_be_deleted = False

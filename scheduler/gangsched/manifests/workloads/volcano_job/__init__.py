@@ -2,15 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from gangsched.documents.patch import apply_merge_patch
+from gangsched.manifests.facts import dig, items_at, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.counts import PodCounts, total
+from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch, minimum_in, put
+from gangsched.manifests.workloads.keys import VOLCANO_JOB
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.volcano_job.failure import on_lost_pod
 from gangsched.manifests.workloads.volcano_job.pods import expand_volcano_job
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Group
+
+_PHASES = ("pending", "running", "succeeded", "failed", "terminating", "unknown")
+"""The fields in which its status counts pods."""
 
 
 class VolcanoJob(WorkloadKind):
     api, kind = "batch.volcano.sh/v1alpha1", "Job"
+    short_names = ("vcjob", "vj", "volcanojobs")
+    new_template = "is refused"
+    refusal_note = "Volcano's controller may terminate a Job whose pods are refused, instead of letting it wait."
     on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
@@ -18,4 +33,43 @@ class VolcanoJob(WorkloadKind):
 
     @property
     def name(self) -> str:
-        return "VolcanoJob"
+        return VOLCANO_JOB
+
+    def pod_counts(self, manifest: Raw) -> PodCounts:
+        return PodCounts(
+            total(items_at(manifest, "spec", "tasks"), "replicas"), total([manifest.get("status")], *_PHASES)
+        )
+
+    def late_roles(self, manifest: Raw | None) -> tuple[list[str], str]:
+        tasks = items_at(manifest, "spec", "tasks")
+        return [text_at(task, "name") for task in tasks if dig(task, "dependsOn", "name")], "spec.tasks[].dependsOn"
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        spec, minimum = manifest["spec"], minimum_in(patch)
+        put(spec, ("minAvailable",), minimum)
+        put(spec, ("priorityClassName",), patch.get("priorityClassName"))
+        for policy in patch.get("subGroupPolicy", ()):
+            for at, task in enumerate(spec["tasks"]):
+                if (task.get("name") or f"default{at}") == policy["name"] and task.get("partitionPolicy"):
+                    task["partitionPolicy"].pop("networkTopology", None)
+                    put(task, ("partitionPolicy", "networkTopology"), policy.get("networkTopology"))
+        if minimum and len(spec["tasks"]) == 1 and spec["tasks"][0].get("minAvailable") is not None:
+            spec["tasks"][0]["minAvailable"] = minimum
+        if "networkTopology" in patch:
+            manifest["spec"] = apply_merge_patch(spec, {"networkTopology": patch["networkTopology"]})
+
+    def edit_beside_templates(self, manifest: Manifest, patches: Sequence[PodPatch]) -> None:
+        _, patch = patches[-1]
+        if "schedulerName" in patch:
+            manifest["spec"]["schedulerName"] = patch["schedulerName"]
+
+    def before_resubmitting(self, manifest: Raw) -> list[Operation]:
+        """Volcano's webhook refuses the claim names that its controller has generated."""
+        return [
+            {"op": "remove", "path": f"/spec/volumes/{at}/volumeClaimName"}
+            for at, volume in enumerate(items_at(manifest, "spec", "volumes"))
+            if volume.get("volumeClaim") and volume.get("volumeClaimName")
+        ]
+
+    def lost_by_resubmitting(self, manifest: Raw) -> str:
+        return "the claims that Volcano has created for it are deleted" if self.before_resubmitting(manifest) else ""

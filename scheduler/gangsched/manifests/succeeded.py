@@ -1,0 +1,54 @@
+"""The pods of one workload that have succeeded, indexed so that its next completion does not read them all."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+MAX_PREFIX = 58
+"""An API server keeps this many characters of a ``generateName``, and appends five."""
+
+
+def generate_name_of(name: str) -> str:
+    return name[:MAX_PREFIX] if len(name) == MAX_PREFIX + 5 else name.rpartition("-")[0] + "-"
+
+
+class Succeeded:
+    """A set of pod names that only grows."""
+
+    def __init__(self, names: Iterable[str] = ()) -> None:
+        self.names: dict[str, None] = dict.fromkeys(names)
+        self._by_prefix: dict[str, list[str]] | None = None  # built on first use, which most workloads never reach
+        self._scans: dict[str, tuple[list[int], int]] = {}
+        """For each Indexed Job: the indexes that were open when last checked, and the first that was never checked."""
+
+    def __contains__(self, name: object) -> bool:
+        return name in self.names
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.names)
+
+    def __len__(self) -> int:
+        return len(self.names)
+
+    def add(self, name: str) -> None:
+        if name not in self.names and self._by_prefix is not None:
+            self._by_prefix.setdefault(generate_name_of(name), []).append(name)
+        self.names[name] = None
+
+    def generated_from(self, prefix: str) -> Sequence[str]:
+        if self._by_prefix is None:
+            self._by_prefix = {}
+            for name in self.names:
+                self._by_prefix.setdefault(generate_name_of(name), []).append(name)
+        return self._by_prefix.get(prefix, ())
+
+    def open_indexes(self, job: str, completions: int, count: int, has_succeeded: Callable[[int], object]) -> list[int]:
+        """The lowest ``count`` completion indexes of the Job that have not succeeded."""
+        were_open, unchecked = self._scans.get(job, ([], 0))
+        still_open = [index for index in were_open if not has_succeeded(index)]
+        while len(still_open) < count and unchecked < completions:
+            if not has_succeeded(unchecked):
+                still_open.append(unchecked)
+            unchecked += 1
+        self._scans[job] = still_open, unchecked
+        return [index for index in still_open[:count] if index < completions]

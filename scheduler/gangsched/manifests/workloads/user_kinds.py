@@ -1,0 +1,177 @@
+"""Checks the kinds that users pass as plugins, and every call of their methods."""
+
+from __future__ import annotations
+
+import inspect
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import copy
+from typing import Any, get_args
+
+from gangsched.documents.errors import closest, is_near_miss
+from gangsched.manifests.facts import dig, key_of_manifest, workload_key
+from gangsched.manifests.kinds import KINDS
+from gangsched.manifests.workloads import kind as contract
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.kind import KueueQuota, NewTemplate, WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod
+from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, on_one_line
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup, SelectorOwner
+
+_MEMBERS = {name: member for name, member in vars(WorkloadKind).items() if not name.startswith("_")}
+_METHODS = [name for name, member in _MEMBERS.items() if inspect.isfunction(member)]
+_SETTINGS = {name: member for name, member in _MEMBERS.items() if isinstance(member, str | bool | tuple)}
+_CHOICES = {"new_template": get_args(NewTemplate), "kueue_quota": get_args(KueueQuota)}
+
+
+def workload_kinds(plugins: Sequence[Any]) -> WorkloadKinds:
+    """The built-in kinds and ``plugins``. Of two with the same API group and kind, the later one counts.
+
+    Raises ConfigurationError.
+    """
+    if not plugins:
+        return BUILT_IN
+    kinds = [*BUILT_IN]
+    for plugin in plugins:
+        kinds.append(_registered(plugin, kinds))
+    return WorkloadKinds(kinds)
+
+
+def require_kinds(saved: Iterable[str], kinds: WorkloadKinds) -> None:
+    """Raise ConfigurationError if a checkpoint has workloads of a user's kind ``Kind.group`` that ``kinds`` lacks."""
+    for name in saved:
+        if name not in map(full_name, kinds.of_users):
+            fix = "install it, or pass it as Engine.load(path, plugins=[…])"
+            raise ConfigurationError(f'needs the workload kind "{name}"; {fix}')
+
+
+def full_name(kind: WorkloadKind) -> str:
+    return f"{kind.kind}.{kind.group}".removesuffix(".")
+
+
+def _registered(plugin: Any, others: Sequence[WorkloadKind]) -> WorkloadKind:
+    """A copy of the kind whose methods are guarded."""
+    label = f'workload kind "{(plugin if isinstance(plugin, type) else type(plugin)).__name__}"'
+    try:
+        kind: WorkloadKind = plugin() if isinstance(plugin, type) else plugin
+    except Exception as failure:
+        raise ConfigurationError(on_one_line(f"{label}: its constructor raised {_described(failure)}")) from failure
+    if problem := _bad_setting(kind) or _bad_method(kind) or _taken_name(kind, others):
+        raise ConfigurationError(f"{label}: {problem}")
+    guarded = copy(kind)
+    vars(guarded)["is_users"] = True
+    for name in _METHODS:
+        if inspect.getattr_static(kind, name) is not _MEMBERS[name]:
+            vars(guarded)[name] = _guarded(kind, name)
+    return guarded
+
+
+def _bad_setting(kind: WorkloadKind) -> str:
+    for name, default in _SETTINGS.items():
+        value = getattr(kind, name)
+        if not isinstance(value, type(default)):
+            return f"{name}: found {value!r}, but expected a {type(default).__name__}"
+        if name in _CHOICES and value not in _CHOICES[name]:
+            return f"{name}: found {value!r}, but expected one of {', '.join(map(repr, _CHOICES[name]))}"
+    if kind.api.count("/") != 1 and kind.api != "v1":
+        return f'api: found {kind.api!r}, but expected an apiVersion such as "example.com/v1"'
+    if not kind.kind.isalnum():
+        return f'kind: found {kind.kind!r}, but expected a kind such as "Render"'
+    return "" if kind.suspend_path else "suspend_path: found (), but expected the path of a field"
+
+
+def _bad_method(kind: WorkloadKind) -> str:
+    for name in dir(kind):
+        if not name.startswith("_") and name not in _MEMBERS and is_near_miss(name, meant := closest(name, _MEMBERS)):
+            return f'{name} is never used; did you mean "{meant}"? Otherwise start its name with an underscore'
+    if kind.is_expanded and inspect.getattr_static(kind, "expand") is _MEMBERS["expand"]:
+        return "it creates no pods; write def expand(self, workload)"
+    return ""
+
+
+def _taken_name(kind: WorkloadKind, others: Sequence[WorkloadKind]) -> str:
+    """A pod names its workload without the API group, so two kinds of one name could not be told apart."""
+    if any((each.group, each.kind, each.name) == (kind.group, kind.kind, kind.name) for each in others):
+        return ""  # it replaces that one
+    taken = [each.group for each in others if kind.kind in (each.kind, each.name)]
+    taken += [each.group for each in KINDS if each.scope.kind == kind.kind]
+    return f"{taken[0] or 'v1'} has a kind {kind.kind} too, and an engine can know only one of them" if taken else ""
+
+
+def _guarded(kind: WorkloadKind, name: str) -> Callable[..., Any]:
+    method = _expanding(kind) if name == "expand" else getattr(kind, name)
+    annotation = _MEMBERS[name].__annotations__["return"]
+    expected = {"bool": bool, "str": str, **vars(contract)}.get(annotation)
+
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        try:
+            result = method(*arguments, **keywords)
+            if expected is bool:
+                return bool(result)
+            if isinstance(expected, type) and not isinstance(result, expected):
+                raise _InvalidResult(f"{_described(result)}, but must return a {expected.__name__}")
+        except GangschedError:
+            raise
+        except Exception as failure:
+            what = f"returned {failure}" if isinstance(failure, _InvalidResult) else f"raised {_described(failure)}"
+            text = f'workload kind "{kind.kind}": {name}{_subject(arguments)} {what}'
+            raise PluginError(on_one_line(text)) from failure
+        return result
+
+    return call
+
+
+class _InvalidResult(Exception):
+    """Its text completes "it returned"."""
+
+
+def _expanding(kind: WorkloadKind) -> Callable[[Workload], list[ClusterObject]]:
+    """``expand``, which heeds ``suspend_path`` on the kind's behalf, and whose result is checked."""
+    *path, field = kind.suspend_path
+
+    def expand(workload: Workload) -> list[ClusterObject]:
+        holder = dig(workload.manifest, *path)
+        if isinstance(holder, Mapping) and workload.suspended(holder, *path, name=field):
+            return []
+        result: object = kind.expand(workload)
+        if not isinstance(result, Iterable) or isinstance(result, str | Mapping):
+            raise _InvalidResult(f"{_described(result)}, but must return a list of pods and groups")
+        objects = list(result)
+        _check_objects(objects, workload)
+        return objects
+
+    return expand
+
+
+def _check_objects(objects: Sequence[object], workload: Workload) -> None:
+    names: Counter[str] = Counter()
+    for obj in objects:
+        if not isinstance(obj, Pod | PodGroup | SelectorOwner):
+            raise _InvalidResult(f"{_described(obj)} in its list, which must hold pods and groups")
+        if not isinstance(obj, SelectorOwner) and obj.workload != workload.identity:
+            raise _InvalidResult(f"{obj.name}, which is not the workload's; make it with a method of the workload")
+        names[f"{type(obj).__name__} {obj.name}"] += 1
+    if repeated := [name for name, count in names.items() if count > 1]:
+        raise _InvalidResult(f"{repeated[0]} twice")
+
+
+def _subject(arguments: Sequence[object]) -> str:
+    """`` of KEY``, for the workload that a call is about."""
+    for each in arguments:
+        if isinstance(each, Workload):
+            return f" of {each.key}"
+        if isinstance(each, LostPod):
+            return f" of {key_of_manifest(each.manifest)}"
+        if isinstance(each, Pod | PodGroup):
+            return f" of {workload_key(each)}"
+        if isinstance(each, Mapping) and "kind" in each:
+            return f" of {key_of_manifest(each)}"
+    return ""
+
+
+def _described(value: object) -> str:
+    if isinstance(value, Exception):
+        return f"{type(value).__name__}: {value}"
+    return "None" if value is None else f"a {type(value).__name__}"
