@@ -47,6 +47,7 @@ nav:
   - docs/guides/checkpoints.md
   - docs/guides/plugins.md
   - docs/guides/volcano-plugins.md
+  - docs/guides/kinds.md
   - docs/guides/benchmarking.md
 - Concepts:
   - docs/concepts/jobs.md
@@ -68,6 +69,7 @@ nav:
   - Engine and replay: reference/gangsched.md
   - Results: reference/results.md
   - Answers of why: reference/gangsched.why.model.md
+  - Workload kinds: reference/gangsched.kinds.md
   - Plugin contract: reference/gangsched_framework.api.md
   - Plugin declarations: reference/gangsched_framework.declarations.md
   - Session contract: reference/gangsched_framework.volcano.md

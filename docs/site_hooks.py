@@ -12,6 +12,7 @@ ROOT = Path(__file__).resolve().parent.parent
 
 MODULES = (
     "gangsched",
+    "gangsched.kinds",
     "gangsched.why.model",
     "gangsched_framework.api",
     "gangsched_framework.declarations",
@@ -24,11 +25,15 @@ NAMES = {"gangsched.why.model": ["Answer", "Remedy", "Forecast", "Change", "Work
 MEMBERS = {
     "Scheduler": "from_config now add update delete pod node bound bind_failed binding activate advance next_due "
     "peek pop step queue_state",
+    "WorkloadKind": "api kind other_versions plural short_names expand is_service needs_all_pods role_label "
+    "suspend_path new_template kueue_quota is_ready_in_part on_lost_pod edit_group add_replicas",
+    "Workload": "manifest spec name role wrapped count unmodelled",
+    "Gang": "name minimum scheduler queue priority_class",
     "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback",
 }
 """What to show of the classes whose other methods only the engine calls."""
 
-FIRST = ("Engine", "replay_trace", "compare", "sweep", "SessionPlugin", "Session")
+FIRST = ("Engine", "replay_trace", "compare", "sweep", "WorkloadKind", "SessionPlugin", "Session")
 """The names that open their page."""
 
 RESULTS = (

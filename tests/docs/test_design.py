@@ -28,14 +28,6 @@ def test_every_member_of_a_class_that_it_names_exists():
     assert sorted(each for each in named if not exists(*each)) == []
 
 
-def test_each_list_for_a_new_kind_is_in_the_file_that_it_names():
-    named = re.findall(r"`(\w+)` in `([\w/]+\.py)`", PAGE.partition("### Add a workload kind")[2].partition("\n## ")[0])
-    assert len(named) > 10
-    for name, file in named:
-        (path,) = [path for path in SOURCES if re.sub(r"/gangsched_\w+", "", path.as_posix()).endswith(f"/{file}")]
-        assert re.search(rf"^(def )?{name}\b", path.read_text(encoding="utf-8"), re.M), (name, file)
-
-
 def test_its_transcripts(monkeypatch):
     monkeypatch.chdir(ROOT)
     steps = list(follow("docs/contribute/design.md"))

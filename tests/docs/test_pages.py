@@ -38,6 +38,7 @@ def test_the_transcripts_of_the_readme(monkeypatch):
         "concepts/gpu-sharing",
         "reference/inputs",
         "concepts/policies",
+        "guides/kinds",
         "guides/volcano-plugins",
     ],
 )

@@ -29,7 +29,6 @@ ANNOTATIONS = (*MODE_KEYS.values(), SLICE_LEVEL, SLICE_SIZE, SLICE_LAYERS, GROUP
 _TRUE, _FALSE = ("1", "t", "T", "true", "True", "TRUE"), ("0", "f", "F", "false", "False", "FALSE")
 _MOST_LAYERS, _LARGEST_SIZE = 3, 2**31 - 1
 _LAYERS_FORM = f'a JSON list of 1 to {_MOST_LAYERS} entries such as {{"topology": "example.com/rack", "size": 4}}'
-_LWS_GROUP = "leaderworkerset.sigs.k8s.io/group-index"
 
 
 class TopologyRequest(NamedTuple):
@@ -144,7 +143,7 @@ def check_requests(context: Context, templates: Templates, *, is_whole: bool) ->
     """
     try:
         asking = ((path, pods) for path, pods in templates.items() if pods and asks(pods[0]))
-        pod_sets = [_pod_set((*path, "metadata", "annotations"), pods) for path, pods in asking]
+        pod_sets = [_pod_set(context, (*path, "metadata", "annotations"), pods) for path, pods in asking]
         for pod_set in pod_sets if is_whole else ():
             _check_slice_size(context, pod_set)
         if is_whole and len(templates) > 1 and all(templates.values()):
@@ -160,13 +159,14 @@ def asks(pod: Pod) -> bool:
     return not pod.annotations.keys().isdisjoint(ANNOTATIONS)
 
 
-def _pod_set(path: tuple[Step, ...], pods: Sequence[Pod]) -> _PodSet:
+def _pod_set(context: Context, path: tuple[Step, ...], pods: Sequence[Pod]) -> _PodSet:
     try:
         request = _read(tuple(map(pods[0].annotations.get, ANNOTATIONS)))
     except InputError as error:
         raise error.under(*path) from None
     # Each group of a LeaderWorkerSet is a Workload of its own.
-    return _PodSet(path, request, max(Counter(pod.labels.get(_LWS_GROUP) for pod in pods).values()))
+    kind = context.kinds.of_pod(pods[0])
+    return _PodSet(path, request, max(Counter(kind.kueue_workload_key("", pod) for pod in pods).values()))
 
 
 def _check_slice_size(context: Context, pod_set: _PodSet) -> None:

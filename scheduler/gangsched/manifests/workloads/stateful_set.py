@@ -14,7 +14,7 @@ from gangsched.manifests.workloads.workload import Member, Workload, require_mat
 from gangsched_framework.objects import ClusterObject, Pod, SelectorOwner
 
 _PATH = ("spec", "template")
-_POD_INDEX = "apps.kubernetes.io/pod-index"
+POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
 class StatefulSet(Replicated):
@@ -48,7 +48,7 @@ class StatefulSet(Replicated):
 
     def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
         partition = dig(manifest, "spec", "updateStrategy", "rollingUpdate", "partition")
-        index = int(pod.labels[_POD_INDEX]) - (dig(manifest, "spec", "ordinals", "start") or 0)
+        index = int(pod.labels[POD_INDEX]) - (dig(manifest, "spec", "ordinals", "start") or 0)
         return isinstance(partition, int) and index < partition
 
     def is_edited_in_place(self, fields: set[str]) -> bool:
@@ -58,5 +58,5 @@ class StatefulSet(Replicated):
 def stateful_member(name: str, ordinal: int, labels: dict[str, str] | None = None) -> Member:
     """The pod of a StatefulSet ``name`` with that ordinal."""
     pod = f"{name}-{ordinal}"
-    own = {"statefulset.kubernetes.io/pod-name": pod, _POD_INDEX: str(ordinal)}
+    own = {"statefulset.kubernetes.io/pod-name": pod, POD_INDEX: str(ordinal)}
     return Member(pod, labels={**own, **(labels or {})})

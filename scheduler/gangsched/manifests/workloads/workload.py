@@ -54,13 +54,13 @@ class Owner:
 class Workload:
     """A manifest, such as a Job's, that is being expanded to pods. It is not the API kind Workload.
 
-    The types of its fields have already been checked. Read a number with ``count``, check it against the limit with
-    ``reserve``, and then make the pods with ``pods``.
+    Read a number with ``count``, and make the pods with ``role`` or ``wrapped``. Do not change the manifest.
     """
 
     context: Context
     reader: PodReader
     manifest: Raw
+    """The object as it was written."""
     meta: Metadata
     now: int
     earlier: Earlier = field(factory=Earlier)
@@ -81,6 +81,7 @@ class Workload:
 
     @property
     def spec(self) -> Raw:
+        """The manifest's ``spec``. Raises InputError if it has none."""
         spec = self.manifest.get("spec")
         if spec is None:
             raise missing("spec", "a spec")
@@ -88,6 +89,7 @@ class Workload:
 
     @property
     def name(self) -> str:
+        """Its name, which is generated if the manifest has only a ``generateName``."""
         return self.meta.name
 
     @property
@@ -168,21 +170,24 @@ class Workload:
         Each pod has the role in the kind's ``role_label``.
         """
         self.reserve(count, *path[:-1])
-        if template is not None:
-            try:
-                self.context.check("PodTemplateSpec", template)
-            except InputError as error:
-                raise error.under(*path) from None
+        if template is None:
+            raise found("nothing", "a pod template", *path)
+        try:
+            self.context.check("PodTemplateSpec", template)
+        except InputError as error:
+            raise error.under(*path) from None
         label = self.context.kinds.of_manifest(self.manifest).role_label
         labels = {label: name} if label else {}
         members = (Member(f"{self.name}-{name}-{index}", "", labels, {TASK_NAME: name}) for index in range(count))
         return self.pods(template, path, members, self.owner)
 
-    def wrapped(self, manifest: Raw, *path: Step) -> list[ClusterObject]:
+    def wrapped(self, manifest: object, *path: Step) -> list[ClusterObject]:
         """The pods and groups of a Pod or a workload that this one creates. ``path`` leads to its ``manifest``.
 
         An object of another kind gives none, and a warning unless it is of the core API group.
         """
+        if not isinstance(manifest, Mapping):
+            raise found("nothing" if manifest is None else describe(manifest), "an object with a kind", *path)
         api, kinds = str(dig(manifest, "apiVersion")), self.context.kinds
         if (api, dig(manifest, "kind")) == ("v1", "Pod"):
             self.reserve(1, *path)

@@ -9,16 +9,18 @@ from itertools import chain, repeat
 from attrs import evolve
 
 from gangsched.host.kueue.workload import Leaf, Placement, PodSet
+from gangsched.manifests.workloads import job_set, kubeflow, leader_worker_set, stateful_set
+from gangsched.manifests.workloads.job import pods as job
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 
 _OWN_INDEX_LABEL = "kueue.x-k8s.io/pod-group-pod-index-label"
 _INDEX_LABELS = (
-    "jobset.sigs.k8s.io/job-index",
-    "batch.kubernetes.io/job-completion-index",
-    "training.kubeflow.org/replica-index",
-    "leaderworkerset.sigs.k8s.io/worker-index",
-    "apps.kubernetes.io/pod-index",
+    job_set.JOB_INDEX,
+    job.INDEX,
+    kubeflow.REPLICA_INDEX,
+    leader_worker_set.WORKER_INDEX,
+    stateful_set.POD_INDEX,
     "kueue.x-k8s.io/pod-group-pod-index",
 )
 

@@ -14,6 +14,7 @@ from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
+JOB_INDEX = "jobset.sigs.k8s.io/job-index"
 UID_LABEL = "jobset.sigs.k8s.io/jobset-uid"
 """On its pods. Unlike the uids of its Jobs, this one stays when it restarts."""
 

@@ -16,6 +16,7 @@ from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.task_minimums import task_of
 
+REPLICA_INDEX = "training.kubeflow.org/replica-index"
 _POLICY = ("spec", "runPolicy", "schedulingPolicy")
 
 

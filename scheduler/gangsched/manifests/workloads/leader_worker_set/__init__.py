@@ -10,7 +10,7 @@ from gangsched.manifests.workloads.leader_worker_set.pods import expand_leader_w
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
-_GROUP_INDEX, _WORKER_INDEX = "leaderworkerset.sigs.k8s.io/group-index", "leaderworkerset.sigs.k8s.io/worker-index"
+GROUP_INDEX, WORKER_INDEX = "leaderworkerset.sigs.k8s.io/group-index", "leaderworkerset.sigs.k8s.io/worker-index"
 
 
 class LeaderWorkerSet(WorkloadKind):
@@ -31,11 +31,11 @@ class LeaderWorkerSet(WorkloadKind):
 
     def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
         partition = dig(manifest, "spec", "rolloutStrategy", "rollingUpdateConfiguration", "partition")
-        return isinstance(partition, int) and int(pod.labels[_GROUP_INDEX]) < partition
+        return isinstance(partition, int) and int(pod.labels[GROUP_INDEX]) < partition
 
     def kueue_workload_key(self, key: str, pod: Pod) -> str:
         """Kueue admits each group by itself."""
-        return f"{key}-{pod.labels.get(_GROUP_INDEX, '0')}"
+        return f"{key}-{pod.labels.get(GROUP_INDEX, '0')}"
 
     def has_leader_pod_set(self, manifest: Raw) -> bool:
         return bool(dig(manifest, "spec", "leaderWorkerTemplate", "leaderTemplate"))
@@ -43,5 +43,5 @@ class LeaderWorkerSet(WorkloadKind):
 
 def role_in_group(pod: Pod) -> str:
     """``leader`` or ``worker`` for a pod of a LeaderWorkerSet, and '' for any other."""
-    index = pod.labels.get(_WORKER_INDEX)
+    index = pod.labels.get(WORKER_INDEX)
     return "" if index is None else "leader" if index == "0" else "worker"
