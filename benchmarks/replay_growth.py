@@ -45,7 +45,7 @@ def cost(jobs: Sequence[Job], options: dict[str, Any], rounds: int) -> Cost:
     for _ in range(rounds):
         with calm_collector(collect=True):
             start = process_time()
-            summary = replay_trace(jobs, f"{NODES}x8gpu", quiet=True, **options).summary
+            summary = replay_trace(jobs, quiet=True, **{"nodes": f"{NODES}x8gpu", **options}).summary
             costs.append(Cost(process_time() - start, summary["waiting_seconds"]["mean"]))
     return median_high(costs)
 

@@ -129,6 +129,7 @@ class Engine:
         self.decoder.heed_gates(self.gates)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
         self.api_server.kueue_config, self.api_server.queues_in_kueue = config.kueue, config.queues_in_kueue
+        self.api_server.kueue_places = config.kueue_places
         self.lifecycle = self.api_server.lifecycle
         self.lifecycle.clock.resumes = _expects_victims_to_resume(config)
         self.cluster = ClusterView(self)

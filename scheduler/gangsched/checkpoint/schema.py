@@ -107,7 +107,8 @@ STATE = _keys(
         loops=_keys("evictions replacements current seen"),
     ),
     kueue=_keys(
-        "elsewhere named_queues gone starting admissions is_stale parked preemptors to_judge to_wake lacks_topologies",
+        "elsewhere named_queues gone starting admissions is_stale parked preemptors to_judge to_wake lacks_topologies "
+        "named_levels",
         members=_keys(
             "changed submitted serial dumped own_keys",
             workloads=[

@@ -23,10 +23,12 @@ from gangsched.config import (
 )
 from gangsched.config.effective import effective_config
 from gangsched.documents.columns import columns
+from gangsched.documents.errors import found, invalid, printable
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.slow_paths import SlowPath, slow_paths
 from gangsched.manifests import Decoder
+from gangsched.manifests.marks import KUEUE_OBJECTS
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
@@ -53,6 +55,7 @@ def config(context: click.Context) -> None:
 @groups_option
 @click.option("--nodes", metavar="SHAPE|FILE", help="With --policy kueue: the nodes whose resources the queues share.")
 @click.option("--queues", metavar="FILE", help="With --policy kueue: the Queue objects that give the weights.")
+@click.option("--topology", metavar="LABEL", help="With --policy kueue-topology: the node label that jobs require.")
 @click.option("-o", "--output", type=Words(["table", "json", "yaml"]), default="table", show_default=True)
 def view(
     config: str | None,
@@ -63,6 +66,7 @@ def view(
     output: str,
     nodes: str | None = None,
     queues: str | None = None,
+    topology: str | None = None,
 ) -> None:
     """Print the settings, feature gates and plugins in force.
 
@@ -79,7 +83,7 @@ def view(
     warn(effective.warnings)
     description = describe(effective, registry)
     slow = _slow_paths(effective, registry)
-    kueue = _kueue(effective, nodes, queues)
+    kueue = _kueue(effective, nodes, queues, topology)
     if output == "table":
         click.echo(_table(description))
         if effective.volcano is not None:
@@ -98,16 +102,30 @@ def view(
         print_document({**document, "kueue": kueue} if kueue else document, output)
 
 
-def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None) -> dict[str, Any]:
-    """Kueue's settings, and the objects that ``--policy kueue`` makes. Empty if neither applies."""
+def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None, level: str | None) -> dict[str, Any]:
+    """Kueue's settings, and the objects that its policies make. Empty if neither applies."""
+    if level and not effective.kueue_places:
+        raise invalid("needs --policy kueue-topology", "--topology")
     if not effective.queues_in_kueue:
         return {} if effective.kueue is None else {"settings": settings_document(effective.kueue)}
-    from gangsched.host.kueue.by_weight import objects_by_weight  # imported on use: only this policy needs it
+    # Imported on use: only these policies need them.
+    from gangsched.host.kueue import by_weight
+    from gangsched.host.kueue.catalog import Catalog
     from gangsched.traces.nodes import named_nodes, read_queues
 
     decoder = Decoder()
     weights = {queue.name: queue.weight for queue in (read_queues(queues, decoder) if queues else ())} or {"default": 1}
-    objects = objects_by_weight(weights, [] if nodes is None else named_nodes(nodes, decoder))
+    cluster = [] if nodes is None else named_nodes(nodes, decoder)
+    catalog = Catalog(decoder.context.facts.get(KUEUE_OBJECTS, {}))
+    if effective.kueue_places:
+        levels = by_weight.levels_of([level] if level else [], cluster)
+        if level and level not in levels:
+            raise found(printable(level), "a label of the nodes in --nodes", "--topology")
+        catalog.place_all(levels)
+    topology = min(catalog.topologies, default="")
+    objects = by_weight.objects_by_weight(weights, cluster, topology)
+    if topology:
+        objects.insert(0, by_weight.topology_manifest(topology, catalog.topologies[topology].levels))
     return {"settings": settings_document(effective.kueue or KueueConfig()), "objects": objects}
 
 

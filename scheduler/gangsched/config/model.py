@@ -34,6 +34,7 @@ class SchedulerConfig:
         warnings: Messages for the user, each with its place in the file.
         kueue: Kueue's Configuration, if one was given.
         queues_in_kueue: Whether Kueue admits every job, with or without its label. The policy ``kueue`` sets this.
+        kueue_places: Whether Kueue also chooses the nodes of every job. The policy ``kueue-topology`` sets both.
     """
 
     profiles: tuple[Profile, ...]
@@ -51,6 +52,7 @@ class SchedulerConfig:
     volcano: VolcanoConfig | None = None
     kueue: KueueConfig | None = None
     queues_in_kueue: bool = False
+    kueue_places: bool = False
 
     def settings(self, **changes: Any) -> Settings:
         """The settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""

@@ -15,7 +15,7 @@ from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 from gangsched_plugins import names
 
-KUEUE = "kueue"
+KUEUE, KUEUE_TOPOLOGY = "kueue", "kueue-topology"
 
 
 @frozen
@@ -52,6 +52,7 @@ POLICIES: Mapping[str, Policy] = {
     "proportion": Policy("each queue is limited to its weighted share", (names.DRF, names.PROPORTION)),
     VOLCANO: Policy("Volcano sessions, by default with Volcano's own configuration"),
     KUEUE: Policy("Kueue admits jobs by quota, and kube-scheduler places them"),
+    KUEUE_TOPOLOGY: Policy("Kueue admits jobs by quota and room, and chooses their nodes"),
 }
 PRESET_PLUGINS = frozenset(name for policy in POLICIES.values() for name in policy.plugins)
 RETRIES: tuple[str, ...] = get_args(Retry)
@@ -77,8 +78,8 @@ def with_policy(config: SchedulerConfig, policy: str | None, retry: str | None, 
         config = evolve(config, profiles=profiles, retry="on-release", origins=origins)
     if policy == VOLCANO:
         config = evolve(config, volcano=config.volcano or DEFAULT_VOLCANO)
-    if policy == KUEUE:
-        config = evolve(config, queues_in_kueue=True)
+    if policy in (KUEUE, KUEUE_TOPOLOGY):
+        config = evolve(config, queues_in_kueue=True, kueue_places=policy == KUEUE_TOPOLOGY)
     if retry is not None:
         config = evolve(config, retry=cast("Retry", retry), origins={**config.origins, "retry": "option"})
     return config

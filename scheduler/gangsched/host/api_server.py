@@ -94,6 +94,8 @@ class ApiServer:
         self.kueue_config: KueueConfig | None = None
         self.queues_in_kueue = False
         """Whether Kueue admits every job, with or without its label."""
+        self.kueue_places = False
+        """Whether Kueue also chooses the nodes of every job."""
         self.admits_later = False
         """True inside ``admitting_later``."""
         self.requests = 0
@@ -131,7 +133,9 @@ class ApiServer:
             from gangsched.host.kueue.controller import Kueue  # most inputs never need it
 
             note_kueue(context)
-            self.kueue = Kueue(self, context, self.kueue_config, takes_all=self.queues_in_kueue)
+            self.kueue = Kueue(
+                self, context, self.kueue_config, takes_all=self.queues_in_kueue, places_all=self.kueue_places
+            )
             self.lifecycle.add_controller(self.kueue)
         if self.kueue is not None and not start:
             self.kueue.take_changes(is_new=is_new)

@@ -137,6 +137,7 @@ def replay_trace(
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
     present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
+    present = studies.leave_placement_to_kueue(source, engine, present, complaints.tell)
     if (config := studies.config_for_topology(source, engine)) is not None:
         engine = _engine(evolve(options, config=config, policy=None), source.header, complaints)
     if options.on_start is not None:

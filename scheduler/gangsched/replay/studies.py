@@ -13,12 +13,15 @@ from gangsched.config import SchedulerConfig
 from gangsched.documents.columns import listed
 from gangsched.documents.errors import invalid, printable
 from gangsched.host.options import HostOptions
+from gangsched.notes import Tell
 from gangsched.replay.failures import Failures
 from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.records import Records
 from gangsched.traces.events import EventSource
 from gangsched.traces.outages import read_outages
+from gangsched.traces.shape_labels import HOSTNAME
+from gangsched.traces.tables.kueue_requests import KueueRequests
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.objects import HyperNode, Node, Queue
@@ -58,6 +61,21 @@ def config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig 
     *first, last = DEFAULT_VOLCANO.tiers
     volcano = evolve(DEFAULT_VOLCANO, tiers=(*first, (*last, PluginOption(TOPOLOGY_PLUGIN))))
     return evolve(engine.config, volcano=volcano)
+
+
+def leave_placement_to_kueue(
+    source: EventSource, engine: Engine, present: list[Node | Queue], tell: Tell
+) -> list[Node | Queue]:
+    """If Kueue has a Topology, let a table's jobs ask it for their places. Returns ``present`` as Kueue needs it."""
+    kueue = engine.api_server.kueue
+    if not isinstance(source, TableTrace) or kueue is None or not kueue.catalog.places_jobs:
+        return present
+    source.kueue_requests = KueueRequests(tell)
+    # A kubelet sets this label, but a file written by hand often lacks it.
+    return [
+        evolve(each, labels={HOSTNAME: each.name, **each.labels}) if isinstance(each, Node) else each
+        for each in present
+    ]
 
 
 def hypernodes(source: EventSource) -> list[HyperNode]:

@@ -40,6 +40,12 @@ def is_listed_workload(kinds: WorkloadKinds, manifest: Raw) -> bool:
     return kinds.expands(manifest) and bool(_uid(manifest))
 
 
+def _leaf_labels(manifest: Raw) -> list[str]:
+    assignments = items_at(manifest, "status", "admission", "podSetAssignments")
+    lists = (dig(each, "topologyAssignment", "levels") for each in assignments)
+    return [str(label) for levels in lists if isinstance(levels, list) for label in levels]
+
+
 def is_kueues_workload(manifest: Raw) -> bool:
     return manifest.get("kind") == "Workload" and is_of_kueue(manifest)
 
@@ -78,7 +84,8 @@ class ListedWorkloads:
                 self._selected[text_at(owner, "uid")] = keys
         flavors = [each for each in manifests if each.get("kind") == "ResourceFlavor"]
         flavor_keys = {key for each in flavors for key in _mapping(each, "spec", "nodeLabels")}
-        self._flavor_keys = flavor_keys if flavors else None
+        # In a Topology, Kueue also adds the labels of each pod's leaf.
+        self._flavor_keys = flavor_keys.union(*map(_leaf_labels, manifests)) if flavors else None
         self._caveats: Counter[str] = Counter()
 
     def owner_of(self, manifest: Raw) -> Raw | None:

@@ -1,19 +1,23 @@
-"""The objects of ``--policy kueue`` when the user gives none: the queues share the cluster by weight."""
+"""The objects of Kueue's policies when the user gives none.
+
+The queues share the cluster by weight. Under ``kueue-topology``, a Topology has the levels that jobs ask for.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from attrs import evolve
 
 from gangsched.manifests.kueue.objects import ClusterQueue, Quota, read_cluster_queue
+from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched_framework.objects import Node
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 
-FLAVOR, _COHORT = "default", "cluster"
+FLAVOR, TOPOLOGY, _COHORT = "default", "default", "cluster"
 
 
 def objects_by_weight(weights: Mapping[str, int], nodes: Iterable[Node], topology: str = "") -> list[dict[str, Any]]:
@@ -23,6 +27,17 @@ def objects_by_weight(weights: Mapping[str, int], nodes: Iterable[Node], topolog
         manifests.append(_manifest("ClusterQueue", queue, _queue_spec(weights[queue], quotas)))
         manifests.append(_manifest("LocalQueue", queue, {"clusterQueue": queue}))
     return manifests
+
+
+def levels_of(labels: Iterable[str], nodes: Collection[Node]) -> tuple[str, ...]:
+    """The labels that some node has, with the fewest domains first, and then the hostname."""
+    domains = {label: len({node.labels[label] for node in nodes if label in node.labels}) for label in labels}
+    above_hosts = (label for label, count in domains.items() if count and label != HOSTNAME)
+    return (*sorted(above_hosts, key=lambda label: (domains[label], label)), HOSTNAME)
+
+
+def topology_manifest(name: str, levels: Sequence[str]) -> dict[str, Any]:
+    return _manifest("Topology", name, {"levels": [{"nodeLabel": label} for label in levels]})
 
 
 def queues_by_weight(weights: Mapping[str, int], nodes: Iterable[Node]) -> list[ClusterQueue]:

@@ -12,7 +12,7 @@ from attrs import evolve
 from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig, read_kueue_configuration
 from gangsched.host.controller import GateQueue
-from gangsched.host.kueue.by_weight import FLAVOR, queues_by_weight
+from gangsched.host.kueue.by_weight import FLAVOR, TOPOLOGY, queues_by_weight
 from gangsched.host.kueue.workload import Workload
 from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
@@ -67,6 +67,19 @@ class Catalog:
         for queue in queues_by_weight(weights, nodes):
             self.cluster_queues[queue.name] = queue
             self._add_local_queue("default", queue.name, LocalQueue(queue.name, ""))
+
+    def place_all(self, levels: tuple[str, ...]) -> None:
+        """Give each flavor that names no Topology the first one by name, or else a new one with these levels."""
+        topology = min(self.topologies, default=TOPOLOGY)
+        self.topologies.setdefault(topology, Topology(levels, ()))
+        for name, flavor in self.flavors.items():
+            if not flavor.topology:
+                named = evolve(flavor, topology=topology, unknown_topology=False)
+                self.flavors[name] = self._with_levels(named, may_be_left_out=False)
+
+    @property
+    def places_jobs(self) -> bool:
+        return any(flavor.levels for flavor in self.flavors.values())
 
     def _add_local_queue(self, namespace: str, name: str, queue: LocalQueue) -> None:
         self.local_queues[namespace, name] = queue

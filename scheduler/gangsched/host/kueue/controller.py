@@ -20,6 +20,7 @@ from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
+from gangsched.host.kueue.by_weight import levels_of
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.cycle import run_cycle
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
@@ -57,11 +58,14 @@ class Kueue(Gate):
     """Kueue's controller for one engine.
 
     ``config`` overrides a Configuration in the input. With ``takes_all``, jobs without a Kueue label are managed too.
+    With ``places_all``, every flavor has a Topology.
     """
 
     name = "kueue"
 
-    def __init__(self, api: Requests, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
+    def __init__(
+        self, api: Requests, context: Context, config: KueueConfig | None, *, takes_all: bool, places_all: bool
+    ) -> None:
         self._api, self._admission, self._core = api, api.admission, api.jobs.core
         self._context, self._given_config, self._takes_all = context, config, takes_all
         self._kinds = context.kinds
@@ -70,6 +74,8 @@ class Kueue(Gate):
         """By ClusterQueue: the usage that a dump reports for Workloads that are missing from the dump."""
         # The queue names that jobs use. Filled only if `_shares_by_weight`, to make a ClusterQueue for each name.
         self._named_queues: dict[str, None] = {}
+        self._places_all = places_all
+        self._named_levels: dict[str, None] = {}  # the node labels that jobs have asked for, if `_places_all`
         self._gone: dict[str, None] = {}
         self._timers: list[tuple[int, str]] = []
         self._starting: dict[Workload, None] = {}  # admitted Workloads whose pods are not ready yet
@@ -128,6 +134,8 @@ class Kueue(Gate):
             world = self._core.world
             weights = dict.fromkeys(self._named_queues, 1) | {name: each.weight for name, each in world.queues.items()}
             self.catalog.share_by_weight(weights, world.nodes.values())
+        if self._places_all:
+            self.catalog.place_all(levels_of(self._named_levels, self._core.world.nodes.values()))
         self.config = self._given_config or self.catalog.config or KueueConfig()
         self.assigner = Assigner(self.catalog.flavors, self.config, oracle=self._core.accelerators is None)
         self.members.use(self.catalog, self.config)
@@ -136,7 +144,7 @@ class Kueue(Gate):
         world = self._core.world
         ledger = Ledger(world.nodes, world.pods, self.members.is_placed)
         self.queues = Queues(self.catalog, world.namespaces, ledger, by_name=self._takes_all)
-        self._topology = TopologyController(self._api, self.members, self.queues)
+        self._topology = TopologyController(self._api, self.members, self.queues, self._context.tell)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
         """Rebuild the queues and requeue the pending Workloads.
@@ -144,9 +152,11 @@ class Kueue(Gate):
         Workloads whose keys are in ``judged`` have failed a cycle already, so they are parked until quota is released.
         """
         self._is_stale = False
-        if self._shares_by_weight:
+        if self._shares_by_weight or self._places_all:
             self._read_catalog()
         self._build_queues()
+        if self._places_all:
+            self._topology.warn_of_unlabelled_nodes()
         for name, usage in self.elsewhere.items():
             if name in self.queues.all:
                 self.queues.all[name].charge(usage)
@@ -166,6 +176,7 @@ class Kueue(Gate):
             self._is_stale = True
         if self.queues.placing:
             if isinstance(obj, Node):
+                self._is_stale |= bool(self._named_levels)  # the nodes give the order of the levels
                 self._topology.node_changed(obj, is_deleted=obj.name not in self._core.world.nodes)
             elif isinstance(obj, Pod):
                 self._topology.pod_changed(obj.key, may_free_room=bool(obj.node_name))
@@ -202,6 +213,8 @@ class Kueue(Gate):
         elif not has_server_uid(pod) and self.members.follow_edit(pod):
             self.queues.wake_line_of(self.members.of_pod[pod.key][0])
         workload, pod_set = self.members.of_pod[pod.key]
+        if self._places_all and pod_set.topology is not None:
+            self._name_levels(pod_set.topology.levels)
         if pod.node_name:
             self.pod_bound(pod.key)
         elif pod_set.pods[pod.key] and not has_server_uid(pod):  # it replaces a victim of the scheduler
@@ -209,6 +222,11 @@ class Kueue(Gate):
             self.members.changed[workload] = None
         is_new = not (pod.node_name or has_server_uid(pod) or self._core.pod(pod.key))
         return self.members.as_submitted(pod) if is_new else pod
+
+    def _name_levels(self, labels: Iterable[str]) -> None:
+        for label in labels:
+            if label not in self._named_levels:
+                self._named_levels[label], self._is_stale = None, True
 
     def pod_gone(self, key: str) -> None:
         """Record that the pod is gone.
@@ -665,6 +683,7 @@ class Kueue(Gate):
             "members": self.members.export_state(),
             "elsewhere": detached(self.elsewhere),
             "named_queues": self._named_queues.copy(),
+            "named_levels": self._named_levels.copy(),
             "gone": self._gone.copy(),
             "starting": [workload.key for workload in self._starting],
             "admissions": self._admissions,
@@ -682,6 +701,7 @@ class Kueue(Gate):
         self.members.restore_state(state["members"])
         workloads = self.members.workloads
         self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]
+        self._named_levels = state.get("named_levels", {})
         self._starting = dict.fromkeys(workloads[key] for key in state["starting"])
         self._admissions, self._lacks_topologies = state["admissions"], state.get("lacks_topologies", True)
         if self._lacks_topologies:

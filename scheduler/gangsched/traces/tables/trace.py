@@ -21,6 +21,7 @@ from gangsched.traces.events import Identity, TraceEvent, TraceHeader
 from gangsched.traces.nodes import named_nodes
 from gangsched.traces.tables.gangs import Gang, gang_of
 from gangsched.traces.tables.jobs import MOST_PODS, PARTITION_LIMIT, UNLIMITED, Job, Size
+from gangsched.traces.tables.kueue_requests import KueueRequests
 from gangsched.traces.tables.layouts import LAYOUTS, Layout
 from gangsched.traces.tables.pools import Pools
 from gangsched.traces.tables.reader import JobReader
@@ -80,6 +81,8 @@ class TableTrace:
         self._nodes: Sequence[Node] = ()
         self.shares_gpus = False
         """Whether a pod that uses part of a GPU requests only that part."""
+        self.kueue_requests: KueueRequests | None = None
+        """Set if Kueue chooses the nodes. A job's topology then goes to its pods, and not to its group."""
         self._layout = layout
         self._on_default_nodes = False
         self.reader = JobReader(table, layout, columns, complaints)
@@ -241,10 +244,13 @@ class TableTrace:
         if self.scheduler == VOLCANO and self.decoder.groups:
             for each in annotations.values():
                 each[VOLCANO_JOB_NAME] = name
+        for_kueue: dict[str, str] = {}
+        if self.kueue_requests is not None:
+            gangs, for_kueue = self.kueue_requests.of(job, gangs, self.topology.label_of(job))
         is_tree = len(rows) > 1 and self.gangs == "tree" and self.scheduler != VOLCANO and self._has_tree_gate
         if is_tree:
             fields = _group_fields("CompositePodGroup", name, job, of_job)
-            yield CompositePodGroup(**fields, minimum=len(rows), topology_key=self.topology.label_of(job))
+            yield CompositePodGroup(**fields, minimum=len(rows), topology_key=self._label_of_group(job))
         elif self.decoder.groups:
             yield self._only_group(name, job, gangs, of_job)
         for role, gang in gangs.items():
@@ -253,7 +259,11 @@ class TableTrace:
                 fields = _group_fields("PodGroup", prefix, job, annotations[role])
                 yield PodGroup(**fields, minimum=gang.minimum, parent_name=name)
             of_pods = annotations[role] | {TASK_NAME: role} if role else annotations[role]
+            of_pods = of_pods | for_kueue if for_kueue else of_pods
             yield from self._pods(job, gang, prefix, prefix if is_tree else name, of_pods)
+
+    def _label_of_group(self, job: Job) -> str:
+        return self.topology.label_of(job) if self.kueue_requests is None else ""
 
     def _only_group(self, name: str, job: Job, gangs: Mapping[str, Gang], annotations: Mapping[str, str]) -> PodGroup:
         """One PodGroup for all the job's pods.
@@ -262,7 +272,7 @@ class TableTrace:
         ``NEEDS`` annotation then tells the host's clock how many pods of each role must run.
         """
         minimums = {role: gang.minimum for role, gang in gangs.items()}
-        has_roles, label = len(gangs) > 1, self.topology.label_of(job)
+        has_roles, label = len(gangs) > 1, self._label_of_group(job)
         if self.gangs == "none" or has_roles:
             annotations = {**annotations, NEEDS: needs_text(minimums)}
         fields = _group_fields("PodGroup", name, job, annotations)

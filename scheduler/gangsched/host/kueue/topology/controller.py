@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from attrs import evolve
 
@@ -16,17 +16,24 @@ from gangsched.host.kueue.topology.pins import pin
 from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload
 from gangsched.host.requests import Requests
 from gangsched.manifests.facts import has_server_uid
+from gangsched.manifests.kueue.topology import MODE_KEYS, REQUIRED
 from gangsched_framework.objects import EntityKey, Node, Pod
 
 _POD_SET_LABEL = "kueue.x-k8s.io/podset"
+_DEEPEST_TREE = 4
+_OWN_CONSTRAINT = (
+    "Kueue does not read the topology constraint of a PodGroup, and may pin its pods where kube-scheduler refuses them;"
+    f" use {MODE_KEYS[REQUIRED]} instead"
+)
 
 
 class TopologyController:
     """The part of Kueue's controller that acts on nodes and placed pods. It is built anew with ``queues``."""
 
-    def __init__(self, api: Requests, members: Members, queues: Queues) -> None:
-        self._api, self._members, self._queues = api, members, queues
+    def __init__(self, api: Requests, members: Members, queues: Queues, tell: Callable[[str], None]) -> None:
+        self._api, self._members, self._queues, self._tell = api, members, queues, tell
         self._ledger, self._flavors = queues.ledger, members.catalog.flavors
+        self._forest = api.jobs.core.world.forest
 
     # --- changes of the cluster ---------------------------------------------------------------------------------------
 
@@ -47,6 +54,13 @@ class TopologyController:
         if may_free_room and not self._members.is_placed(key) and key not in self._api.admission.held:
             self._queues.wake_for_room()
 
+    def warn_of_unlabelled_nodes(self) -> None:
+        for flavor in self._flavors.values():
+            nodes = [node for node in self._ledger.nodes() if flavor.node_labels.items() <= node.labels.items()]
+            for label in flavor.levels:
+                if any(label not in node.labels for node in nodes):
+                    self._tell(f"Kueue places no job on the nodes without the label {label}, a level of its Topology")
+
     def _is_followed(self, placement: Placement) -> bool:
         """False if a dump has the assignment but not its Topology. New pods may then go anywhere."""
         return placement.flavor in self._flavors and bool(self._flavors[placement.flavor].levels)
@@ -66,6 +80,9 @@ class TopologyController:
         placement = workload.placements.get(pod_set.placement)
         if placement is None or not self._is_followed(placement):
             return pods
+        groups = self._forest.climb(key, _DEEPEST_TREE) if pods and (key := pods[0].group_key) else ()
+        if any(group.topology_key for group in groups):
+            self._tell(_OWN_CONSTRAINT)
         pin(pod_set, placement, pods)
         workload.unready |= {pod.key: None for pod in pods if pod.key not in pod_set.pins}  # Kueue keeps them gated
         return [pod for pod in pods if pod.key in pod_set.pins]
