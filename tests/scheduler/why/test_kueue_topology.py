@@ -145,3 +145,15 @@ def test_whatif_gives_the_cause(tmp_path):
     path.write_text(yaml.safe_dump_all([*objects({"b-r1-1": 4, "b-r1-2": 4, "b-r2-1": 4}), in_rack("j", 2)]))
     (effect,) = gangsched_json("whatif", "-f", str(path), "--drain", "b-r1-2")["displaced"]
     assert (effect["cause"], "1 node by a cordon" in effect["summary"]) == ("topology", True)
+
+
+@pytest.mark.parametrize(
+    ("pods", "quota", "expected"), [(2, 100, (2, "topology")), (3, 100, (0, "topology")), (2, 8, (1, "queue"))]
+)
+@pytest.mark.parametrize("suspend", [False, True])
+def test_copies_fit_only_if_kueue_admits_them(tmp_path, pods, quota, expected, suspend):
+    cluster, wanted = tmp_path / "cluster.yaml", tmp_path / "job.yaml"
+    cluster.write_text(yaml.safe_dump_all([*objects()[:6], *queue("q", quota)]))
+    wanted.write_text(yaml.safe_dump(in_rack("j", pods, suspend=suspend)))
+    fit = gangsched_json("whatif", "-f", str(cluster), "--fit", str(wanted))["fit"]
+    assert (fit["copies"], fit["cause"]) == expected

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 def summary_of(queued: Queued) -> str:
     assert queued.wait is not None
-    return f"Kueue finds no place for it: {queued.wait.text}."
+    return f"Kueue holds it: {queued.wait.text}."
 
 
 def without_place(cluster: Cluster, goal: Goal, queued: Queued) -> Finding:

@@ -11,7 +11,7 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.api import Engine
-from gangsched.manifests import read_files
+from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.sources import STDIN, open_sources
 from gangsched.why.diagnosis import diagnose
@@ -38,6 +38,9 @@ _SHARED_KINDS = (
     "Slice",
     "Quota",
     "Range",
+    "Flavor",
+    "Topology",
+    "Cohort",
 )
 """Suffixes of the kinds that are not copied, because all copies share them."""
 _REFERENCES = ("groupname", "group-name", "claimname", "labels", "labelselector")
@@ -76,20 +79,29 @@ def fit(engine: Engine, path: str) -> Fit:
     rules = _caveats(engine, path)
     manifests = list(_manifests(path))
 
-    @cache
-    def copy(number: int) -> tuple[ClusterObject, ...]:
+    def read(number: int, decoder: Decoder) -> tuple[ClusterObject, ...]:
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": _renamed(manifests, number)}, default=str)
         return read_files([STDIN], decoder=decoder, stdin=io.StringIO(text), now=engine.now).objects
 
-    def copies(count: int) -> tuple[ClusterObject, ...]:
-        return tuple(obj for number in range(count) for obj in copy(number))
+    copy = cache(lambda number: read(number, decoder))
+
+    def with_copies(start: Engine, numbers: range) -> tuple[Engine, list[ClusterObject]]:
+        """A fork that has run with these copies, and their objects."""
+        if start.api_server.kueue is None:
+            objects = [obj for number in numbers for obj in copy(number)]
+            return settled(start, Change(add=tuple(objects))), objects
+        fork = start.fork()
+        with fork.api_server.applying(resubmit=True) as batch:  # Kueue reads each job's manifest, which a request keeps
+            objects = [obj for number in numbers for obj in read(number, fork.decoder)]
+            batch.add(objects, replace=True)
+        return settled(fork), objects
 
     @cache
     def obstacle(count: int) -> tuple[str | None, str] | None:
-        return refusal(engine, copies(count))
+        return refusal(engine, range(count))
 
-    def refusal(start: Engine, objects: tuple[ClusterObject, ...]) -> tuple[str | None, str] | None:
-        fork = settled(start, Change(add=objects))
+    def refusal(start: Engine, numbers: range) -> tuple[str | None, str] | None:
+        fork, objects = with_copies(start, numbers)
         if victims := fork.evicted.keys() - engine.evicted.keys():
             return "capacity", f"it would evict {counted(len(victims), 'pod')}."
         waiting = next((obj for obj in objects if isinstance(obj, Pod) and obj.key not in fork.bindings), None)
@@ -109,7 +121,8 @@ def fit(engine: Engine, path: str) -> Fit:
         return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.", rules)
     # Elastic copies that arrive together may each get some of their pods. For a clear message, add the last copy after
     # the others are placed.
-    found = refusal(settled(engine, Change(add=copies(too_many - 1))), copy(too_many - 1)) or found
+    with_others, _ = with_copies(engine, range(too_many - 1))
+    found = refusal(with_others, range(too_many - 1, too_many)) or found
     return Fit(too_many - 1, len(pods), *found, rules)
 
 
