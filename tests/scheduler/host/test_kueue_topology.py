@@ -380,3 +380,9 @@ def test_a_job_without_a_class_gets_the_default_one():
     default = {"apiVersion": API, "kind": "WorkloadPriorityClass", "metadata": {"name": "default"}, "value": 100}
     assert list(places(engine, default, in_rack("labelled", 1, priority=2), in_rack("ordinary", 1))) == ["ordinary"]
     assert any("as in Kueue 0.20" in warning for warning in engine.warnings)
+
+
+def test_a_flavor_that_a_cluster_would_refuse_draws_a_warning():
+    engine = Engine()
+    engine.apply(topology(), kueue("ResourceFlavor", "a", topologyName="hall"))
+    assert any("no node label" in warning for warning in engine.warnings)

@@ -123,6 +123,9 @@ def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
         objects.check_lending_limits(read)
     elif kind == "Cohort":
         _refuse_cycle(context, read)
+    elif kind == "ResourceFlavor" and read.topology and not read.node_labels and not context.from_server:
+        text = "spec.nodeLabels: a cluster refuses a flavor with a topologyName and no node label"
+        context.warn_once("flavor without labels", f"{text}; here it has all nodes")
     for text in getattr(read, "not_modelled", ()):
         context.warn_once(text, text)
 
