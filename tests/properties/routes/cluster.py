@@ -10,7 +10,7 @@ from gangsched.live.record import Recorder
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Ref
 from tests.dump_manifests import condition, dumped
-from tests.kueue_manifests import GPU, kueue
+from tests.kueue_manifests import GPU, HOST, RACK, kueue
 from tests.properties.routes.story import KINDS, POD_GPUS, VOLCANO_API, Work, manifest
 
 START = datetime(2026, 3, 2, 9, tzinfo=UTC)
@@ -55,6 +55,8 @@ def _workload(reference, work):
     if story.scheduler == "kueue":
         owner["spec"]["suspend"] = not (existing or end)
         status = _admission(work, [*done, *existing], len(wanted), end) if existing or end else {}
+        if story.has_topology and existing:
+            status["admission"]["podSetAssignments"][0]["topologyAssignment"] = _assignment(reference, work)
         owned.append(dumped(_kueue_workload(story, work), created, owner, **status))
     return [owner, *owned]
 
@@ -69,6 +71,8 @@ def _pod_group(work):
 
 def _kueue_workload(story, work):
     pod_set = {"name": "main", "count": work.pods, "template": work.template(story)}
+    if work.rack:
+        pod_set["topologyRequest"] = {work.rack: RACK}
     return kueue("Workload", f"job-{work.name}", queueName=work.queue, priority=work.priority, podSets=[pod_set])
 
 
@@ -84,6 +88,13 @@ def _admission(work, lives, wanted, end):
     }
 
 
+def _assignment(reference, work):
+    """The hosts that Kueue has chosen. They include those of the pods that have succeeded."""
+    (placement,) = reference.engine.api_server.kueue.members.workloads[f"Job/default/{work.name}"].placements.values()
+    domains = [{"values": [host], "count": count} for ((_, host),), count in placement.leaves.items()]
+    return {"levels": [HOST], "domains": domains}
+
+
 def _pod(story, work, life, owner):
     template = work.template(story)
     name = f"{life.name}-{life.created}" if KINDS[work.kind].has_completions else life.name  # a Job reuses no name
@@ -97,6 +108,14 @@ def _pod(story, work, life, owner):
         pod["metadata"]["annotations"] = {**marks, "scheduling.k8s.io/group-name": work.name}
     if story.scheduler == "kueue":
         pod["metadata"]["labels"]["kueue.x-k8s.io/local-queue-name"] = work.queue
+    if story.has_topology:
+        pod["metadata"]["annotations"] = {
+            key: text for key, text in template["metadata"]["annotations"].items() if "kueue" in key
+        }
+        if life.node:
+            pod["spec"]["nodeSelector"] = {"pool": "a", HOST: life.node}
+        else:
+            pod["spec"] |= {"nodeSelector": {"pool": "a"}, "schedulingGates": [{"name": "kueue.x-k8s.io/topology"}]}
     if not life.node:
         return dumped(pod, date(life.created), owner, phase="Pending")
     pod["spec"]["nodeName"], started = life.node, date(life.bound)

@@ -1,6 +1,6 @@
 """A story: a small cluster, what its users do to it, and the manifests that they write.
 
-All pods have one size, so no answer depends on which of two equal nodes a pod gets.
+All pods have one size, so without a Topology no answer depends on which of two equal nodes a pod gets.
 """
 
 import random
@@ -9,7 +9,7 @@ from collections.abc import Callable
 from attrs import evolve, frozen
 
 from tests import kueue_manifests
-from tests.kueue_manifests import GPU
+from tests.kueue_manifests import GPU, HOST, RACK
 
 STEP = 100
 """Seconds between two changes. Pods end well between them."""
@@ -33,7 +33,10 @@ class Node:
     cordoned: bool = False
 
     def manifests(self, story):
-        return [{**kueue_manifests.node(self.name, NODE_GPUS), "spec": {"unschedulable": self.cordoned}}]
+        node = kueue_manifests.node(self.name, NODE_GPUS)
+        if story.has_topology:
+            node["metadata"]["labels"] |= {RACK: f"r{int(self.name[1:]) // 2}", HOST: self.name}
+        return [{**node, "spec": {"unschedulable": self.cordoned}}]
 
 
 @frozen
@@ -62,6 +65,8 @@ class Work:
     seconds: int
     retries: int
     suspended: bool = False
+    rack: str = ""
+    """``required`` or ``preferred``, if it asks Kueue for one rack."""
 
     def template(self, story):
         template = kueue_manifests.template(POD_GPUS, self.seconds if story.timed and KINDS[self.kind].ends else None)
@@ -70,6 +75,8 @@ class Work:
         template["spec"]["priorityClassName"] = f"p{self.priority}"
         template["spec"]["restartPolicy"] = "Never" if KINDS[self.kind].ends else "Always"
         template["spec"]["schedulerName"] = "volcano" if story.scheduler == "volcano" else "default-scheduler"
+        if self.rack:
+            kueue_manifests.asking(template, **{f"{self.rack}_topology": RACK})
         return template
 
     def manifests(self, story):
@@ -138,6 +145,8 @@ class Story:
     preempts: bool = True
     timed: bool = True
     """Whether pods have durations."""
+    has_topology: bool = False
+    """Whether Kueue places the jobs, in racks of two nodes."""
 
     def things(self, count=None):
         """What exists after the first ``count`` changes, by name."""
@@ -155,6 +164,8 @@ class Story:
         """The objects that never change."""
         policy = {} if self.preempts else {"preemptionPolicy": "Never"}
         classes = [manifest("scheduling.k8s.io/v1", "PriorityClass", f"p{n}", value=n, **policy) for n in range(10)]
+        if self.has_topology:
+            return [*classes, kueue_manifests.topology((RACK, HOST)), kueue_manifests.placing_flavor()]
         return [*classes, kueue_manifests.flavor()] if self.scheduler == "kueue" else classes
 
 
@@ -163,7 +174,7 @@ def draw(seed, scheduler):
     rng = random.Random(f"{scheduler} {seed}")
     nodes = [Node(f"n{number}") for number in range(rng.randint(2, 3))]
     queues = [Queue(name, rng.choice((8, 12))) for name in ("speech", "vision") if scheduler != "kube"]
-    story = Story(scheduler, (*nodes, *queues))
+    story = Story(scheduler, (*nodes, *queues), has_topology=scheduler == "kueue" and seed % 2 == 1)
     for number in range(10):
         options = {"submit": [("add", _new_work(rng, story))]}
         options |= _other_changes(rng, story) if number >= FIRST_JOBS else {}
@@ -187,6 +198,7 @@ def _new_work(rng, story):
         completions=pods * (rng.randint(1, 2) if KINDS[kind].has_completions else 1),
         seconds=rng.randint(3, 8) * STEP + 20 + 3 * len(earlier),
         retries=rng.choice((0, 100)),
+        rack=rng.choice(("required", "required", "preferred", "")) if story.has_topology else "",
     )
 
 

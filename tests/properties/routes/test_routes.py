@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched import replay_trace
 from tests.budget import seeds
+from tests.kueue_manifests import RACK
 from tests.properties.routes.cluster import dump, record
 from tests.properties.routes.reference import SETTLE, Life, Reference, work_of
 from tests.properties.routes.story import FIRST_JOBS, POD_GPUS, SCHEDULERS, STEP, Change, Node, Queue, Work, draw
@@ -78,7 +79,7 @@ def arrivals(story, **fields):
 def queues_option(story):
     if story.scheduler == "kube":
         return {}
-    flavors = [each for each in story.fixtures() if each["kind"] == "ResourceFlavor"]
+    flavors = [each for each in story.fixtures() if each["kind"] in ("ResourceFlavor", "Topology")]
     queues = story.manifests(thing for thing in story.cluster if isinstance(thing, Queue))
     return {"queues": write_list("queues.json", [*flavors, *queues])}
 
@@ -97,9 +98,10 @@ def test_native_trace(story):
 
 def test_table(story):
     # A table's job is a gang, whose priority may evict. A Job is none, so only Volcano and Kueue get several pods.
-    reference = arrivals(story, priority=0, **dict.fromkeys(("pods", "completions"), 1 + (story.scheduler != "kube")))
-    rows = ["name,submit,duration,pods,gpus_per_pod,queue"] + [
-        f"{name},{reference.submitted[name]},{work.seconds},{work.pods},{POD_GPUS},{work.queue}"
+    sizes = dict.fromkeys(("pods", "completions"), 1 + (story.scheduler != "kube"))
+    reference = arrivals(story, priority=0, rack="required" if story.has_topology else "", **sizes)
+    rows = ["name,submit,duration,pods,gpus_per_pod,queue,topology"] + [
+        f"{name},{reference.submitted[name]},{work.seconds},{work.pods},{POD_GPUS},{work.queue},{work.rack and RACK}"
         for name, work in reference.works.items()
     ]
     nodes = write_list("nodes.json", story.manifests(thing for thing in story.cluster if isinstance(thing, Node)))
