@@ -6,8 +6,8 @@ placement: The cluster has racks of 20 nodes of 8 GPUs, in blocks of 5 racks. Ad
 Each figure is the median CPU time in which Kueue judges one job of 64 pods: its flavors, its quota and its place.
 Goal: ten times the nodes cost at most 10 times as much.
 
-replay: The median CPU time of a replay of Philly jobs on 312 nodes in racks of 8, without start-up. Each job requires a
-rack. Goal: kueue-topology costs at most 2 times as much as kueue.
+replay: The median CPU time of a replay on 312 nodes in racks of 8, without start-up. It repeats 1,000 Philly jobs, and
+each requires a rack. Goal: kueue-topology costs at most 2 times as much as kueue.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def placement(rounds: int) -> None:
 
 
 def replay(count: int, rounds: int) -> None:
-    jobs = job_tables.philly(count)
+    jobs = replay_growth.repeated(job_tables.philly(1000), max(1, count // 1000))
     options = [
         {"nodes": "312x8gpu,rack=8", "topology": "rack", "policy": policy} for policy in ("kueue", "kueue-topology")
     ]
