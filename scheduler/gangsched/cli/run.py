@@ -22,7 +22,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.facts import Facts
-from gangsched.why.evidence.caveats import Caveats
+from gangsched.why.caveats import Caveats
 from gangsched.why.wording import with_caveats
 
 _OUTPUTS = ("table", "wide", "json", "yaml")

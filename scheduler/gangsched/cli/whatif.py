@@ -15,7 +15,7 @@ from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.engine.inspection import Inspector
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.decoder_state import export_context, restore_context
-from gangsched.why.evidence.caveats import Caveats
+from gangsched.why.caveats import Caveats
 from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.state.cluster import Cluster

@@ -12,7 +12,7 @@ from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.views.why_text import waiting_text
 from gangsched.gc_tuning import calm_collector
-from gangsched.why.evidence.caveats import Caveats
+from gangsched.why.caveats import Caveats
 from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.wording import with_caveats
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable, Container, Mapping, Sequence
-from typing import Any, Literal, Protocol, Self
+from typing import Any, Literal, Protocol, Self, TypeVar
 
 from attrs import field, fields, frozen
 
@@ -75,6 +75,9 @@ class Simulator(Protocol):
     def shares(self) -> SharesView: ...
     @property
     def evicted(self) -> Mapping[str, EntityKey]: ...
+
+
+S = TypeVar("S", bound=Simulator)
 
 
 @frozen

@@ -9,8 +9,8 @@ from collections.abc import Container, Hashable, Iterator, Sequence
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.jobs import PARTLY_RUNNING, RUNNING, WAITING, state_of
-from gangsched.why.ask import waiting_jobs
-from gangsched.why.causes.podless import waiting_without_pods
+from gangsched.why.answers.waiting_jobs import waiting_jobs
+from gangsched.why.ask import waiting_without_pods
 from gangsched.why.model import Answer
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, Jobs

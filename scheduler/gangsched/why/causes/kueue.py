@@ -6,15 +6,12 @@ from attrs import evolve
 
 from gangsched.host.names import Name, means
 from gangsched.manifests.facts import text_at
-from gangsched.manifests.marks import NO_KUEUE_QUEUES
 from gangsched.manifests.observations import KUEUE_API
-from gangsched.manifests.server import runs_elsewhere
 from gangsched.why.causes.creation import holding
-from gangsched.why.causes.kueue_topology import summary_of, without_place
-from gangsched.why.evidence.kueue import Queued, is_held
-from gangsched.why.model import Answer
+from gangsched.why.causes.kueue_topology import without_place
+from gangsched.why.evidence.kueue import Queued
 from gangsched.why.state.cluster import Cluster, Finding
-from gangsched.why.state.jobs import Goal, Job, name_of_key
+from gangsched.why.state.jobs import Goal, name_of_key
 from gangsched.why.wording import listed
 
 
@@ -53,46 +50,6 @@ def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
     return Finding(
         "gated", f"{summary}, and removes that when it admits the job.", [*queued.wait_lines(), *queued.quota_lines()]
     )
-
-
-def with_place(given: Cluster, job: Job, answer: Answer) -> Answer:
-    """The answer with the job's place in its ClusterQueue, if Kueue holds it."""
-    if answer.cause not in ("queue", "gated", "topology"):
-        return answer
-    queued = Queued.of(given, job)
-    return evolve(answer, forecast=queued.place(answer.forecast)) if queued.local else answer
-
-
-def lines_of_running(cluster: Cluster, job: Job) -> list[str]:
-    """Detail lines on the Kueue quota of a job that the model has started."""
-    return Queued.of(cluster, job).quota_lines()
-
-
-def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> Answer | None:
-    """The answer for a workload without pods that Kueue holds or runs in another cluster; otherwise None.
-
-    With ``alone``, also find its position in the queue. That is too slow for a list of jobs.
-    """
-    queued = Queued(given, [key])
-    if is_held(queued.workload):
-        if queued.unplaced:
-            waiting = evolve(waiting, cause="topology", summary=summary_of(queued))
-        else:
-            reasons = (*filter(None, [queued.obstacle()]), *queued.wait_lines())
-            waiting = evolve(waiting, cause="queue", summary=queued.suspension_text(), details=reasons)
-        return evolve(
-            waiting,
-            details=(*waiting.details, *queued.quota_lines()),
-            observed=True,
-            reported=tuple(queued.conditions()),
-            not_modelled=tuple(queued.not_modelled() if queued.simulated else [NO_KUEUE_QUEUES]),
-            forecast=queued.place() if alone else None,
-        )
-    manifest = given.manifest(key) or {}
-    if runs_elsewhere(manifest) and not given.kinds.is_suspended(manifest):
-        summary = "MultiKueue runs it in another cluster (managedBy), so ask there."
-        return evolve(waiting, state="unknown", cause="unknown", summary=summary, reported=tuple(queued.conditions()))
-    return None
 
 
 def owners_of_workload(given: Cluster, text: str, namespace: str | None) -> tuple[Name, list[Name]] | None:

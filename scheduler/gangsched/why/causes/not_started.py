@@ -11,7 +11,6 @@ from gangsched.manifests.server import is_from_server
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.evidence.reports import shows_fault
 from gangsched.why.state.cluster import Cluster, Finding
-from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import counted, listed
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
@@ -37,9 +36,9 @@ def _is_long_ago(given: Cluster, time: int) -> bool:
     return bool(time) and given.dump_time is not None and time + _PATIENCE <= given.dump_time
 
 
-def not_started(cluster: Cluster, goal: Goal) -> Finding | None:
-    """The finding for a job whose pods are all bound but do not all start. A pending pod's cause comes first."""
-    stuck = [] if goal.pending else stuck_pods(cluster, goal.job.pods)
+def stuck_in_kubelet(given: Cluster, pods: Sequence[Pod]) -> Finding | None:
+    """The finding for a job whose pods are all bound but do not all start."""
+    stuck = stuck_pods(given, pods)
     if not stuck:
         return None
     nodes = listed(sorted({pod.node_name for pod in stuck}))

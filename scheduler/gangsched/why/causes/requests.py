@@ -7,7 +7,7 @@ from difflib import get_close_matches
 
 from gangsched.manifests.facts import has_server_uid, text_at, workload_key
 from gangsched.manifests.workloads.editing import templates_in
-from gangsched.why.evidence.caveats import GPU_SHARES
+from gangsched.why.caveats import GPU_SHARES
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import requests_of
 from gangsched.why.wording import listed

@@ -10,8 +10,7 @@ from attrs import evolve
 from gangsched.manifests.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
-from gangsched.why.model import Cause
-from gangsched.why.remedies.proof import S
+from gangsched.why.model import Cause, S
 from gangsched.why.state.cluster import Cluster, Finding, was_refused
 from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.wording import amount, counted, listed, number, per_unit

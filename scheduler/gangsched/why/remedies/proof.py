@@ -6,12 +6,11 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from functools import cache
 from math import ceil
-from typing import TypeVar
 
 from attrs import evolve, frozen
 
 from gangsched.host.owners import belongs_to_node
-from gangsched.why.model import Change, Remedy, Simulator
+from gangsched.why.model import Change, Remedy, S, Simulator
 from gangsched.why.remedies.arrival import apply_with_job_last, late_pods, move_to_back, overtaken_pods
 from gangsched.why.remedies.rewriting import as_written
 from gangsched.why.remedies.sizes import Demand, demand_up_to, first_true, first_true_near
@@ -19,8 +18,6 @@ from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
 from gangsched.why.state.nodes import requests_of
 from gangsched_framework.objects import Pod
-
-S = TypeVar("S", bound=Simulator)
 
 MAX_TRIALS = 40
 """After this many trials, the search begins no new candidate. A small cluster gets five times as many."""

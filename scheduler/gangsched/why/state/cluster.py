@@ -12,7 +12,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.tasks import is_preemptable
 from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import Facts, has_server_uid
-from gangsched.why.evidence.caveats import Caveats
+from gangsched.why.caveats import Caveats
 from gangsched.why.model import Cause, Simulator
 from gangsched.why.state.attempt import Attempt, of_cycle, of_session
 from gangsched.why.state.jobs import Goal, Job, Jobs

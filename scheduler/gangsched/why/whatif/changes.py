@@ -9,11 +9,11 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
-from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.documents import amounts_of
+from gangsched.why.model import Simulator
 from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
 from gangsched.why.state.cluster import Cluster
@@ -24,13 +24,13 @@ from gangsched_framework.objects import Node
 _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
 
 
-def add(engine: Engine, paths: Sequence[str]) -> None:
+def add(engine: Simulator, paths: Sequence[str]) -> None:
     """Create or update the objects in the files. An existing workload is resubmitted, which replaces its pods."""
     with engine.api_server.applying(resubmit=True) as batch:
         batch.add(read_files(paths, decoder=engine.decoder, now=engine.now).objects)
 
 
-def add_nodes(engine: Engine, text: str) -> None:
+def add_nodes(engine: Simulator, text: str) -> None:
     """Add the nodes that ``text`` describes.
 
     ``N`` adds copies of the commonest kind of node, and ``NxNODE`` adds copies of that node. ``text`` may also be
@@ -59,14 +59,14 @@ def add_nodes(engine: Engine, text: str) -> None:
     engine.apply(*copies, *grown, *on_nodes(daemons, copies))
 
 
-def _described(engine: Engine, text: str) -> list[Node]:
+def _described(engine: Simulator, text: str) -> list[Node]:
     try:
         return named_nodes(text, engine.decoder, engine.decoder.tell)
     except GangschedError as problem:
         raise GangschedError(str(problem).replace("--nodes", "--add-nodes")) from None
 
 
-def _commonest(engine: Engine) -> Node:
+def _commonest(engine: Simulator) -> Node:
     kinds = {
         node: (*amounts_of(node.allocatable).items(), node.taints) for node in Inspector(engine.core).nodes.values()
     }
@@ -76,20 +76,20 @@ def _commonest(engine: Engine) -> Node:
     return min(kinds, key=lambda node: (-counts[kinds[node]], len(node.taints), node.name))
 
 
-def _node(engine: Engine, name: str, option: str) -> Node:
+def _node(engine: Simulator, name: str, option: str) -> Node:
     node = engine.core.node(name.removeprefix("node/"))
     if node is None:
         raise GangschedError(f"{option}: node {name} is not known{did_you_mean(name, Inspector(engine.core).nodes)}")
     return node
 
 
-def drain(engine: Engine, name: str) -> dict[str, str]:
+def drain(engine: Simulator, name: str) -> dict[str, str]:
     """Cordon the node and evict its pods. Returns pod key -> reason for each evicted pod."""
     node = _node(engine, name, "--drain")
     return {pod.key: f"drain of {node.name}" for pod in engine.api_server.drain(node)}
 
 
-def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
+def delete(engine: Simulator, text: str, namespace: str | None) -> dict[str, str]:
     """Delete what ``Engine.delete`` takes. A node is drained first. Returns the evicted pods, as ``drain`` does."""
     api = engine.api_server
     deletion = api.deletion_of([text], namespace)

@@ -7,11 +7,10 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.owners import belongs_to_node
-from gangsched.why.ask import groups_with_pods, waiting_jobs
-from gangsched.why.model import Answer
+from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
+from gangsched.why.model import Answer, Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import listed
@@ -70,7 +69,7 @@ class Effect:
         )
 
 
-def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:
+def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]) -> list[Effect]:
     """Run both engines and compare each job. ``drained`` are the pods that the change itself evicted.
 
     A job that runs unchanged in both is left out.
@@ -100,7 +99,7 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
 
 
-def _new_victims(unchanged: Engine, changed: Engine) -> dict[str, str]:
+def _new_victims(unchanged: Simulator, changed: Simulator) -> dict[str, str]:
     return {key: str(by) for key, by in changed.evicted.items() if key not in unchanged.evicted}
 
 
@@ -115,7 +114,7 @@ def _kind(more_pods: int, *, waits: bool, is_gone: bool, was_victim: bool) -> st
     return ""
 
 
-def _aftermath(unchanged: Engine, changed: Engine, job: Job, *, is_victim: bool) -> tuple[str, str]:
+def _aftermath(unchanged: Simulator, changed: Simulator, job: Job, *, is_victim: bool) -> tuple[str, str]:
     """Why the job's workload fails after an eviction, and why it restarts. Each may be ''.
 
     A job that is no victim gets only what does not happen without the change.
@@ -128,13 +127,13 @@ def _aftermath(unchanged: Engine, changed: Engine, job: Job, *, is_victim: bool)
     return failure, restart if has_stopped and not failure else ""
 
 
-def _sentence(engine: Engine, job: Job, sentences: Mapping[str, str], *, unless: Container[str]) -> str:
+def _sentence(engine: Simulator, job: Job, sentences: Mapping[str, str], *, unless: Container[str]) -> str:
     """The sentence on the job's workload, without its key, or ''. The workloads in ``unless`` give ''."""
     keys = (key for key in engine.lifecycle.victims.keys_of(job.pods[:1]) if key in sentences and key not in unless)
     return next((sentences[key].removeprefix(f"{key}: ") for key in keys), "")
 
 
-def disagreements(unchanged: Engine) -> list[str]:
+def disagreements(unchanged: Simulator) -> list[str]:
     """A caveat on the jobs that wait in the real cluster, but that the ``unchanged`` engine has started in its run."""
     cluster = Cluster(unchanged)
     pods = filter(cluster.facts.is_observed, map(cluster.pods.__getitem__, unchanged.bindings))
@@ -146,7 +145,7 @@ def _pod_keys(*jobs: Job | None) -> dict[str, None]:
     return dict.fromkeys(pod.key for job in jobs if job for pod in job.pods)
 
 
-def _bound(engine: Engine, job: Job | None) -> int:
+def _bound(engine: Simulator, job: Job | None) -> int:
     pods = (engine.core.pod(pod.key) for pod in (job.pods if job else ()))
     return sum(pod is not None and bool(pod.node_name) for pod in pods)
 

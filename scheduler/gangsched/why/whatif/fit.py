@@ -10,13 +10,12 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.api import Engine
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.sources import STDIN, open_sources
+from gangsched.why.caveats import Caveats
 from gangsched.why.diagnosis import diagnose
-from gangsched.why.evidence.caveats import Caveats
-from gangsched.why.model import Change
+from gangsched.why.model import Change, Simulator
 from gangsched.why.remedies.proof import settled
 from gangsched.why.remedies.sizes import first_true
 from gangsched.why.state.cluster import Cluster
@@ -67,7 +66,7 @@ class Fit:
         return f"{head}\nOne more: {self.cause}: {self.summary}" if self.cause else f"{head}\n{self.summary}"
 
 
-def fit(engine: Engine, path: str) -> Fit:
+def fit(engine: Simulator, path: str) -> Fit:
     """Count the copies of the workload in ``path`` that fit beside the pods that ``engine`` has bound.
 
     The engine must have run already. Raises GangschedError.
@@ -85,7 +84,7 @@ def fit(engine: Engine, path: str) -> Fit:
 
     copy = cache(lambda number: read(number, decoder))
 
-    def with_copies(start: Engine, numbers: range) -> tuple[Engine, list[ClusterObject]]:
+    def with_copies(start: Simulator, numbers: range) -> tuple[Simulator, list[ClusterObject]]:
         """A fork that has run with these copies, and their objects."""
         if start.api_server.kueue is None:
             objects = [obj for number in numbers for obj in copy(number)]
@@ -100,7 +99,7 @@ def fit(engine: Engine, path: str) -> Fit:
     def obstacle(count: int) -> tuple[str | None, str] | None:
         return refusal(engine, range(count))
 
-    def refusal(start: Engine, numbers: range) -> tuple[str | None, str] | None:
+    def refusal(start: Simulator, numbers: range) -> tuple[str | None, str] | None:
         fork, objects = with_copies(start, numbers)
         if victims := fork.evicted.keys() - engine.evicted.keys():
             return "capacity", f"it would evict {counted(len(victims), 'pod')}."
@@ -126,7 +125,7 @@ def fit(engine: Engine, path: str) -> Fit:
     return Fit(too_many - 1, len(pods), *found, rules)
 
 
-def _caveats(engine: Engine, path: str) -> tuple[str, ...]:
+def _caveats(engine: Simulator, path: str) -> tuple[str, ...]:
     """The caveats of the file's pods. They are recorded only when a file is applied, so it is applied to a fork."""
     fork = engine.fork()
     with fork.api_server.applying(resubmit=True) as batch:

@@ -1,0 +1,145 @@
+"""One call of ``why``, and one job that it answers for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any
+
+from attrs import evolve, frozen
+
+from gangsched.host.names import Name
+from gangsched.manifests.facts import workload_key
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched.manifests.server import wants_pods
+from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
+from gangsched.why.evidence.assumptions import assuming, assumptions, unknown_coschedulers
+from gangsched.why.evidence.observed import is_observed
+from gangsched.why.model import Answer, Assumption
+from gangsched.why.remedies.proof import settled
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Goal, Job, name_of_key
+from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
+
+
+class Question:
+    """One call of ``why``, with its three views of the cluster. A view is made when a step first needs it.
+
+    ``as_read`` is the cluster as the user gave it. ``asked`` are the jobs that the user has named.
+    """
+
+    def __init__(self, as_read: Cluster, asked: Sequence[Job] = (), namespace: str | None = None) -> None:
+        self.as_read, self._asked, self.namespace = as_read, asked, namespace
+
+    @cached_property
+    def assumed(self) -> tuple[Assumption, ...]:
+        return assumptions(self.as_read, self._asked)
+
+    @cached_property
+    def given(self) -> Cluster:
+        """The cluster in which the assumptions are true."""
+        return assuming(self.as_read, self.assumed)
+
+    @cached_property
+    def after_run(self) -> Cluster:
+        """A fork of ``given`` in which the scheduler has done all it can."""
+        engine, view = self.given.engine, self.given.view
+        # Volcano's sessions are enabled by its first pod. A dump may hold only its PodGroups, so enable them here.
+        unserved = view.volcano_config is None and VOLCANO not in view.profiles
+        if unserved and any(group.phase and group.api_group == VOLCANO_API for group in view.forest.groups()):
+            engine = engine.fork()
+            engine.reconfigure(evolve(engine.config, volcano=DEFAULT_VOLCANO))
+        return Cluster(settled(engine))
+
+    @cached_property
+    def coschedulers(self) -> list[str]:
+        return unknown_coschedulers(self.as_read)
+
+    @cached_property
+    def waiting_in_model(self) -> dict[str, Answer]:
+        """The cause of each job that waits after the run, by the job's name."""
+        answers = waiting_jobs(self.after_run, groups_with_pods(self.given.engine), self.namespace)
+        return {job.name: answer for job, answer in answers.items()}
+
+    def has_ended(self, job: Job) -> bool:
+        """Whether the job's workload has finished, and only its empty group remains."""
+        return not job.pods and not all(wants_pods(self.given.manifest(workload_key(g)) or {}) for g in job.groups)
+
+
+@frozen(eq=False)
+class Case:
+    """What one answer is about.
+
+    Attributes:
+        jobs: The jobs that ``name`` stands for. A workload may have several.
+        pods: Their pods as given, or only those of ``part``.
+        is_named: False in the list of all jobs, which has no remedies and no forecast.
+        part: The pod or group that the user has named, if any.
+        workload: The key of an object of which the model has no pod and no group. ``jobs`` is empty then.
+    """
+
+    question: Question
+    name: str
+    jobs: list[Job]
+    pods: list[Pod]
+    goal: Goal
+    is_named: bool
+    part: EntityKey | None = None
+    workload: str = ""
+
+    @classmethod
+    def of_name(cls, question: Question, name: Name, jobs: list[Job]) -> Case:
+        given = question.given
+        part = EntityKey(str(name)) if name.kind in (POD, POD_GROUP, COMPOSITE_POD_GROUP) else None
+        pods = [pod for job in jobs for pod in job.pods]
+        if part is not None and part.kind == POD:
+            pods = [given.pods[part.full_name]]
+        elif part is not None and part != jobs[0].root:
+            pods = given.jobs.below(part)
+        goal = given.jobs.goal(next(filter(given.jobs.waits, jobs), jobs[0]), part)
+        return cls(question, str(name), jobs, pods, goal, is_named=True, part=part)
+
+    @classmethod
+    def of_job(cls, question: Question, job: Job) -> Case:
+        return cls(question, job.name, [job], job.pods, question.given.jobs.goal(job), is_named=False)
+
+    @classmethod
+    def of_workload(cls, question: Question, key: str, *, is_named: bool) -> Case:
+        name = str(name_of_key(key))
+        return cls(question, name, [], [], Goal(Job(name, None), None, []), is_named, workload=key)
+
+    @property
+    def given(self) -> Cluster:
+        """The assumptions concern pods, so a workload without any is judged as it was read."""
+        return self.question.as_read if self.workload else self.question.given
+
+    @property
+    def after_run(self) -> Cluster:
+        return self.question.after_run
+
+    @cached_property
+    def manifest(self) -> dict[str, Any]:
+        """The manifest of ``workload``. Empty if the input lacks it."""
+        return self.given.manifest(self.workload) or {}
+
+    # --- which steps apply --------------------------------------------------------------------------------------------
+
+    def is_podless(self) -> bool:
+        return bool(self.workload)
+
+    def is_bound_in_cluster(self) -> bool:
+        given = self.given
+        return bool(self.pods) and not given.jobs.pending(self.pods) and is_observed(given, self.goal.job)
+
+    def has_ended(self) -> bool:
+        return bool(self.jobs) and not self.pods and all(map(self.question.has_ended, self.jobs))
+
+    def has_pending_pods(self) -> bool:
+        return bool(self.goal.pending)
+
+    def is_listed_job(self) -> bool:
+        return bool(self.jobs) and not self.is_named
+
+    def is_named_job(self) -> bool:
+        return bool(self.jobs) and self.is_named

@@ -1,0 +1,84 @@
+"""Adds to an answer the evidence from outside the model: obstacles, warnings, caveats and the cluster's reports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from attrs import evolve
+
+from gangsched.host.jobs import state_of
+from gangsched.why.answers.case import Case
+from gangsched.why.causes.hypernodes import surprises
+from gangsched.why.causes.not_started import stuck_pods
+from gangsched.why.evidence.kueue import Queued
+from gangsched.why.evidence.labelled_gangs import too_few_bound
+from gangsched.why.evidence.observed import is_observed, notes, only_in_model, unread_usage
+from gangsched.why.evidence.obstacles import obstacles
+from gangsched.why.evidence.reports import reports
+from gangsched.why.evidence.schedulers import bypassed_gang
+from gangsched.why.model import Answer, Forecast
+
+
+def completed(case: Case, answer: Answer) -> Answer:
+    """The answer with all its fields. Each is computed here, from the case and from what the step has answered."""
+    if case.is_podless():  # all this evidence is about pods and groups
+        return answer
+    given, goal = case.given, case.goal
+    observed, hindrances = is_observed(given, goal.job), obstacles(given, goal.job)
+    is_hindered = bool(hindrances) and answer.state == "running"
+    state, bound, pods = _in_cluster(case, answer) if observed else (answer.state, answer.bound, answer.pods)
+    has_reports = observed and answer.cause is not None
+    whole = evolve(
+        answer,
+        state=state,
+        bound=bound,
+        pods=pods,
+        summary="The model starts it, but a cluster would keep it waiting." if is_hindered else answer.summary,
+        details=tuple(filter(None, _details(case, answer, hindrances, observed=observed))),
+        observed=observed,
+        reported=reports(given, goal, stuck_pods(given, case.pods)) if has_reports else (),
+        not_modelled=(*_not_modelled(case), *(unread_usage(given, goal) if observed else ())),
+        forecast=_forecast(case, answer) if case.is_named else None,
+        titles=given.titles,
+    )
+    return evolve(whole, beside_the_point=given.caveats.beside_the_point(whole))
+
+
+def _in_cluster(case: Case, answer: Answer) -> tuple[str, int, int]:
+    """The state, the bound pods and all pods of a dump's job. They are the cluster's, not the model's."""
+    bound, pods = sum(map(case.given.jobs.is_bound, case.pods)), len(case.pods)
+    started = bound - len(stuck_pods(case.given, case.pods))
+    return answer.state if answer.state == "finished" else state_of(started, pods), bound, pods
+
+
+def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: bool) -> Iterator[str]:
+    given, after_run, job = case.given, case.after_run, case.goal.job
+    yield bypassed_gang(given, job)
+    yield from hindrances
+    yield too_few_bound(given, after_run, job)
+    yield from answer.details
+    yield from surprises(after_run, case.goal, waits=bool(answer.cause))
+    if observed:
+        yield from notes(given, after_run, case.pods, answer.cause)
+    else:
+        yield from only_in_model(given, after_run, answer.cause)
+
+
+def _not_modelled(case: Case) -> tuple[str, ...]:
+    given, as_read, goal = case.given, case.question.as_read, case.goal
+    rules = given.caveats.of(case.pods, () if case.pods else goal.job.groups)
+    if goal.pending and (name := goal.pending[0].scheduler_name) in case.question.coschedulers:
+        like = given.engine.config.profiles[0].scheduler_name
+        rules = (f"the profile of {name}: that of {like} is assumed; give yours with -c", *rules)
+    if as_read.lacks_volumes:
+        read = [as_read.pods[pod.key] for pod in case.pods if pod.key in as_read.pods]
+        rules = tuple(dict.fromkeys((*rules, *as_read.caveats.of_volumes(read))))
+    return rules
+
+
+def _forecast(case: Case, answer: Answer) -> Forecast:
+    """The step's forecast, with the job's place in its ClusterQueue if Kueue holds it."""
+    if answer.cause in ("queue", "gated", "topology") and (queued := Queued.of(case.given, case.goal.job)).local:
+        return queued.place(answer.forecast)
+    reason = "the model cannot tell when this cause ends" if answer.cause else "it does not wait"
+    return answer.forecast or Forecast(reason=reason)

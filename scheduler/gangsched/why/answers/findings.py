@@ -1,0 +1,56 @@
+"""The two answers that several steps give: a job waits for a cause, or nothing of it waits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from gangsched.host.jobs import state_of
+from gangsched.why.causes.preemption import why_no_preemption
+from gangsched.why.evidence.observed import is_starting
+from gangsched.why.model import Answer, Forecast, Remedy
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
+from gangsched.why.wording import listed
+from gangsched_framework.objects import Pod
+
+
+def answer_of(
+    cluster: Cluster,
+    goal: Goal,
+    finding: Finding,
+    name: str,
+    pods: list[Pod],
+    *,
+    remedies: Iterable[Remedy] = (),
+    trials: int | None = None,
+    forecast: Forecast | None = None,
+) -> Answer:
+    bound = sum(map(cluster.jobs.is_bound, pods))
+    return Answer(
+        job=name,
+        state=state_of(bound, len(pods)),
+        bound=bound,
+        pods=len(pods),
+        cause=finding.cause,
+        summary=finding.summary,
+        details=tuple(finding.details),
+        preemption=why_no_preemption(cluster, goal, finding),
+        failed_group=str(finding.group or ""),
+        rolled_back=tuple(map(str, finding.attempt.rolled_back)),
+        remedies=tuple(remedies),
+        trials=trials,
+        forecast=forecast,
+    )
+
+
+def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterable[str]) -> Answer:
+    bound = sum(map(cluster.jobs.is_bound, pods))
+    if not bound:
+        summary = "Its pods have ended or are being deleted."
+    elif all(pod.deleting for pod in pods):
+        summary = "All its pods are being deleted, and none is new."
+    else:
+        head = "Nothing waits for the scheduler" if any(map(is_starting, pods)) else "Nothing waits"
+        nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
+        summary = f"{head}: it is on {listed(nodes)}."
+    return Answer(name, "running" if bound else "finished", bound, len(pods), summary=summary, details=tuple(details))

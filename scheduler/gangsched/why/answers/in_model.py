@@ -1,0 +1,97 @@
+"""Answers from the fork in which the scheduler has done all it can."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from attrs import evolve
+
+from gangsched.why.answers.case import Case
+from gangsched.why.answers.findings import answer_of, nothing_waits
+from gangsched.why.diagnosis import diagnose
+from gangsched.why.evidence.kueue import Queued
+from gangsched.why.evidence.victims import failure_lines, victim_lines
+from gangsched.why.forecast import forecast
+from gangsched.why.model import Answer, Forecast
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.search import search_remedies
+from gangsched.why.state.cluster import Finding
+from gangsched.why.state.jobs import Goal, Job
+from gangsched.why.state.queues import never_admits
+from gangsched_framework.objects import Pod
+
+
+def cause_alone(case: Case) -> Answer | None:
+    """A line of the list. A job that the model has started gets none."""
+    return case.question.waiting_in_model.get(case.name)
+
+
+def evicted(case: Case) -> Answer | None:
+    after_run, pods = case.after_run, case.pods
+    if not pods or _remaining_pods(case):
+        return None
+    by = next(filter(None, (after_run.engine.evicted.get(pod.key) for pod in pods)), None)
+    summary = f"The scheduler evicts it for {by}." if by else "It ends with an evicted pod of its job."
+    return Answer(case.name, "evicted", 0, len(pods), summary=summary, details=tuple(failure_lines(after_run, pods)))
+
+
+def running(case: Case) -> Answer | None:
+    after_run, pods = case.after_run, _remaining_pods(case)
+    if _waiting_jobs(case) and (not pods or after_run.jobs.pending(pods)):
+        return None
+    victims = victim_lines(case.given, after_run, case.jobs, pods)
+    return nothing_waits(after_run, case.name, pods, (*victims, *Queued.of(after_run, case.jobs[0]).quota_lines()))
+
+
+def cause_and_remedies(case: Case) -> Answer:
+    after_run, pods, waiting = case.after_run, _remaining_pods(case), _waiting_jobs(case)
+    goal = after_run.jobs.goal(waiting[0], case.part)
+    finding = diagnose(after_run, goal)
+    finding.details += [*victim_lines(case.given, after_run, case.jobs, pods), *_scope_lines(case, goal, waiting)]
+    prover = Prover(case.given, after_run.engine, goal)
+    proved, next_cause = search_remedies(after_run, finding, prover, case.part)
+    finding.details += next_cause
+    remedies = (evolve(remedy, assumes=case.question.assumed) for remedy in proved)
+    start = _forecast(case, goal, finding)
+    return answer_of(after_run, goal, finding, case.name, pods, remedies=remedies, trials=prover.trials, forecast=start)
+
+
+def _remaining_pods(case: Case) -> list[Pod]:
+    """The pods as they are after the run. An evicted pod that nobody replaces is gone."""
+    pods = case.after_run.pods
+    return [pods[pod.key] for pod in case.pods if pod.key in pods]
+
+
+def _waiting_jobs(case: Case) -> list[Job]:
+    jobs = case.after_run.jobs
+    return [job for each in case.jobs if (job := jobs.by_name.get(each.name)) and jobs.waits(job)]
+
+
+def _forecast(case: Case, goal: Goal, finding: Finding) -> Forecast | None:
+    """When the job would start by itself.
+
+    None if the scheduler does not try the job at all, since the end of other jobs cannot help it then.
+    """
+    if finding.cause is not None and not finding.needed:
+        return None
+    start = forecast(case.given, case.after_run, goal)
+    if start.starts_in_seconds is not None:
+        return start
+    if finding.cause == "pod-too-large":
+        return evolve(start, reason="it fits no node, whichever jobs end")
+    if finding.needed and never_admits(case.after_run, finding.needed, finding.attempt):
+        return evolve(start, reason="its queue refuses it, whichever jobs end")
+    return start
+
+
+def _scope_lines(case: Case, goal: Goal, waiting: list[Job]) -> Iterator[str]:
+    """Detail lines that say which job is answered for, when the user has named a workload or a part of a job."""
+    gangs = [job for job in case.jobs if job.pods] or case.jobs  # an old ReplicaSet leaves an empty group
+    if len(gangs) > 1:
+        count = sum(bool(job.pods) for job in waiting) or len(waiting)
+        noun = "gangs" if goal.job.root else "parts"
+        yield f"Waiting: {count} of its {len(gangs)} {noun}. This answer is for {goal.job.name}."
+    elif case.part is not None and goal.job.root not in (None, case.part):
+        yield f"It is scheduled as part of {goal.job.name}."
+    if goal.job.root is None and case.after_run.jobs.is_stalled(goal.job):
+        yield "It is no gang, so its bound pods keep their resources while the others wait."

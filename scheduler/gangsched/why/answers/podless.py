@@ -1,0 +1,109 @@
+"""Answers for the workloads of the input that have no pod and no group in the model."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.marks import NO_KUEUE_QUEUES
+from gangsched.manifests.server import final_status, runs_elsewhere, wants_pods
+from gangsched.why.answers.case import Case
+from gangsched.why.causes.kueue_topology import summary_of
+from gangsched.why.causes.not_started import is_unhandled
+from gangsched.why.causes.suspension import SUSPENDED_TEXT
+from gangsched.why.evidence.kueue import Queued, is_held
+from gangsched.why.model import Answer, Cause, Forecast
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import name_of_key
+
+_NO_PODS = Forecast(reason="it has no pods")
+
+
+def workload_keys(given: Cluster) -> dict[str, None]:
+    """The keys of all workloads that the input names, with or without pods."""
+    applied = given.engine.api_server.workloads.applied
+    dumped = (
+        key for kind in sorted(each.name for each in given.kinds if each.is_expanded) for key in given.facts.keys(kind)
+    )
+    queued = (key.removeprefix("Workload/") for key in given.facts.keys("Workload"))
+    return dict.fromkeys((*given.engine.decoder.context.skipped_workloads, *applied, *dumped, *queued))
+
+
+def ended_text(manifest: Raw) -> str:
+    """The summary for a workload that is finished, being deleted or scaled to zero."""
+    word, message = final_status(manifest)
+    if not word:
+        return "It is being deleted." if dig(manifest, "metadata", "deletionTimestamp") else "It is scaled to zero."
+    text = f"Its status is {word}{f' ({message})' if message else ''}."
+    return f"{text} Volcano creates its pods again after vcctl job resume." if word == "Aborted" else text
+
+
+def _answer(case: Case, state: str, cause: Cause | None, summary: str, **more: Any) -> Answer:
+    return Answer(case.name, state, 0, 0, cause, summary, **{"forecast": _NO_PODS, **more})
+
+
+def finished(case: Case) -> Answer | None:
+    return None if wants_pods(case.manifest) else _answer(case, "finished", None, ended_text(case.manifest))
+
+
+def failed_by_eviction(case: Case) -> Answer | None:
+    reason = case.given.engine.lifecycle.victims.failed.get(case.workload, "").partition(": ")[2]
+    return _answer(case, "finished", None, f"{reason[0].upper()}{reason[1:]}.") if reason else None
+
+
+def held_by_kueue(case: Case) -> Answer | None:
+    queued = Queued(case.given, [case.workload])
+    if not is_held(queued.workload):
+        return None
+    reasons = () if queued.unplaced else (*filter(None, [queued.obstacle()]), *queued.wait_lines())
+    return _answer(
+        case,
+        "waiting",
+        "topology" if queued.unplaced else "queue",
+        summary_of(queued) if queued.unplaced else queued.suspension_text(),
+        details=(*reasons, *queued.quota_lines()),
+        observed=True,
+        reported=tuple(queued.conditions()),
+        not_modelled=tuple(queued.not_modelled() if queued.simulated else [NO_KUEUE_QUEUES]),
+        forecast=queued.place() if case.is_named else None,  # the place in line is too slow for a list
+    )
+
+
+def in_other_cluster(case: Case) -> Answer | None:
+    if not runs_elsewhere(case.manifest) or case.given.kinds.is_suspended(case.manifest):
+        return None
+    summary = "MultiKueue runs it in another cluster (managedBy), so ask there."
+    return _answer(
+        case, "unknown", "unknown", summary, reported=tuple(Queued(case.given, [case.workload]).conditions())
+    )
+
+
+def not_expanded(case: Case) -> Answer | None:
+    """The reader has skipped the workload, so the model does not know its pods."""
+    given, key, name = case.given, case.workload, name_of_key(case.workload)
+    if (skipped := given.engine.decoder.context.skipped_workloads.get(key)) is None:
+        return None
+    texts = dict.fromkeys((*given.facts.reports(key), *given.facts.warnings(key), *given.facts.signs(key)))
+    said = tuple(f"{name.kind}/{name.name}: {each}" for each in texts)
+    if is_unhandled(given, case.manifest):
+        summary = "no controller has handled it: it has no status and no pods. Check that its controller runs."
+        return _answer(case, "waiting", "not-started", summary, observed=True, reported=said)
+    summary = "its pods are not in the input, so the model cannot judge it."
+    return _answer(case, "unknown", "unknown", summary, not_modelled=(skipped.reason,), reported=said)
+
+
+def suspended(case: Case) -> Answer | None:
+    return _answer(case, "waiting", "gated", SUSPENDED_TEXT) if case.given.kinds.is_suspended(case.manifest) else None
+
+
+def with_ended_pods(case: Case) -> Answer | None:
+    """A pod that has ended, or an owner of such pods."""
+    facts, key = case.given.facts, case.workload
+    if key not in facts.ended:
+        return None
+    if case.manifest:  # an earlier step has answered if it wants no pods
+        summary = "its pods have ended, but it has not. Its controller may back off before it creates new ones."
+        return _answer(case, "unknown", "unknown", summary, observed=facts.is_dump)
+    pods, forecast = int(key.startswith("Pod/")), Forecast(reason="it does not wait")
+    return Answer(case.name, "finished", 0, pods, summary=facts.ended[key], observed=facts.is_dump, forecast=forecast)

@@ -1,0 +1,50 @@
+"""The causes of all jobs that wait in an engine, for the lists of ``why``, ``whatif`` and ``run``."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Hashable
+
+from gangsched.engine.inspection import Inspector
+from gangsched.why.answers.findings import answer_of
+from gangsched.why.diagnosis import diagnose
+from gangsched.why.model import Answer, Simulator
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Job
+from gangsched_framework.objects import EntityKey
+
+
+def groups_with_pods(engine: Simulator) -> set[EntityKey | None]:
+    return {pod.group_key for pod in Inspector(engine.core).pods.values()}
+
+
+def waiting_jobs(
+    cluster: Cluster, had_pods: Container[EntityKey | None], namespace: str | None = None
+) -> dict[Job, Answer]:
+    """The cause of every job that waits now, in name order, without remedies.
+
+    ``had_pods`` are the groups that had pods before the run. If such a group is empty now, it was evicted and does not
+    wait.
+    """
+    jobs = cluster.jobs
+    answers: dict[Job, Answer] = {}
+    alike: dict[Hashable, Finding] = {}
+    for name, job in sorted(jobs.by_name.items()):
+        emptied = not job.pods and any(group.key in had_pods for group in job.groups)
+        if not emptied and namespace in (None, name.split("/")[1]) and jobs.waits(job):
+            goal = jobs.goal(job)
+            key = _likeness(job)
+            finding = alike.get(key) or diagnose(cluster, goal)
+            # Reuse only a plain `capacity` finding for equal pods. Other findings may name the pod.
+            if finding.cause == "capacity" and not finding.details:
+                alike[key] = finding
+            answers[job] = answer_of(cluster, goal, finding, name, job.pods)
+    return answers
+
+
+def _likeness(job: Job) -> Hashable:
+    """A cache key that is equal for lone pods that differ only in name. A full cluster may have thousands."""
+    if job.root is not None or len(job.pods) > 1:
+        return job
+    pod = job.pods[0]
+    metadata = pod.namespace, tuple(pod.labels.items()), tuple(pod.annotations.items())
+    return pod.spec, metadata, pod.scheduler_name, pod.scheduling_gates, pod.priority, pod.status.nominated_node_name
