@@ -11,29 +11,23 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from heapq import heappop, heappush
-
-from attrs import evolve
+from collections.abc import Iterable, Sequence
 
 from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
+from gangsched.host.kueue.admitted import Admitted, local_queue_key
+from gangsched.host.kueue.adoption import Adoption
 from gangsched.host.kueue.by_weight import levels_of
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.cycle import run_cycle
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.members import Members
-from gangsched.host.kueue.pod_sets import (
-    POD_GROUP_COUNT,
-    count_with_quota,
-    is_ready,
-    pods_per_job,
-    replaces_deleted_pods,
-)
+from gangsched.host.kueue.pod_sets import POD_GROUP_COUNT, replaces_deleted_pods
 from gangsched.host.kueue.queues import Queues
 from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.readiness import Readiness
 from gangsched.host.kueue.topology.controller import TopologyController
 from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
@@ -43,15 +37,11 @@ from gangsched.host.victims import has_controller
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.holds import Suspension
-from gangsched.manifests.kueue.objects import FlavorResource
 from gangsched.manifests.kueue.store import CHANGES
 from gangsched.manifests.marks import KUEUE_OBJECTS
 from gangsched_framework import objects
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Namespace, Node, Pod
 from gangsched_framework.saved_state import State, detached
-
-_GATE, _TOPOLOGY_GATE = "kueue.x-k8s.io/admission", "kueue.x-k8s.io/topology"
 
 
 class Kueue(Gate):
@@ -77,8 +67,7 @@ class Kueue(Gate):
         self._places_all = places_all
         self._named_levels: dict[str, None] = {}  # the node labels that jobs have asked for, if `_places_all`
         self._gone: dict[str, None] = {}
-        self._timers: list[tuple[int, str]] = []
-        self._starting: dict[Workload, None] = {}  # admitted Workloads whose pods are not ready yet
+        self._readiness = Readiness(self._core, context, self.members.workloads)
         self._admissions = 0
         self._evictions: Counter[str] = Counter()  # how often each Workload was evicted in the current `reconcile`
         self._is_stale = True
@@ -108,10 +97,7 @@ class Kueue(Gate):
         if (workload := self.members.add_dumped(key, manifest)) is None:
             return
         dumps.resume_timeouts(workload, manifest, self._context, self.config, self._core.now)
-        if workload.timer is not None:
-            heappush(self._timers, (workload.timer, workload.key))
-        if workload.admitted_by and (workload.timer is not None or not workload.was_ready):
-            self._starting[workload] = None
+        self._readiness.resume(workload)
         if unseen := self.elsewhere.get(workload.admitted_by):  # its ClusterQueue came in an earlier read
             self.elsewhere[workload.admitted_by] = dict(Counter(unseen) - Counter(workload.usage))
             self._is_stale = True
@@ -125,7 +111,7 @@ class Kueue(Gate):
         workload.timestamp, workload.is_dumped = self._core.now, False
         self.members.changed[workload] = None
         if workload.admitted_by:
-            self._evict(workload, _local_queue_key(workload), is_requeued=False)
+            self._admitted.evict(workload, local_queue_key(workload), is_requeued=False)
 
     def _read_catalog(self) -> None:
         self.catalog = Catalog(self._context.facts.get(KUEUE_OBJECTS, {}), lacks_topologies=self._lacks_topologies)
@@ -136,7 +122,7 @@ class Kueue(Gate):
             self.catalog.share_by_weight(weights, world.nodes.values())
         if self._places_all:
             self.catalog.place_all(levels_of(self._named_levels, self._core.world.nodes.values()))
-        self.config = self._given_config or self.catalog.config or KueueConfig()
+        self.config = self._readiness.config = self._given_config or self.catalog.config or KueueConfig()
         self.assigner = Assigner(self.catalog.flavors, self.config, oracle=self._core.accelerators is None)
         self.members.use(self.catalog, self.config)
 
@@ -145,6 +131,8 @@ class Kueue(Gate):
         ledger = Ledger(world.nodes, world.pods, self.members.is_placed)
         self.queues = Queues(self.catalog, world.namespaces, ledger, by_name=self._takes_all)
         self._topology = TopologyController(self._api, self.members, self.queues, self._context.tell)
+        parts = self._api, self._context, self.members, self.queues, self.assigner, self._topology, self._readiness
+        self._admitted, self._adoption = Admitted(*parts), Adoption(*parts)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
         """Rebuild the queues and requeue the pending Workloads.
@@ -244,8 +232,8 @@ class Kueue(Gate):
         if key in self.members.of_pod:
             workload = self.members.of_pod[key][0]
             workload.unready.pop(key, None)
-            if workload in self._starting:
-                self._watch_readiness(workload)
+            if workload in self._readiness.starting:
+                self._readiness.watch(workload)
 
     def workload_deleted(self, key: str) -> None:
         """Drop the Workload of a deleted job."""
@@ -288,12 +276,7 @@ class Kueue(Gate):
 
     def next_due(self) -> int | None:
         """When the next timeout or backoff ends."""
-        while self._timers:
-            time, key = self._timers[0]
-            if (workload := self.members.workloads.get(key)) is not None and workload.timer == time:
-                return time
-            heappop(self._timers)
-        return None
+        return self._readiness.next_due()
 
     # --- reconcile ----------------------------------------------------------------------------------------------------
 
@@ -303,10 +286,12 @@ class Kueue(Gate):
         self._evictions.clear()
         if self._is_stale:
             self._rebuild()
-            self._measure_dumped_queues()
+            # A replay may take its queues from a cluster, but not that cluster's jobs.
+            if not self._takes_all or Facts(self._context.facts).is_dump:
+                self._adoption.measure_queues(self.elsewhere)
         self._catch_up()
-        while (time := self.next_due()) is not None and time <= self._core.now:
-            self._expire(self.members.workloads[heappop(self._timers)[1]])
+        while (expired := self._readiness.pop_expired()) is not None:
+            self._expire(expired)
         queues = self.queues
         # Kueue requeues parked Workloads a second after quota is released, so evaluate the current heads first.
         while (queues.to_judge or queues.to_wake) and not self.is_blocked and not self._api.admits_later:
@@ -318,7 +303,16 @@ class Kueue(Gate):
     @property
     def is_blocked(self) -> bool:
         """With blockAdmission, nothing is admitted while the pods of an admitted Workload are not ready."""
-        return self.config.blocks_admission and bool(self._starting)
+        return self.config.blocks_admission and bool(self._readiness.starting)
+
+    def _expire(self, workload: Workload) -> None:
+        self.members.changed[workload] = None
+        if workload.admitted_by:
+            self._admitted.evict(workload, local_queue_key(workload))
+            self._readiness.back_off(workload)
+        self._catch_up()
+        if workload.is_dumped:
+            self.queues.wake_line_of(workload)  # it was parked, but the cluster had not tried it
 
     def _catch_up(self) -> None:
         members = self.members
@@ -342,15 +336,18 @@ class Kueue(Gate):
             self._remove(workload)
             return
         self._note_caveats(workload)
-        if self._has_started(workload):
-            self._adopt(workload)
+        if self._adoption.has_started(workload):
+            self._adoption.adopt(workload)
         if workload.admitted_by:
-            self._update_admitted(workload)
+            self.queues.charge(workload)
+            if workload.is_dumped:
+                self._adoption.place_in_admission(workload)
+            self._admitted.update(workload)
             return
         self.queues.dequeue(workload)
         workload.pod_sets = [pod_set for pod_set in workload.pod_sets if pod_set.count]
         self.members.allow_partial_admission(workload)
-        workload.is_dumped = workload.is_dumped or self._is_suspended_in_dump(workload)
+        workload.is_dumped = workload.is_dumped or self._adoption.is_suspended_in_dump(workload)
         self._enqueue(workload, was_judged=workload.is_dumped)
 
     def _note_caveats(self, workload: Workload) -> None:
@@ -359,7 +356,9 @@ class Kueue(Gate):
         for assumed in self._assumed(workload, self.queues.route(workload)[0]) if texts else ():
             self._context.tell(assumed)
         for text in texts:
-            for key in {workload_key(pod) or f"Pod/{pod.key}": None for pod in self._each_pod(workload.pod_keys())}:
+            for key in {
+                workload_key(pod) or f"Pod/{pod.key}": None for pod in self.members.each_pod(workload.pod_keys())
+            }:
                 Facts(self._context.facts).note_caveat(key, text)
 
     def not_modelled(self, workload: Workload) -> list[str]:
@@ -403,7 +402,7 @@ class Kueue(Gate):
     def _remove(self, workload: Workload) -> None:
         self.queues.dequeue(workload)
         self.queues.release(workload)
-        self._starting.pop(workload, None)
+        self._readiness.starting.pop(workload, None)
         for key in workload.pod_keys() if self.queues.placing else ():
             self.queues.ledger.note_pod(key)  # a pod that outlives its Workload takes room as any other
         self.members.remove(workload)
@@ -428,7 +427,8 @@ class Kueue(Gate):
                     has_moved |= self.queues.park(entry.workload)
             for entry in decisions.admitted:
                 if not self.is_blocked:
-                    self._admit(entry)
+                    self._admissions += 1
+                    self._admitted.admit(entry, self._admissions)
             for entry in decisions.preempting:
                 has_moved |= self._preempt(entry)
             self._catch_up()
@@ -443,21 +443,6 @@ class Kueue(Gate):
         for root in roots:
             self.queues.to_judge.pop(root, None)
 
-    def _admit(self, entry: Assignment) -> None:
-        workload = entry.workload
-        self.queues.dequeue(workload)
-        self._admissions += 1
-        workload.admitted_by, workload.admission = entry.queue.name, self._admissions
-        workload.usage, workload.size, workload.is_dumped = entry.usage, workload.count, False
-        for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
-            pod_set.admitted, pod_set.flavors = count, flavors
-            pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._each_pod(pod_set.pods))
-        if self.queues.placing:
-            self._topology.assign(workload, entry.placements)
-        self.queues.charge(workload)
-        self._let_pods_in(workload)
-        self._admission.retry_refused()  # also retry pods that the dump showed as suspended
-
     def _preempt(self, entry: Assignment) -> bool:
         """Evict the entry's victims. Returns True if the cycle made progress.
 
@@ -469,211 +454,8 @@ class Kueue(Gate):
         entry.queue.line.preemptor = entry.workload
         for victim in entry.victims:
             self._evictions[victim.workload.key] += 1
-            self._evict(victim.workload, EntityKey(entry.workload.name))
+            self._admitted.evict(victim.workload, EntityKey(entry.workload.name))
         return True
-
-    # --- admitted Workloads -------------------------------------------------------------------------------------------
-
-    def _update_admitted(self, workload: Workload) -> None:
-        self.queues.charge(workload)
-        if workload.is_dumped:
-            self._place_in_admission(workload)
-        has_new_role = any(each.count and not each.admitted for each in workload.pod_sets)
-        has_grown = has_new_role or workload.count > workload.size
-        if has_grown or self.queues.is_drained(workload):
-            self._evict(workload, _local_queue_key(workload))
-        elif workload.placements and (failed_node := self._topology.replace_failed_node(workload)):
-            self._evict(workload, failed_node)
-        else:
-            self._drop_surplus(workload)
-            self._return_quota(workload)
-            self._let_pods_in(workload)
-
-    def _drop_surplus(self, workload: Workload) -> None:
-        """Drop the pods that a partial admission left out, once any pod of the Workload has ended.
-
-        The Job can then never run at its full size, so those pods would wait for ever.
-        """
-        if workload.min_count and not workload.runs_surplus and workload.count + workload.deleted < workload.size:
-            surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]
-            self._api.drop_unneeded(self._pods(surplus))
-            for key in surplus:
-                self.members.leave(key)
-
-    def _return_quota(self, workload: Workload) -> None:
-        queue = self.queues.all.get(workload.admitted_by)
-        counts = [
-            count_with_quota(self._kinds, workload, each, self._each_pod(each.pods)) for each in workload.pod_sets
-        ]
-        if queue is not None and counts != [pod_set.admitted for pod_set in workload.pod_sets]:
-            before = Counter(self._usage_of(workload, queue))
-            for pod_set, count in zip(workload.pod_sets, counts, strict=True):
-                pod_set.admitted = count
-            # Subtract, because a dumped Workload may also hold quota for pods that the input lacks.
-            returned = before - Counter(self._usage_of(workload, queue))
-            self.queues.lower_usage(workload, dict(Counter(workload.usage) - returned))
-
-    def _usage_of(self, workload: Workload, queue: Queue) -> Usage:
-        usage: Counter[FlavorResource] = Counter()
-        for pod_set in workload.pod_sets:
-            requests = self.assigner.requests_of(pod_set, queue)
-            for resource, flavor in pod_set.flavors.items():
-                usage[flavor, resource] += requests.get(resource, 0) * pod_set.admitted
-        return dict(+usage)
-
-    def _let_pods_in(self, workload: Workload) -> None:
-        for pod_set in workload.pod_sets:
-            outside = [key for key, is_in in pod_set.pods.items() if not is_in]
-            room = pod_set.admitted - (len(pod_set.pods) - len(outside))
-            entering: Sequence[Pod] = self._pods(outside[:room])
-            if workload.placements:
-                entering = self._topology.with_places(workload, pod_set, entering)
-            for pod in entering:
-                pod_set.pods[pod.key] = True
-                if not pod.node_name or pod.deleting:
-                    workload.unready[pod.key] = None
-                if _GATE in pod.scheduling_gates and pod.key not in self._admission.held:
-                    gates = tuple(gate for gate in pod.scheduling_gates if gate not in (_GATE, _TOPOLOGY_GATE))
-                    self._api.put(evolve(self.members.as_admitted(pod), scheduling_gates=gates))
-        self._admission.wake(workload.key)
-        self._watch_readiness(workload)
-
-    def _pods(self, keys: Iterable[str]) -> list[Pod]:
-        return list(self._each_pod(keys))
-
-    def _each_pod(self, keys: Iterable[str]) -> Iterator[Pod]:
-        return filter(None, map(self._admission.pod, keys))
-
-    def _evict(self, workload: Workload, by: EntityKey, *, is_requeued: bool = True) -> None:
-        """Evict the Workload. Without ``is_requeued``, it comes back as a new one.
-
-        Its quota is released at once, because Kueue does not count terminating pods as active.
-        """
-        admitted = [key for pod_set in workload.pod_sets for key, is_in in pod_set.pods.items() if is_in]
-        self.queues.release(workload)
-        self._starting.pop(workload, None)
-        workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
-        workload.is_evicted, workload.is_requeued = False, is_requeued
-        workload.expect_no_replacement()
-        for pod_set in workload.pod_sets:
-            pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
-            pod_set.pins = {}
-        self.members.changed[workload] = None
-        self._api.suspend(self._pods(admitted), by)
-
-    # --- waitForPodsReady ---------------------------------------------------------------------------------------------
-
-    def _watch_readiness(self, workload: Workload) -> None:
-        if is_ready(self._kinds, workload):
-            self._starting.pop(workload, None)
-            workload.was_ready, workload.timer = True, None
-        elif workload not in self._starting:
-            self._starting[workload] = None
-            if timeout := self.config.recovery_timeout if workload.was_ready else self.config.ready_timeout:
-                self._set_timer(workload, timeout)
-
-    def _set_timer(self, workload: Workload, delay: int) -> None:
-        workload.timer = self._core.now + delay
-        heappush(self._timers, (workload.timer, workload.key))
-
-    def _expire(self, workload: Workload) -> None:
-        config = self.config
-        workload.timer = None
-        self.members.changed[workload] = None
-        if workload.admitted_by:
-            self._evict(workload, _local_queue_key(workload))
-            workload.timeouts += 1
-            if not config.requeues_by_creation:
-                workload.timestamp = self._core.now
-            if config.backoff_limit is not None and workload.timeouts > config.backoff_limit:
-                workload.is_active = False
-            else:
-                self._set_timer(workload, min(config.backoff_base << (workload.timeouts - 1), config.backoff_max))
-        self._catch_up()
-        if workload.is_dumped:
-            self.queues.wake_line_of(workload)  # it was parked, but the cluster had not tried it
-
-    # --- what a cluster has decided -----------------------------------------------------------------------------------
-
-    def _is_suspended_in_dump(self, workload: Workload) -> bool:
-        suspended = self._context.holds.suspended
-        if workload.admission or not suspended:
-            return False
-        first = self._pods(workload.pod_keys()[:1])
-        return any(suspended.get(workload_key(pod)) is Suspension.IN_CLUSTER for pod in first)
-
-    def _has_started(self, workload: Workload) -> bool:
-        """Whether the job has pods, though the input has no Workload for it and the simulation has not admitted it."""
-        if workload.admitted_by or workload.admission or workload.is_dumped:
-            return False
-        pods = (self._core.pod(key) for key in workload.pod_keys())
-        return any(pod is not None and _GATE not in pod.scheduling_gates for pod in pods)
-
-    def _place_in_admission(self, workload: Workload) -> None:
-        """Count the job's pods among those that the cluster has admitted.
-
-        The cluster's own pods are admitted, however many they are. Others are admitted up to the Workload's size.
-        """
-        facts, placed = Facts(self._context.facts), sum(sum(each.pods.values()) for each in workload.pod_sets)
-        for pod_set in workload.pod_sets:
-            outside = self._pods(key for key, is_in in pod_set.pods.items() if not is_in)
-            for pod in outside:
-                if placed < workload.size or has_server_uid(pod) or facts.is_observed(pod):
-                    placed += 1
-                    pod_set.pods[pod.key] = True
-                    self.members.find_flavors(workload, pod_set, pod)
-                    if workload in self._starting and not pod.node_name:
-                        workload.unready[pod.key] = None
-            self._topology.take_over(workload, pod_set)
-            pod_set.admitted = max(pod_set.admitted, sum(pod_set.pods.values()) or pod_set.declared)
-            if outside or not pod_set.pods_per_job:
-                pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._each_pod(pod_set.pods))
-        workload.size = max(workload.size, placed)
-
-    def _adopt(self, workload: Workload) -> None:
-        """Treat a job as admitted if its pods exist but the input has no Workload for it.
-
-        Each pod set is charged to the first flavors that match its pods.
-        """
-        self.queues.dequeue(workload)
-        queue, flavors = self.queues.route(workload)[0], self.catalog.flavors
-        workload.admitted_by = "?" if queue is None else queue.name
-        workload.priority = self.catalog.priorities.get(workload.priority_class, workload.pod_priority)
-        workload.admission, workload.is_dumped = workload.timestamp - 2**63, True
-        workload.size, workload.was_ready = workload.count, True
-        if queue is None:
-            return
-        for pod_set in workload.pod_sets:
-            pod_set.admitted = pod_set.count
-            for resource in self.assigner.requests_of(pod_set, queue):
-                names = queue.group_of[resource].flavors if resource in queue.group_of else ()
-                suiting = [
-                    name for name in names if name in flavors and not self.assigner.mismatch(name, pod_set, queue)
-                ]
-                if suiting:
-                    pod_set.flavors[resource] = suiting[0]
-        workload.usage = self._usage_of(workload, queue)
-        if queue.ledger is not None:
-            self._topology.infer_placements(workload)
-
-    def _measure_dumped_queues(self) -> None:
-        """Charge each dumped ClusterQueue for reported usage that no known Workload explains.
-
-        A dump of one namespace lacks the Workloads of the other namespaces.
-        """
-        if self._takes_all and not Facts(self._context.facts).is_dump:
-            return  # a replay may take its queues from a cluster, but not that cluster's jobs
-        for workload in self.members.changed:  # their usage is known too, and no rule may lower it before it is counted
-            if self._has_started(workload):
-                self._adopt(workload)
-                self.queues.charge(workload)
-        table = self._context.facts.get(KUEUE_OBJECTS, {})
-        for name, queue in self.queues.all.items():
-            if name not in self.elsewhere:
-                reserved = dumps.reserved_in(json.loads(table.get(f"ClusterQueue/default/{name}", "{}")))
-                unseen = {key: amount - queue.used[key] for key, amount in reserved.items() if amount > queue.used[key]}
-                self.elsewhere[name] = unseen
-                queue.charge(unseen)
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
@@ -685,7 +467,7 @@ class Kueue(Gate):
             "named_queues": self._named_queues.copy(),
             "named_levels": self._named_levels.copy(),
             "gone": self._gone.copy(),
-            "starting": [workload.key for workload in self._starting],
+            "starting": [workload.key for workload in self._readiness.starting],
             "admissions": self._admissions,
             "is_stale": self._is_stale,
             "lacks_topologies": self._lacks_topologies,
@@ -702,11 +484,10 @@ class Kueue(Gate):
         workloads = self.members.workloads
         self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]
         self._named_levels = state.get("named_levels", {})
-        self._starting = dict.fromkeys(workloads[key] for key in state["starting"])
+        self._readiness.restore(state["starting"])
         self._admissions, self._lacks_topologies = state["admissions"], state.get("lacks_topologies", True)
         if self._lacks_topologies:
             self._read_catalog()
-        self._timers = sorted((each.timer, key) for key, each in workloads.items() if each.timer is not None)
         self._rebuild(judged=state["parked"])
         self._is_stale = state["is_stale"]
         queues = self.queues
@@ -715,8 +496,3 @@ class Kueue(Gate):
                 queue.line.preemptor = workloads[key]
         queues.to_judge = {queue.root: None for name, queue in queues.all.items() if name in state["to_judge"]}
         queues.to_wake = {queue.root: None for name, queue in queues.all.items() if name in state["to_wake"]}
-
-
-def _local_queue_key(workload: Workload) -> EntityKey:
-    """The key that is reported as the evictor if the eviction is not a preemption."""
-    return EntityKey(f"localqueue/{workload.namespace}/{workload.local_queue}")

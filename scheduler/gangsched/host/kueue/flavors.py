@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import NamedTuple
@@ -137,6 +138,15 @@ class Assigner:
         if PODS in queue.group_of:
             requests[PODS] = 1
         return requests
+
+    def usage_of(self, workload: Workload, queue: Queue) -> Usage:
+        """What the admitted pods are charged."""
+        usage: Counter[FlavorResource] = Counter()
+        for pod_set in workload.pod_sets:
+            requests = self.requests_of(pod_set, queue)
+            for resource, flavor in pod_set.flavors.items():
+                usage[flavor, resource] += requests.get(resource, 0) * pod_set.admitted
+        return dict(+usage)
 
     def totals_of(self, workload: Workload, queue: Queue, counts: Sequence[int], together: Together) -> dict[str, int]:
         """What these pod sets are charged in all."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 
 from attrs import asdict, evolve
 
@@ -167,6 +167,13 @@ class Members:
         pod_set.spec, pod_set.topology = spec if has_new_rules else pod_set.spec, request
         self.changed[workload] = None
         return True
+
+    def each_pod(self, keys: Iterable[str]) -> Iterator[Pod]:
+        """Those of the pods that exist, whether created or still held."""
+        return filter(None, map(self._pod_of, keys))
+
+    def pods(self, keys: Iterable[str]) -> list[Pod]:
+        return list(self.each_pod(keys))
 
     def is_placed(self, key: str) -> bool:
         """Whether Kueue has chosen the node of this pod, so that an assignment counts in its stead."""

@@ -89,7 +89,7 @@ class TopologyController:
 
     def take_over(self, workload: Workload, pod_set: PodSet) -> None:
         """Find the assignment of a pod set that a cluster has admitted, and the leaf of each admitted pod."""
-        pods = self._pods([key for key, is_in in pod_set.pods.items() if is_in and key not in pod_set.pins])
+        pods = self._members.pods([key for key, is_in in pod_set.pods.items() if is_in and key not in pod_set.pins])
         if not pods or not workload.placements:
             return
         pod_set.placement = pod_set.placement or _name_of_placement(workload.placements, pod_set, pods[0])
@@ -109,7 +109,7 @@ class TopologyController:
         for index, pod_set in enumerate(workload.pod_sets):
             flavors = (self._flavors[name] for name in pod_set.flavors.values())
             flavor = next((each for each in flavors if each.levels), None)
-            pods = self._pods(list(pod_set.pods))
+            pods = self._members.pods(list(pod_set.pods))
             if flavor is None or not all(pod.node_name in nodes for pod in pods):
                 continue
             pins = {pod.key: leaf for pod in pods if (leaf := leaf_of(nodes[pod.node_name], flavor)) is not None}
@@ -119,14 +119,11 @@ class TopologyController:
                 for key in pins:
                     self._ledger.note_pod(key)
 
-    def _pods(self, keys: Sequence[str]) -> list[Pod]:
-        return [*filter(None, map(self._api.admission.pod, keys))]
-
     # --- failed nodes -------------------------------------------------------------------------------------------------
 
     def replace_failed_node(self, workload: Workload) -> EntityKey | None:
         """Move the pods of a failed node, if there is one. Returns the node if the Workload must be evicted instead."""
-        pods = self._pods(workload.pod_keys())
+        pods = self._members.pods(workload.pod_keys())
         if workload.is_dumped and not workload.lost_hosts and all(map(has_server_uid, pods)):
             return None  # nothing has happened to it since the cluster last judged its nodes
         failed = failed_hosts(self._ledger, self._flavors, workload, pods)
@@ -145,7 +142,7 @@ class TopologyController:
         return None
 
     def _move(self, workload: Workload, pod_set: PodSet, failed: Leaf) -> None:
-        moved = self._pods([key for key, leaf in pod_set.pins.items() if leaf == failed])
+        moved = self._members.pods([key for key, leaf in pod_set.pins.items() if leaf == failed])
         pod_set.pins = {key: leaf for key, leaf in pod_set.pins.items() if leaf != failed}
         for pod in self.with_places(workload, pod_set, moved):
             if not pod.node_name and pod.key not in self._api.admission.held:  # its job would create it anew

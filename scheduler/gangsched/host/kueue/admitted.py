@@ -1,0 +1,131 @@
+"""Admitted Workloads: lets their pods in, returns their quota as pods end, and evicts them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+from attrs import evolve
+
+from gangsched.host.kueue.flavors import Assigner, Assignment
+from gangsched.host.kueue.members import Members
+from gangsched.host.kueue.pod_sets import count_with_quota, pods_per_job
+from gangsched.host.kueue.queues import Queues
+from gangsched.host.kueue.readiness import Readiness
+from gangsched.host.kueue.topology.controller import TopologyController
+from gangsched.host.kueue.workload import Workload
+from gangsched.host.requests import Requests
+from gangsched.manifests.context import Context
+from gangsched_framework.objects import EntityKey, Pod
+
+GATE, _TOPOLOGY_GATE = "kueue.x-k8s.io/admission", "kueue.x-k8s.io/topology"
+
+
+class Admitted:
+    """It keeps no state, and is built anew with ``queues``."""
+
+    def __init__(
+        self,
+        api: Requests,
+        context: Context,
+        members: Members,
+        queues: Queues,
+        assigner: Assigner,
+        topology: TopologyController,
+        readiness: Readiness,
+    ) -> None:
+        self._api, self._admission, self._kinds = api, api.admission, context.kinds
+        self._members, self._queues, self._assigner = members, queues, assigner
+        self._topology, self._readiness = topology, readiness
+
+    def admit(self, entry: Assignment, number: int) -> None:
+        """``number`` orders the admissions."""
+        workload = entry.workload
+        self._queues.dequeue(workload)
+        workload.admitted_by, workload.admission = entry.queue.name, number
+        workload.usage, workload.size, workload.is_dumped = entry.usage, workload.count, False
+        for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
+            pod_set.admitted, pod_set.flavors = count, flavors
+            pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._members.each_pod(pod_set.pods))
+        if self._queues.placing:
+            self._topology.assign(workload, entry.placements)
+        self._queues.charge(workload)
+        self._let_pods_in(workload)
+        self._admission.retry_refused()  # also retry pods that the dump showed as suspended
+
+    def update(self, workload: Workload) -> None:
+        """Follow a change of the Workload's pods, queue or nodes."""
+        has_new_role = any(each.count and not each.admitted for each in workload.pod_sets)
+        has_grown = has_new_role or workload.count > workload.size
+        if has_grown or self._queues.is_drained(workload):
+            self.evict(workload, local_queue_key(workload))
+        elif workload.placements and (failed_node := self._topology.replace_failed_node(workload)):
+            self.evict(workload, failed_node)
+        else:
+            self._drop_surplus(workload)
+            self._return_quota(workload)
+            self._let_pods_in(workload)
+
+    def _drop_surplus(self, workload: Workload) -> None:
+        """Drop the pods that a partial admission left out, once any pod of the Workload has ended.
+
+        The Job can then never run at its full size, so those pods would wait for ever.
+        """
+        if workload.min_count and not workload.runs_surplus and workload.count + workload.deleted < workload.size:
+            surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]
+            self._api.drop_unneeded(self._members.pods(surplus))
+            for key in surplus:
+                self._members.leave(key)
+
+    def _return_quota(self, workload: Workload) -> None:
+        queue = self._queues.all.get(workload.admitted_by)
+        counts = [
+            count_with_quota(self._kinds, workload, each, self._members.each_pod(each.pods))
+            for each in workload.pod_sets
+        ]
+        if queue is not None and counts != [pod_set.admitted for pod_set in workload.pod_sets]:
+            before = Counter(self._assigner.usage_of(workload, queue))
+            for pod_set, count in zip(workload.pod_sets, counts, strict=True):
+                pod_set.admitted = count
+            # Subtract, because a dumped Workload may also hold quota for pods that the input lacks.
+            returned = before - Counter(self._assigner.usage_of(workload, queue))
+            self._queues.lower_usage(workload, dict(Counter(workload.usage) - returned))
+
+    def _let_pods_in(self, workload: Workload) -> None:
+        for pod_set in workload.pod_sets:
+            outside = [key for key, is_in in pod_set.pods.items() if not is_in]
+            room = pod_set.admitted - (len(pod_set.pods) - len(outside))
+            entering: Sequence[Pod] = self._members.pods(outside[:room])
+            if workload.placements:
+                entering = self._topology.with_places(workload, pod_set, entering)
+            for pod in entering:
+                pod_set.pods[pod.key] = True
+                if not pod.node_name or pod.deleting:
+                    workload.unready[pod.key] = None
+                if GATE in pod.scheduling_gates and pod.key not in self._admission.held:
+                    gates = tuple(gate for gate in pod.scheduling_gates if gate not in (GATE, _TOPOLOGY_GATE))
+                    self._api.put(evolve(self._members.as_admitted(pod), scheduling_gates=gates))
+        self._admission.wake(workload.key)
+        self._readiness.watch(workload)
+
+    def evict(self, workload: Workload, by: EntityKey, *, is_requeued: bool = True) -> None:
+        """Evict the Workload. Without ``is_requeued``, it comes back as a new one.
+
+        Its quota is released at once, because Kueue does not count terminating pods as active.
+        """
+        admitted = [key for pod_set in workload.pod_sets for key, is_in in pod_set.pods.items() if is_in]
+        self._queues.release(workload)
+        self._readiness.starting.pop(workload, None)
+        workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
+        workload.is_evicted, workload.is_requeued = False, is_requeued
+        workload.expect_no_replacement()
+        for pod_set in workload.pod_sets:
+            pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
+            pod_set.pins = {}
+        self._members.changed[workload] = None
+        self._api.suspend(self._members.pods(admitted), by)
+
+
+def local_queue_key(workload: Workload) -> EntityKey:
+    """The key that is reported as the evictor if the eviction is not a preemption."""
+    return EntityKey(f"localqueue/{workload.namespace}/{workload.local_queue}")
