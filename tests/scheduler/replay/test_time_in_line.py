@@ -129,3 +129,17 @@ def test_a_job_that_kueue_preempts_is_in_line_while_it_is_suspended(tmp_path):
     events.append({"t": 10, "add": kueue.job("high", "lab", 1, 8, priority=9, seconds=50)})
     (tmp_path / "t.jsonl").write_text("".join(json.dumps(line) + "\n" for line in [{"gangsched_trace": 1}, *events]))
     assert queued(tmp_path, tmp_path / "t.jsonl", None, policy="kueue") == [50, 0]
+
+
+@pytest.mark.parametrize("policy", ["fifo", "kube", "volcano", "kueue"])
+@pytest.mark.parametrize(("down", "in_line"), [(0, 1000), (100, 900)])
+def test_until_cuts_a_replay_whose_work_only_waits_for_a_repair(tmp_path, policy, down, in_line):
+    outage = [{"node": "node-1", "down": down, "up": 5000}]
+    first_session = 1 if policy == "volcano" and down else 0
+    assert queued(tmp_path, [LOW], policy=policy, failures=outage, until=1000) == [first_session + in_line]
+
+
+def test_until_cuts_a_replay_whose_work_only_waits_for_kueues_backoff(tmp_path):
+    too_wide = dict(name="wide", submit=0, duration=60, pods=2, gpus=16)
+    queues = [kueue.kueue("ResourceFlavor", "a"), *kueue.queue("default", 16)]
+    assert queued(tmp_path, [too_wide], policy="kueue", queues=queues, until=1830) == [1830]
