@@ -13,6 +13,8 @@ from gangsched.live.client import Manifest
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
+from gangsched.manifests.facts import items_at
+from gangsched.manifests.marks import is_mark_of_kueue
 from gangsched.manifests.own_annotations import INTERRUPTED, RECORDED_WAIT
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.notes import Tell, as_warning
@@ -72,10 +74,15 @@ class Demand:
         """Objects that were deleted in the cluster but stay in the trace until their name is used again."""
         self._left_to_replay: set[str] = set()
         """Uids of the claims that the replayed scheduler binds or allocates."""
+        self._workloads: set[str] = set()
+        """Uids of the Workloads of Kueue that were seen."""
         self.pods_ended = 0
 
     def events(self, change: Change, time: int) -> Iterator[Event]:
         ref, manifest = change
+        if is_mark_of_kueue(ref.api_version):
+            yield from self._workload_changed(ref, manifest, time)
+            return
         if manifest is None:
             yield from self._deleted(ref, time)
             return
@@ -89,6 +96,19 @@ class Demand:
         known = self._recorded.get(ref.key)
         if known and known.pod is not None and spec.get("nodeName"):
             yield from self._observed(known, known.pod, interruption_of(manifest), time)
+
+    def _workload_changed(self, ref: Ref, manifest: Manifest | None, time: int) -> Iterator[Event]:
+        """Record a Workload of Kueue once, when it is submitted. The replay admits it anew."""
+        if manifest is None:
+            self._workloads.discard(ref.uid)
+        elif ref.uid not in self._workloads:
+            self._workloads.add(ref.uid)
+            conditions = {each.get("type"): each.get("status") for each in items_at(manifest, "status", "conditions")}
+            started_earlier = time == 0 and "True" in (conditions.get("Admitted"), conditions.get("Finished"))
+            # Plain pods exist while Kueue holds them, and a variant only repeats another Workload.
+            owners = {each.get("kind") for each in items_at(manifest, "metadata", "ownerReferences")}
+            if not started_earlier and owners.isdisjoint(("Pod", "Workload")):
+                yield "add", {name: value for name, value in manifest.items() if name != "status"}
 
     def _observed(self, known: _Recorded, pod: Manifest, interruption: str, time: int) -> Iterator[Event]:
         """Record a bound pod's wait and any interruption as annotations.

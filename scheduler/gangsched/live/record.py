@@ -15,7 +15,7 @@ from gangsched.live.demand import Demand
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
 from gangsched.live.reflector import Change
-from gangsched.live.resources import WATCHED
+from gangsched.live.resources import RECORDED
 from gangsched.notes import Tell
 from gangsched.traces.native import VERSION
 from gangsched_framework.errors import GangschedError
@@ -57,7 +57,7 @@ class Recorder:
 def record(client: Client, path: Path, limit: int | None, stop: threading.Event, tell: Tell) -> dict[str, Any]:
     """Record until ``stop``, or for ``limit`` nanoseconds. Returns a summary."""
     client.tell = tell
-    informer, inbox = Informer(client, WATCHED, tell), Inbox()
+    informer, inbox = Informer(client, RECORDED, tell), Inbox()
     present = list(informer.listed())  # first, so that a failed login leaves no file
     clock = Clock()
     with closing(Recorder(path, client.name, clock.timestamp(0), tell)) as recorder, closing(informer):

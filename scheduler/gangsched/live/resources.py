@@ -87,6 +87,10 @@ WATCHED = (
 SCHEDULED = (*WATCHED[:-1], Resource("Pod", "pods", required=True, field_selector="status.phase!=Failed"))
 """What ``schedule`` watches. It includes succeeded pods, which still count towards a Volcano PodGroup's minimum."""
 
+_KUEUES_WORKLOADS = Resource("Workload", "workloads", *_KUEUE)
+RECORDED = (*WATCHED[:-1], _KUEUES_WORKLOADS, WATCHED[-1])
+"""What ``record`` watches. A job that Kueue holds has a Workload, but no pods yet."""
+
 CLAIM_KINDS = {each.kind for each in WATCHED if each.group in (_STORAGE, _DEVICES[0]) or "Volume" in each.kind}
 
 _BEFORE_WORKLOADS = (
@@ -102,7 +106,7 @@ _BEFORE_WORKLOADS = (
     Resource("WorkloadPriorityClass", "workloadpriorityclasses", *_KUEUE),
     Resource("ClusterQueue", "clusterqueues", *_KUEUE),
     Resource("LocalQueue", "localqueues", *_KUEUE),
-    Resource("Workload", "workloads", *_KUEUE),
+    _KUEUES_WORKLOADS,
     Resource("ClusterTrainingRuntime", "clustertrainingruntimes", *_TRAINER),
     Resource("TrainingRuntime", "trainingruntimes", *_TRAINER),
 )

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import heappop, heappush
 
 from attrs import evolve
@@ -93,8 +93,13 @@ def is_service(pod: Pod) -> bool:
     return pod.owner is not None and pod.owner[0] in SERVICE_OWNERS
 
 
-def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
-    """The events of a history, with one pod for each piece of work. ``tell`` gets the warnings."""
+def as_submitted(
+    events: Iterable[TraceEvent], tell: Tell, retimed: Callable[[Iterable[TraceEvent]], Iterable[TraceEvent]] = iter
+) -> list[TraceEvent]:
+    """The events of a history, with one pod for each piece of work.
+
+    ``tell`` gets the warnings. ``retimed`` may move the submissions, once all events are read.
+    """
     story, lives = read_lives(without_kueues_decisions(events))
     predates_marks = all(life.bound is None for life in lives)
     for life in lives:
@@ -108,7 +113,7 @@ def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
     story = without_restarted_groups(story, submission_of)
     for text in _caveats(story, lives, replaced if predates_marks else None):
         tell(as_warning(text))
-    submissions = _without_phases(_submissions(story), lives)
+    submissions = retimed(_without_phases(_submissions(story), lives))
     return _with_names_freed(sorted(submissions, key=lambda event: event.time))
 
 

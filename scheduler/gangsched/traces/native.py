@@ -16,8 +16,9 @@ from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
+from gangsched.traces.held_jobs import HeldJobs
 from gangsched.traces.history import as_submitted, with_submission
-from gangsched.traces.listed_workloads import is_listed_workload, workload_event
+from gangsched.traces.listed_workloads import is_kueues_workload, is_listed_workload, workload_event
 from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.reading import TraceText
 from gangsched.traces.times import parse_seconds
@@ -59,6 +60,7 @@ class NativeTrace:
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
         self._objects = NativeObjects(self._decoder, self._complaints, self._last_line_about)
+        self._held = HeldJobs(self._decoder.context, self._complaints.tell)
         self._lines: Iterator[tuple[int, str]] = iter(())
         self._last_named: dict[object, int] | None = None
 
@@ -76,7 +78,7 @@ class NativeTrace:
     def events(self) -> Iterator[TraceEvent]:
         """Every event of the trace, except the bad ones that ``--lenient`` skips."""
         if self._header.recorded:  # a pod's last line says how long it runs, so a recording is read to its end first
-            return iter(as_submitted(self._events_as_written(), self._complaints.tell))
+            return iter(as_submitted(self._events_as_written(), self._complaints.tell, self._held.as_submitted))
         return self._events_as_written()
 
     def _events_as_written(self) -> Iterator[TraceEvent]:
@@ -130,6 +132,9 @@ class NativeTrace:
             return
         if not isinstance(body, Mapping):
             raise found(describe(body), "an object of the Kubernetes API", verb)
+        if self._header.recorded and verb == "add" and is_kueues_workload(body):
+            self._held.add(time, body)
+            return
         kinds = self._decoder.context.kinds
         if self._header.recorded and verb == "add" and is_listed_workload(kinds, body):
             yield workload_event(kinds, time, line, body)

@@ -22,7 +22,7 @@ from gangsched.live.pacing import RateLimit
 from gangsched.live.profile import live_config
 from gangsched.live.redact import redacted
 from gangsched.live.reflector import Reflector
-from gangsched.live.resources import SNAPSHOT, WATCHED
+from gangsched.live.resources import RECORDED, SNAPSHOT, WATCHED
 from gangsched.live.serve import serve
 from gangsched.live.setup import Setup
 from gangsched.live.snapshot import snapshot
@@ -180,7 +180,7 @@ def test_nothing_that_may_hold_a_credential_survives_reading():
 def test_the_reader_role_grants_exactly_what_is_read():
     role = next(each for each in yaml.safe_load_all((DEPLOY / "rbac.yaml").read_text()) if "rules" in each)
     granted = {(verb, *r["apiGroups"], name) for r in role["rules"] for verb in r["verbs"] for name in r["resources"]}
-    read = {"list": SNAPSHOT, "watch": WATCHED}
+    read = {"list": SNAPSHOT, "watch": RECORDED}
     assert granted == {(verb, each.group, each.plural) for verb in read for each in read[verb]}
     assert not {"secrets", "configmaps"} & {name for *_, name in granted}
 

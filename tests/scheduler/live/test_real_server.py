@@ -11,6 +11,7 @@ from gangsched import replay_trace
 from gangsched.cli.main import main
 from gangsched.config.policies import POLICIES
 from tests.claim_manifests import RESOURCE, claim, claim_template, gpus, manifest, pv, pvc, storage_class
+from tests.kueue_manifests import API, kueue
 from tests.scheduler.live.control_plane import (
     DEPLOY,
     EVENTS,
@@ -20,7 +21,7 @@ from tests.scheduler.live.control_plane import (
     eventually,
     path_of,
 )
-from tests.scheduler.live.objects import VOLCANO, gang, job, pod
+from tests.scheduler.live.objects import VOLCANO, crd, gang, job, owned, pod
 
 READY = "scheduling pods with"
 
@@ -233,6 +234,34 @@ def test_a_recording_holds_no_secret_and_replays_under_every_policy_also_after_a
         for policy in POLICIES:
             bindings = replay_trace(trace, policy=policy, check=True).bindings
             assert Counter(bindings.values()) == {"n1": 1, "n2": 4}, policy
+
+
+def test_a_recording_has_kueues_workloads_if_it_may_list_them(plane):
+    member = owned(pod("a-0"), "Job", "a", "uid-a")
+    template = {"spec": {"containers": [{"name": "c", "image": "x", "env": [{"name": "A", "value": "hunter2"}]}]}}
+    workload = owned(kueue("Workload", "job-a", queueName="x", podSets=[{"template": template}]), "Job", "a", "uid-a")
+    role_path, definition = "/apis/rbac.authorization.k8s.io/v1/clusterroles/gangsched-reader", crd(API, "Workload")
+    rules, trace = plane.admin.get(role_path)["rules"], plane.folder / "kueue.jsonl"
+    plane.create(definition)
+    try:
+        plane.wait_for(f"/apis/{API}/workloads")
+        recorder = plane.gangsched("record", "--out", trace).says("recording to")
+        plane.admin.request("POST", f"/apis/{API}/namespaces/default/workloads", workload)
+        eventually(lambda: '"name":"job-a"' in trace.read_text())
+        plane.create(member)
+        eventually(lambda: '"name":"a-0"' in trace.read_text())
+        assert (recorder.stop(), "hunter2" in trace.read_text()) == (0, False)
+        submitted, admitted = (json.loads(line)["t"] for line in trace.read_text().splitlines() if "uid-a" in line)
+        assert submitted == replay_trace(trace).jobs[0]["created"] < admitted
+
+        others = [rule for rule in rules if rule["apiGroups"] != ["kueue.x-k8s.io"]]
+        plane.admin.request("PATCH", role_path, {"rules": others})
+        without = command(plane, "record", "--duration", "1s", "--out", str(plane.folder / "without.jsonl"))
+        assert (without.exit_code, "forbidden to list workloads.kueue.x-k8s.io" in without.stderr) == (0, True)
+        assert len(replay_trace(plane.folder / "without.jsonl").jobs) == 1
+    finally:
+        plane.admin.request("PATCH", role_path, {"rules": rules})
+        plane.delete(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}")
 
 
 def test_scheduling_and_recording_go_on_after_the_api_server_restarts(plane):

@@ -12,7 +12,9 @@ from gangsched import GangschedError, compare, replay_trace
 from gangsched.cli.live import _stop_on_signal
 from gangsched.live.record import Recorder
 from tests.claim_manifests import pv
+from tests.kueue_manifests import kueue, priority_class
 from tests.scheduler.live.objects import VOLCANO, gang, job, nodes, pod
+from tests.scheduler.live.objects import owned as with_controller
 from tests.scheduler.live.scripted import changed, deleted, stored
 
 
@@ -293,3 +295,63 @@ def test_a_recording_under_one_policy_replays_under_another_as_the_workload_itse
     assert runs(tmp_path / "recording.jsonl", policy=other) == runs(workload, policy=other)
     recorded = {job["job"]: job["recorded_wait"] for job in replay_trace(tmp_path / "recording.jsonl").jobs}
     assert recorded == {job["job"]: job["wait"] for job in cluster.jobs}
+
+
+# --- jobs that Kueue held ---------------------------------------------------------------------------------------------
+
+
+def held(name, owner="Job", *conditions, **spec):
+    pod_set = {"name": "main", "count": 1, "template": {"spec": pod(name)["spec"]}}
+    workload = kueue("Workload", f"job-{name}", queueName="x", podSets=[pod_set], **spec)
+    return stored(with_controller(workload, owner, name, f"uid-{name}"), status={"conditions": list(conditions)})
+
+
+def admitted_pod(name, **more):
+    return stored(with_controller(pod(f"{name}-0", cpu=4, **more), "Job", name, f"uid-{name}"))
+
+
+def test_a_job_that_kueue_held_arrives_when_it_was_submitted(record):
+    workload, member = held("a"), admitted_pod("a", nodeSelector={"flavor": "spot"})
+    admitted = stored(workload, status={"conditions": [{"type": "Admitted", "status": "True"}]})
+    story = {5: [changed(workload)], 6: [changed(held("never"))], 500: map(changed, (admitted, member))}
+    whole, _ = record(story | {502: [bind(member)], 512: [deleted(member), deleted(workload)]})
+    assert whole.read_text().count('"kind":"Workload"') == 2
+    for policy in ("kube", "kueue", "volcano"):
+        run = replay_trace(whole, policy=policy, quiet=True)
+        assert [(job["created"], job["duration"], job["recorded_wait"]) for job in run.jobs] == [(5, 10, 497)]
+        assert run.jobs[0]["wait"] <= 1
+        assert "jobs that Kueue never admitted have no pods, so they are left out: 1" in run.summary["warnings"]
+    assert replay_trace(whole, policy="kueue", quiet=True).jobs[0]["queue"] == "x"
+
+
+def test_the_group_of_a_held_job_arrives_with_its_pods(record):
+    group, *members = job("g", 2)
+    named = {"annotations": {"kueue.x-k8s.io/workload": "job-ray"}}
+    members = [stored(with_controller(each, "RayCluster", "ray-x", "uid-x"), metadata=named) for each in members]
+    story = {5: [changed(held("ray", "RayJob"))], 300: map(changed, (stored(group), *members))}
+    whole, _ = record(story | {301: map(bind, members), 311: map(deleted, members)})
+    assert runs(whole) == [("g-0", 5, 15), ("g-1", 5, 15)]
+
+
+def test_a_job_that_was_admitted_before_the_recording_is_not_moved(record):
+    member = admitted_pod("a")
+    story = {0: [changed(held("a", "Job", {"type": "Admitted", "status": "True"}))], 90: [changed(member)]}
+    assert runs(record(story | {91: [bind(member)], 95: [deleted(member)]})[0]) == [("a-0", 90, 94)]
+
+
+@pytest.mark.parametrize(
+    "priority",
+    [
+        {"priorityClassRef": {"kind": "WorkloadPriorityClass", "name": "p9"}},
+        {"priorityClassSource": "kueue.x-k8s.io/workloadpriorityclass", "priorityClassName": "p9"},
+    ],
+)
+def test_held_jobs_keep_their_priority_in_kueue(record, priority):
+    story = {}
+    for order, (name, spec) in enumerate({"first": {}, "low": {}, "high": priority}.items(), start=1):
+        member = admitted_pod(name)
+        story |= {order: [changed(held(name, **spec))], 100 * order: [changed(member), bind(member)]}
+        story[100 * order + 50] = [deleted(member)]
+    whole, _ = record(dict(sorted(story.items())))
+    started = runs(whole, policy="kueue", queues=[priority_class(9)], quiet=True)
+    assert {name: bound for name, bound, _ in started} == {"first-0": 1, "high-0": 51, "low-0": 101}
