@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 import click
@@ -20,6 +21,7 @@ from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.whatif import changes
+from gangsched.why.whatif.checks import CHECKS, checks_document, checks_text, failing_jobs
 from gangsched.why.whatif.comparison import (
     compare,
     disagreements,
@@ -27,7 +29,12 @@ from gangsched.why.whatif.comparison import (
     effects_text,
 )
 from gangsched.why.whatif.fit import fit
+from gangsched.why.whatif.stranded import stranded_jobs
 from gangsched.why.wording import with_caveats
+
+
+def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[str]:
+    return [Words(CHECKS).convert(word.strip(), option, context) for text in texts for word in text.split(",")]
 
 
 @click.command()
@@ -38,6 +45,13 @@ from gangsched.why.wording import with_caveats
 @click.option("--drain", multiple=True, metavar="NODE", help="Cordon the node and evict its pods.")
 @click.option("--with-config", multiple=True, metavar="FILE", help="Use this configuration instead of -c.")
 @click.option("--fit", "workload", metavar="FILE", help="Count the copies of this workload that fit, after any change.")
+@click.option(
+    "--fail-on",
+    multiple=True,
+    callback=_checks,
+    metavar=",".join(CHECKS),
+    help="Exit with 1 if the change evicts a job, ends one for good, or leaves one unable ever to start.",
+)
 @click.option("-n", "--namespace", help="Namespace of what --delete names.")
 @click.option("-o", "--output", type=Words(("table", "json", "yaml")), default="table", show_default=True)
 @calm_collector()
@@ -48,14 +62,15 @@ def whatif(
     drain: tuple[str, ...],
     with_config: tuple[str, ...],
     workload: str | None,
+    fail_on: list[str],
     output: str,
     **given: Any,
-) -> None:
+) -> int:
     """Show which jobs a change would start or evict.
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
-    Exit code 0 even if jobs wait; 2 for bad input or an unknown name.
+    Exit code 0 even if jobs wait; 1 if --fail-on finds a job; 2 for bad input or an unknown name.
 
     \b
     Example:
@@ -67,34 +82,52 @@ def whatif(
     options = ClusterOptions(**given)
     unchanged, changed = _engines(options, with_config, more_pods=bool(add or workload))
     told = len(changed.decoder.warnings)
-    evicted: dict[str, str] = {}
-    with changed.api_server.admitting_later():
-        for name in drain:
-            evicted |= changes.drain(changed, name)
-        for name in delete:
-            evicted |= changes.delete(changed, name, options.namespace)
-        for nodes in add_nodes:
-            changes.add_nodes(changed, nodes)
-        if add:
-            changes.add(changed, add)
+    evicted = _change(changed, drain, delete, add_nodes, add, options.namespace)
     rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending()]
     if Cluster(changed).lacks_volumes:
         unchanged, changed = without_unread_volumes(unchanged), without_unread_volumes(changed)
     drained = list(filter(None, map(unchanged.core.pod, evicted)))
     if any(map(Inspector(changed.core).has_disruption_budget, drained)):
         rules.append("a PodDisruptionBudget covers drained pods, and may delay the drain")
+    stranded, unjudged = stranded_jobs(unchanged, changed, evicted) if "stranded" in fail_on else ([], [])
     effects = compare(unchanged, changed, evicted)
-    rules += [*changed.lifecycle.victims.caveat_lines(), *disagreements(unchanged)]
+    rules += [*changed.lifecycle.victims.caveat_lines(), *disagreements(unchanged), *unjudged]
     document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
     if workload is not None:
         found = fit(changed, workload)
         document["fit"] = asdict(found, filter=lambda field, _: field.name != "not_modelled")
         rules += found.not_modelled
         parts.append(found.text())
+    failing = failing_jobs(fail_on, effects, stranded)
+    document |= checks_document(failing, stranded)
+    parts += checks_text(failing, stranded, screen_width())
     warn([*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)])
     document["notModelled"] = rules = list(dict.fromkeys(rules))
     text = with_caveats("\n\n".join(parts), rules, screen_width())
     print_text(text) if output == "table" else print_document(document, output)
+    return 1 if any(failing.values()) else 0
+
+
+def _change(
+    changed: Engine,
+    drain: Sequence[str],
+    delete: Sequence[str],
+    add_nodes: Sequence[str],
+    add: Sequence[str],
+    namespace: str | None,
+) -> dict[str, str]:
+    """Make the changes. Returns pod key -> reason for each pod that they evict."""
+    evicted: dict[str, str] = {}
+    with changed.api_server.admitting_later():
+        for name in drain:
+            evicted |= changes.drain(changed, name)
+        for name in delete:
+            evicted |= changes.delete(changed, name, namespace)
+        for nodes in add_nodes:
+            changes.add_nodes(changed, nodes)
+        if add:
+            changes.add(changed, add)
+    return evicted
 
 
 def _engines(options: ClusterOptions, other_config: tuple[str, ...], *, more_pods: bool) -> tuple[Engine, Engine]:

@@ -241,6 +241,15 @@ class Kueue(Gate):
         if (workload := self.members.workloads.get(key)) is not None:
             self._remove(workload)
 
+    def forget_workloads(self) -> None:
+        """Drop every Workload with its quota, for a caller that deletes all their pods next."""
+        for workload in list(self.members.workloads.values()):
+            self._remove(workload)
+
+    def forget_usage_elsewhere(self) -> None:
+        """Free the quota that a dump reports for Workloads that it lacks."""
+        self.elsewhere, self._is_stale = {name: {} for name in self.catalog.cluster_queues}, True
+
     def manages(self, pod: Pod) -> bool:
         return pod.key in self.members.of_pod
 

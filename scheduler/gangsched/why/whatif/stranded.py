@@ -1,0 +1,181 @@
+"""The jobs that a change strands: each could start alone on the emptied cluster before it, and cannot after it."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Sequence
+from functools import cached_property, partial
+from typing import NamedTuple
+
+from attrs import define, evolve, field
+
+from gangsched.engine.inspection import Inspector
+from gangsched.host.owners import belongs_to_node
+from gangsched.manifests.facts import workload_key
+from gangsched.manifests.holds import Suspension
+from gangsched.manifests.marks import KUEUE_QUEUE
+from gangsched.manifests.own_annotations import JOB
+from gangsched.why.diagnosis import diagnose
+from gangsched.why.model import Simulator
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
+from gangsched.why.wording import listed
+from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
+from gangsched_framework.volcano.infos import PENDING
+
+
+class Stranded(NamedTuple):
+    """``cause`` and ``summary`` say why the job cannot start on the emptied cluster."""
+
+    job: str
+    cause: str
+    summary: str
+
+
+@define
+class _Run:
+    """The next run of the jobs that are submitted together: one, unless Kueue admits several as one Workload."""
+
+    names: list[str] = field(factory=list)
+    pods: list[Pod] = field(factory=list)
+    groups: list[Group] = field(factory=list)
+    is_running: bool = False
+
+
+def stranded_jobs(
+    unchanged: Simulator, changed: Simulator, drained: Container[str]
+) -> tuple[list[Stranded], list[str]]:
+    """The stranded jobs, and a caveat on those that cannot be judged. Call it before the engines run.
+
+    ``drained`` are the pods that the change itself evicted. A job that the change adds or deletes is not stranded.
+    """
+    before, after = _Emptied(unchanged), _Emptied(changed)
+    changed_runs = {name: run for run in _next_runs(changed) for name in run.names}
+    stranded, unjudged = [], []
+    for old in _next_runs(unchanged):
+        # A drain may have ended the job, but its next run would ask for the same.
+        is_drained = any(pod.key in drained for pod in old.pods) and not _is_deleted(old, unchanged, changed)
+        new = old if is_drained else changed_runs.get(old.names[0])
+        if new is None or (obstacle := after.obstacle(new)) is None:
+            continue
+        if before.obstacle(old) is None:
+            stranded += [Stranded(name, *obstacle) for name in old.names]
+        elif old.is_running:
+            unjudged += old.names
+    caveat = f"{listed(unjudged)} cannot start on the emptied cluster even without the change, so it is not judged"
+    return sorted(stranded), [caveat] if unjudged else []
+
+
+def _is_deleted(run: _Run, unchanged: Simulator, changed: Simulator) -> bool:
+    key = workload_key(run.pods[0])
+    return unchanged.lifecycle.workloads.manifest(key) is not None and changed.lifecycle.workloads.manifest(key) is None
+
+
+def _next_runs(engine: Simulator) -> list[_Run]:
+    runs: dict[str, _Run] = {}
+    kueue = engine.api_server.kueue
+    for name, job in Cluster(engine).jobs.by_name.items():
+        if pods := [pod for pod in job.pods if not (belongs_to_node(pod) or pod.terminal)]:
+            joined = None if kueue is None else kueue.members.of_pod.get(pods[0].key)
+            run = runs.setdefault(name if joined is None else joined[0].key, _Run())
+            run.names.append(name)
+            run.pods += [_submitted_again(engine, pod) for pod in pods]
+            run.groups += map(_without_status, job.groups)
+            run.is_running |= any(pod.node_name for pod in pods)
+    return [*runs.values(), *_runs_of_bare_workloads(engine)]
+
+
+def _submitted_again(engine: Simulator, pod: Pod) -> Pod:
+    pod, kueue = engine.lifecycle.victims.replacement(pod), engine.api_server.kueue
+    if kueue is None or not kueue.manages(pod):
+        return pod
+    workload = kueue.members.of_pod[pod.key][0]
+    pod = evolve(kueue.members.as_submitted(pod), scheduling_gates=())
+    return _in_workload(pod, workload.key, workload.local_queue)
+
+
+def _in_workload(pod: Pod, key: str, local_queue: str) -> Pod:
+    """A dump may lack the job that has Kueue's label, so the pod itself names its Workload and its queue."""
+    return evolve(pod, labels={**pod.labels, KUEUE_QUEUE: local_queue}, annotations={**pod.annotations, JOB: key})
+
+
+def _without_status(group: Group) -> Group:
+    group = evolve(group, conditions=())
+    return evolve(group, phase=PENDING) if isinstance(group, PodGroup) and group.phase else group
+
+
+def _runs_of_bare_workloads(engine: Simulator) -> Iterator[_Run]:
+    """Those of Kueue's Workloads of which a dump has neither the job nor the pods."""
+    kueue = engine.api_server.kueue
+    for workload in () if kueue is None else kueue.members.workloads.values():
+        specs = [] if workload.pod_keys() else [each.spec for each in workload.pod_sets for _ in range(each.declared)]
+        names = (f"{workload.key.rpartition('/')[2]}-{number}" for number in range(len(specs)))
+        pods = [
+            _in_workload(Pod(workload.namespace, name, f"Pod|{name}", spec), workload.key, workload.local_queue)
+            for name, spec in zip(names, specs, strict=True)
+        ]
+        if pods:
+            yield _Run([workload.name], pods, is_running=bool(workload.admitted_by))
+
+
+class _Emptied:
+    """A copy of the cluster with only the pods that belong to its nodes. It is made when it is first needed."""
+
+    def __init__(self, engine: Simulator) -> None:
+        self._original = engine
+
+    @cached_property
+    def _engine(self) -> Simulator:
+        engine = self._original.fork()
+        engine.core.tracer.on = False
+        engine.lifecycle.clock.switch_off()
+        _remove(engine, engine.api_server.objects())
+        suspended = engine.decoder.context.holds.suspended
+        for key in [key for key, by in suspended.items() if by is Suspension.IN_CLUSTER]:
+            del suspended[key]  # only the full cluster made Kueue keep the job suspended
+        for quota in list(Inspector(engine.core).resource_quotas.values()):
+            engine.api_server.put(evolve(quota, used_elsewhere={}))
+        if engine.api_server.kueue is not None:
+            engine.api_server.request(engine.api_server.kueue.forget_usage_elsewhere)
+        return engine
+
+    def obstacle(self, run: _Run) -> tuple[str, str] | None:
+        """The cause that keeps the run from starting, and its summary. None if it starts."""
+        engine, objects = self._engine, [*run.groups, *run.pods]
+        engine.apply(*objects)
+        engine.run()
+        obstacle: tuple[str, str] | None = None
+        if not all(_is_bound(engine, pod) for pod in run.pods):
+            cluster = Cluster(engine)
+            jobs = (job for job in cluster.jobs.by_name.values() if job.pods and not belongs_to_node(job.pods[0]))
+            if (waiting := next((job for job in jobs if not _has_started(cluster, job)), None)) is not None:
+                finding = diagnose(cluster, cluster.jobs.goal(waiting))
+                obstacle = finding.cause or "unknown", finding.summary
+        _remove(engine, objects)
+        return obstacle
+
+
+def _remove(engine: Simulator, objects: Sequence[ClusterObject]) -> None:
+    """Remove the jobs' pods and groups among ``objects``, and all of Kueue's Workloads."""
+    api = engine.api_server
+    current = [known for obj in objects if (known := api.admission.known(obj)) is not None]
+    pods = [obj for obj in current if isinstance(obj, Pod) and not belongs_to_node(obj)]
+    api.request(partial(_remove_now, engine, pods, [obj for obj in current if isinstance(obj, Group)]))
+
+
+def _remove_now(engine: Simulator, pods: Sequence[Pod], groups: Sequence[Group]) -> None:
+    if engine.api_server.kueue is not None:
+        engine.api_server.kueue.forget_workloads()
+    for obj in (*pods, *groups):
+        engine.api_server.remove(obj)
+
+
+def _is_bound(engine: Simulator, pod: Pod) -> bool:
+    current = engine.core.pod(pod.key)
+    return current is not None and bool(current.node_name)
+
+
+def _has_started(cluster: Cluster, job: Job) -> bool:
+    """A job without a group has started if its bound pods can work, as the others then follow in time."""
+    jobs = cluster.jobs
+    has_minimum = job.root is None or jobs.started(job.root)
+    return has_minimum and any(map(jobs.is_bound, job.pods)) and not jobs.is_stalled(job)
