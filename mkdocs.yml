@@ -39,6 +39,7 @@ nav:
   - docs/guides/why.md
   - docs/guides/replay.md
   - docs/guides/history.md
+  - docs/guides/judge-a-change.md
   - docs/guides/compare.md
   - docs/guides/studies.md
   - docs/guides/cluster.md

@@ -1,6 +1,9 @@
 """The tutorial, the README and the first example of each page print what they show."""
 
 import re
+import shutil
+import subprocess
+import sys
 
 import pytest
 
@@ -49,6 +52,17 @@ def test_the_transcripts_of_a_page(page, tmp_path, monkeypatch):
     assert steps
     for step in steps:
         assert_shown(*step)
+
+
+@pytest.mark.slow
+def test_the_guide_from_kubectl_to_a_check(tmp_path, monkeypatch):
+    shutil.copytree(ROOT / "examples/quota-change", tmp_path, dirs_exist_ok=True)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "week.json").write_bytes(subprocess.check_output([sys.executable, "week.py"]))
+    steps = list(follow("docs/guides/judge-a-change.md"))
+    for step in steps:
+        assert_shown(*step)
+    assert [result.exit_code for _, _, result in steps] == [0, 1, 0]
 
 
 def test_the_fork_and_the_checkpoint_of_their_page(tmp_path, monkeypatch):

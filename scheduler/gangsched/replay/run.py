@@ -57,6 +57,7 @@ from gangsched.traces.tables.node_list import files_in
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import Variation
 from gangsched.traces.times import seconds
+from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -136,6 +137,7 @@ def replay_trace(
     complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=options.note)
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
+    options = _with_listed_queues(options, source, engine, complaints.tell)
     present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
     present = studies.leave_placement_to_kueue(source, engine, present, complaints.tell)
     if (config := studies.config_for_topology(source, engine)) is not None:
@@ -188,6 +190,24 @@ def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
     return source
 
 
+def _has_queues(options: ReplayOptions) -> bool:
+    """``queues=[]`` only asks for the shares, so it does not replace the trace's own queues."""
+    return options.queues is not None and options.queues != []
+
+
+def _with_listed_queues(options: ReplayOptions, source: EventSource, engine: Engine, tell: Tell) -> ReplayOptions:
+    """Under Kueue, the queues in a list of Workloads are the default of ``queues``."""
+    if not isinstance(source, WorkloadList):
+        return options
+    if not engine.config.queues_in_kueue:
+        tell(as_advice("Kueue's quotas and topology requests apply only under --policy kueue"))
+    elif source.has_cluster_queues and not _has_queues(options):
+        return evolve(options, queues=source.kueue_objects)
+    elif not _has_queues(options):
+        tell(as_warning("the list has no ClusterQueue, so its queues share the nodes equally; give --queues"))
+    return options
+
+
 def _takes_job_level(options: ReplayOptions, engine: Engine, table: TableTrace, present: list[Node | Queue]) -> bool:
     if options.full_engine:
         return False
@@ -232,8 +252,6 @@ def _play_events(
     log: OutcomeLog | None,
     notes: Notes,
 ) -> Replay:
-    # `queues=[]` only asks for the shares, so it does not replace the trace's own queues.
-    takes_kueue_objects = options.queues is None or options.queues == []
     may_have_own_queues = engine.config.queues_in_kueue and not isinstance(source, TableTrace)
     series = ShareSeries(engine) if may_have_own_queues or _measures_shares(options, engine) else None
 
@@ -263,7 +281,7 @@ def _play_events(
         declare_queues=series is not None and isinstance(source, TableTrace),
         failures=studies.failures_of(options, source, present),
         host_options=evolve(studies.host_options(options), routing=routing),
-        takes_kueue_objects=takes_kueue_objects,
+        takes_kueue_objects=not _has_queues(options),
     )
     if _has_acting_hook(options):
         engine.core.retries.try_every_pod(always=True)

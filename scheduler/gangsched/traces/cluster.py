@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from gangsched.documents.errors import found
+from gangsched.documents.errors import found, invalid
 from gangsched.manifests import Decoder
 from gangsched.notes import Tell
 from gangsched.traces.events import EventSource
@@ -16,9 +16,20 @@ from gangsched_framework.objects import Node, Queue
 
 
 def cluster_nodes(given: Any, source: EventSource, tell: Tell) -> list[Node]:
-    """The nodes of paths, shapes, rows, manifests or objects; for None, the trace's default. Raises InputError."""
+    """A table's own nodes and the given ones. If there are neither, its default. Raises InputError."""
+    if not isinstance(source, TableTrace):
+        return [] if given is None else _given_nodes(given, source, tell)
+    own = source.own_nodes()
     if given is None:
-        return source.default_nodes() if isinstance(source, TableTrace) else []
+        return own or source.default_nodes()
+    added = _given_nodes(given, source, tell)
+    if twice := {node.name for node in own}.intersection(node.name for node in added):
+        raise invalid(f"the trace has the node {min(twice)} already; give only the nodes to add", "--nodes")
+    return [*own, *added]
+
+
+def _given_nodes(given: Any, source: EventSource, tell: Tell) -> list[Node]:
+    """The nodes of paths, shapes, rows, manifests or objects."""
     limit_pods = not isinstance(source, TableTrace) or source.limits_pods
     if isinstance(given, Iterator):
         given = list(given)

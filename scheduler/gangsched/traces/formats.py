@@ -12,11 +12,13 @@ from itertools import chain, islice
 from attrs import evolve
 
 from gangsched.documents.errors import found, invalid, not_one_of, printable
+from gangsched.manifests.json_documents import opens_with_items
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
-from gangsched.traces.job_list import JobList, is_job_list
+from gangsched.traces.job_list import JobList, has_pods_of_jobs, is_job_list
+from gangsched.traces.list_text import ListText
 from gangsched.traces.native import NativeTrace
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables import batsim, json_records, parquet, philly_log, sacct_json, swf
@@ -26,6 +28,8 @@ from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
 from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.workload_list import FORMAT as WORKLOADS
+from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import InputError
 
 Format = str
@@ -60,8 +64,15 @@ def open_trace(
         digest = partial(parquet.sha256, complaints.path)
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints)
-    if known is None and not given and is_job_list(text):
-        return JobList(text, kinds)
+    if _is_list(text, known, given):
+        return _open_list(ListText(text), known, given, pod_per_gpu, kinds)
+    return _open_text(text, known, given, pod_per_gpu, kinds)
+
+
+def _open_text(
+    text: TraceText, known: Format | None, given: Mapping[str, str], pod_per_gpu: bool, kinds: WorkloadKinds
+) -> EventSource:
+    complaints = text.complaints
     if known not in ("native", "swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
         table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
@@ -78,6 +89,33 @@ def open_trace(
         return NativeTrace(text, kinds)
     table, layout = _table(text, known, given)
     return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
+
+
+def _is_list(text: TraceText, known: Format | None, given: Mapping[str, str]) -> bool:
+    """``--columns`` suggests a table, which may have keys such as ``items`` too. Then only a sure sign counts."""
+    if known is not None:
+        return known == WORKLOADS
+    return is_job_list(text) and (not given or opens_with_items(text.head(10)))
+
+
+def _open_list(
+    text: ListText, known: Format | None, given: Mapping[str, str], pod_per_gpu: bool, kinds: WorkloadKinds
+) -> EventSource:
+    """A list from kubectl is replayed by its pods if it has those of jobs, and otherwise by Kueue's Workloads."""
+    has_workloads = "podSets" in text.content
+    try:
+        by_pods = known is None and (not has_workloads or has_pods_of_jobs(text))
+    except InputError as problem:
+        raise text.complaints.at(0, problem) from None
+    if not by_pods:
+        if pod_per_gpu:
+            raise invalid("a Workload states its pods; leave this option out", "--pod-per-gpu")
+        return WorkloadList(text, given)
+    if given:
+        raise invalid("applies to job tables only; leave it out for a list of Jobs", "--columns")
+    if has_workloads:
+        text.complaints.tell(f"{text.complaints.name}: read by its pods; --format {WORKLOADS} takes its Workloads")
+    return JobList(text, kinds)
 
 
 def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> tuple[Table, Layout]:

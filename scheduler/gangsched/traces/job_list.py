@@ -10,13 +10,11 @@ from typing import Any, NamedTuple
 
 from attrs import evolve
 
-from gangsched.documents import strict_yaml
 from gangsched.documents.errors import found, not_one_of
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.json_documents import JsonReader, opens_with_items
-from gangsched.manifests.lists import flattened, list_item
+from gangsched.manifests.json_documents import opens_with_items
 from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, RECORDED_WAIT
 from gangsched.manifests.server import final_status
 from gangsched.manifests.times import epoch_nanoseconds
@@ -36,6 +34,7 @@ from gangsched.traces.history import (
     interruption_of,
     with_submission,
 )
+from gangsched.traces.list_text import ListText
 from gangsched.traces.listed_workloads import ListedWorkloads, is_kueues_workload
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
@@ -51,6 +50,7 @@ _BEGINNINGS = ("{", "#", "---", "apiVersion:", "items:", "kind:", "metadata:")
 _ITEMS = re.compile(r'^items:|"items"\s*:\s*\[', re.MULTILINE)
 _API_VERSION = re.compile(r'^[- ]*apiVersion:|"apiVersion"\s*:', re.MULTILINE)
 _KIND_LIST = re.compile(r'^kind: List$|"kind"\s*:\s*"List"', re.MULTILINE)
+_KIND_POD = re.compile(r"""kind["']?\s*:\s*["']?Pod(List)?\b""")
 _SHORTEST_RUN = SECOND // 2
 """The duration of a pod that seems to end as it starts, because times in a list are whole seconds."""
 _CANNOT_SHOW = (
@@ -72,6 +72,13 @@ def is_job_list(text: TraceText) -> bool:
     )
 
 
+def has_pods_of_jobs(text: ListText) -> bool:
+    """Whether the list can be replayed by its pods. Raises InputError."""
+    if not _KIND_POD.search(text.content):
+        return False
+    return any(each.get("kind") == "Pod" and not _is_service(each) for each in text.streamed())
+
+
 class _Step(NamedTuple):
     """One event, as a recording of the cluster would have it. ``time`` is nanoseconds since 1970."""
 
@@ -83,14 +90,14 @@ class _Step(NamedTuple):
 class JobList:
     """Implements ``EventSource``. Time 0 is the creation of the first job."""
 
-    def __init__(self, text: TraceText, kinds: WorkloadKinds = BUILT_IN) -> None:
-        self._text, self._complaints, self._kinds = text, text.complaints, kinds
+    def __init__(self, text: ListText, kinds: WorkloadKinds = BUILT_IN) -> None:
+        self._sha256, self._complaints, self._kinds = text.sha256, text.complaints, kinds
         self.variation = Variation()
         try:
-            self._take(list(_manifests(text)))
+            self._take(list(text.manifests()))
             work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(pod)]
             if not work:
-                expected = "the output of kubectl get jobs,pods -A -o json; give a list of nodes to --nodes"
+                expected = "the output of kubectl get jobs,pods or workloads; give a list of nodes to --nodes"
                 raise found("a Kubernetes List without any pod of a job", expected)
         except InputError as problem:
             raise self._complaints.at(0, problem) from None
@@ -118,7 +125,7 @@ class JobList:
         return submissions(self._manifests, arrival_of)
 
     def sha256(self) -> str:
-        return self._text.sha256()
+        return self._sha256()
 
     def events(self) -> Iterator[TraceEvent]:
         context, tell = self.decoder.context, self._complaints.tell
@@ -230,23 +237,6 @@ def _without_recorded_wait(event: TraceEvent) -> TraceEvent:
         return event
     annotations = {key: text for key, text in event.obj.annotations.items() if key != RECORDED_WAIT}
     return evolve(event, obj=evolve(event.obj, annotations=annotations))
-
-
-def _manifests(text: TraceText) -> Iterator[Raw]:
-    lines: list[str] = []
-    for number, line in text.table_lines():
-        lines += [""] * (number - 1 - len(lines))  # blank lines count, so that an error names the right one
-        lines.append(line)
-    content, name = "\n".join(lines), text.complaints.name
-    if content.lstrip().startswith("{"):
-        pieces = JsonReader(content, name, lambda *_: None).pieces()
-        documents = [p.content if p.item is None else list_item(p.header, p.item, p.content) for p in pieces]
-    else:
-        documents = strict_yaml.parse(content, name, lambda *_: None)
-    for document in filter(None, documents):
-        if not isinstance(document, dict):
-            raise found("a document that is no object", "a List of Kubernetes objects")
-        yield from (manifest for _, manifest in flattened(document))
 
 
 def _as_submitted(pod: Raw, observed: dict[str, str], *, keeps_node: bool) -> Raw:

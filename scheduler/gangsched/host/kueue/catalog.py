@@ -126,6 +126,8 @@ class Catalog:
         With ``by_name``, the name may also mean a LocalQueue of another namespace, or a ClusterQueue. The jobs of a
         table need that, since they have no namespace of their own.
         """
+        if by_name and (namespace, own := name.removeprefix(f"{namespace}/")) in self.local_queues:
+            name = own  # a list of Workloads writes NAMESPACE/NAME if several namespaces use the name
         namespaces = self._namespaces_of.get(name, ())
         if by_name and namespace not in namespaces:
             namespace = min(namespaces, default=namespace)

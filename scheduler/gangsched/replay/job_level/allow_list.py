@@ -119,6 +119,8 @@ def _of_jobs(trace: TableTrace) -> Iterator[str]:
     if trace.topology.labels:
         yield "a job with a topology"
     sizes = list({id(job.size): job.size for job in jobs}.values())
+    if any(size.spec is not None for size in sizes):
+        yield "the pod templates of Workloads"
     yield from (f"the column {name}" for name in (*_unknown_fields("job", jobs), *_unknown_fields("size", sizes)))
     for size in sizes:
         if size.minimum and (gang := trace.gang_of(size)).minimum < len(gang.specs):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from attrs import define, frozen
 
 from gangsched.traces.times import DAY
+from gangsched_framework.objects import PodSpec
 
 MOST_GPUS = MOST_PODS = 65_536
 
@@ -21,7 +22,8 @@ class Size:
     """The request of a whole job. ``pods`` and ``minimum`` are 0 if the table does not give them.
 
     ``gpu_milli`` is the thousandths of one GPU that each pod uses, or 0 for whole GPUs. With ``distinct_nodes``, each
-    pod needs its own node. ``queue`` is set only if each queue is restricted to its own nodes.
+    pod needs its own node. ``queue`` is set only if each queue is restricted to its own nodes. ``spec`` is that of
+    every pod, if the trace has pod templates.
     """
 
     gpus: int
@@ -34,6 +36,7 @@ class Size:
     partitions: tuple[str, ...] = ()
     distinct_nodes: bool = False
     queue: str = ""
+    spec: PodSpec | None = None
 
 
 @define(weakref_slot=False)

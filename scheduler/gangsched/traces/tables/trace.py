@@ -117,6 +117,10 @@ class TableTrace:
     def sha256(self) -> str:
         return self._sha256()
 
+    def own_nodes(self) -> list[Node]:
+        """The nodes that the trace brings itself. Raises InputError."""
+        return []
+
     def default_nodes(self) -> list[Node]:
         """The nodes for a replay that was given none."""
         self._on_default_nodes = True
@@ -142,8 +146,7 @@ class TableTrace:
         if self._jobs is None:
             if not self.decoder.groups:
                 self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
-            rows = self.reader.read(self.pools)
-            self._set_partition_limits(rows)
+            rows = self._read_rows()
             joined = join_roles(rows, self.extra_columns, self._complaints.tell)
             self.has_roles = len(joined) < len(rows)
             jobs = self.variation.apply(joined)
@@ -157,6 +160,11 @@ class TableTrace:
             self._jobs = [job for job in jobs if self._splits(job, doubtful)] if doubtful else jobs
             self.sizes = sizes if len(self._jobs) == len(jobs) else self._count_sizes(self._jobs)
         return self._jobs
+
+    def _read_rows(self) -> list[Job]:
+        rows = self.reader.read(self.pools)
+        self._set_partition_limits(rows)
+        return rows
 
     def _count_sizes(self, jobs: Sequence[Job]) -> Counter[Size]:
         rows = [row for job in jobs for row in roles_of(job).values()] if self.has_roles else jobs
@@ -216,6 +224,8 @@ class TableTrace:
         return 0 < sum(self.pools.of(size).capacities.values()) < (size.minimum or size.pods)
 
     def _gang_of(self, size: Size) -> Gang:
+        if size.spec is not None:
+            return Gang((size.spec,) * size.pods, size.minimum or size.pods, None, one_per_node=False)
         return gang_of(
             size,
             self.pools.of(size),

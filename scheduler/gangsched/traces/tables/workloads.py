@@ -1,0 +1,257 @@
+"""Reads Kueue's Workloads, of the APIs v1beta2 and v1beta1, as what was submitted and when it ran."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from sys import intern
+from typing import NamedTuple
+
+from gangsched.documents.errors import describe, found, missing, printable
+from gangsched.manifests import Decoder
+from gangsched.manifests.facts import dig, items_at, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.kueue.objects import amount_in
+from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.kueue.topology import ANNOTATIONS, MODE_KEYS
+from gangsched.manifests.times import epoch_nanoseconds
+from gangsched.traces.tables.jobs import MOST_PODS
+from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import Pod, PodSpec
+
+_OF_POD = ("nodeSelector", "tolerations", "overhead", "resources", "hostNetwork")
+_OF_CONTAINER = ("resources", "ports", "restartPolicy")
+"""The fields of a template that a replay obeys. Without the others, most Workloads share a few specs."""
+_NOT_MODELLED_IN_POD = ("topologySpreadConstraints", "resourceClaims", "runtimeClassName")
+
+_USUAL_START, _LONG_START = 10 * SECOND, 600 * SECOND
+
+_SLOW_START = (
+    "Workloads whose pods were ready long after admission, so that their duration may include a wait for nodes: {:,}"
+)
+_READMITTED = "Workloads that were evicted count only with their last run, and waited until it began: {:,}"
+_OTHER_USAGE = (
+    "Workloads that used other quota than their templates request, as with a LimitRange or a transformation: {:,}; "
+    "the templates count"
+)
+
+
+class PodSet(NamedTuple):
+    """``minimum`` is 0 unless it allows a partial admission. ``topology`` has the annotations that ask for a place."""
+
+    name: str
+    pods: int
+    minimum: int
+    admitted: int
+    spec: PodSpec
+    topology: Mapping[str, str]
+
+
+class Workload(NamedTuple):
+    """Times are nanoseconds since 1970. ``admitted`` is the last admission, and None if that does not hold any more."""
+
+    namespace: str
+    name: str
+    owner: str
+    queue: str
+    priority: int
+    pods_preempt: bool
+    """False if the priority is only Kueue's, from a WorkloadPriorityClass."""
+    time_limit: int
+    """In seconds, or 0."""
+    pod_sets: tuple[PodSet, ...]
+    created: int
+    admitted: int | None
+    finished: int | None
+    last_change: int
+    state: str
+    has_run: bool
+    """Whether it ran before an eviction."""
+    doubts: tuple[str, ...]
+    """Its warnings, each with a place for a count."""
+
+
+def is_variant(manifest: Raw) -> bool:
+    """Whether concurrent admission has made this copy of another Workload, to try one flavor."""
+    return any(each.get("kind") == "Workload" for each in items_at(manifest, "metadata", "ownerReferences"))
+
+
+class WorkloadReader:
+    """Pod sets whose templates schedule alike share one spec."""
+
+    def __init__(self, decoder: Decoder) -> None:
+        self._decoder = decoder
+        self._specs: dict[str, PodSpec] = {}
+
+    def read(self, manifest: Raw) -> Workload:
+        """Raises InputError."""
+        namespace, name = text_at(manifest, "metadata", "namespace") or "default", text_at(manifest, "metadata", "name")
+        try:
+            if manifest.get("kind") != "Workload" or not is_of_kueue(manifest):
+                written = printable(f"{manifest.get('apiVersion')} {manifest.get('kind')}")
+                raise found(f'podSets in a "{written}"', "a Workload of kueue.x-k8s.io/v1beta2 or v1beta1")
+            if not name:
+                raise missing("name", "the Workload's name").under("metadata")
+            return self._workload(manifest, intern(namespace), name)
+        except InputError as problem:
+            problem.label = f"Workload/{namespace}/{name}"
+            raise
+
+    def _workload(self, manifest: Raw, namespace: str, name: str) -> Workload:
+        created = _time(manifest, "metadata", "creationTimestamp")
+        conditions = _conditions(manifest)
+        holding = {kind: each.since for kind, each in conditions.items() if each.holds}
+        admitted, finished = holding.get("Admitted"), holding.get("Finished")
+        last_change = max([created, *(each.since for each in conditions.values())])
+        has_run = "Evicted" in conditions
+        raw_sets = items_at(manifest, "spec", "podSets")
+        pod_sets = self._pod_sets(manifest)
+        doubts = [*_not_modelled(manifest), *([_READMITTED] if has_run else [])]
+        if admitted is not None and _started_slowly(conditions.get("PodsReady"), admitted, finished):
+            doubts.append(_SLOW_START)
+        if _uses_other_quota(manifest, pod_sets):
+            doubts.append(_OTHER_USAGE)
+        owner = next(iter(items_at(manifest, "metadata", "ownerReferences")), None)
+        return Workload(
+            namespace=namespace,
+            name=name,
+            owner="" if owner is None else f"{text_at(owner, 'kind')}/{text_at(owner, 'name')}",
+            queue=intern(text_at(manifest, "spec", "queueName")),
+            priority=_whole(manifest, "spec", "priority", least=-(2**31)) or 0,
+            pods_preempt=any(dig(each, "template", "spec", "priorityClassName") for each in raw_sets),
+            time_limit=_whole(manifest, "spec", "maximumExecutionTimeSeconds") or 0,
+            pod_sets=pod_sets,
+            created=created,
+            admitted=admitted,
+            finished=finished,
+            last_change=last_change,
+            state="Running" if finished is None else intern(conditions["Finished"].reason),
+            has_run=has_run,
+            doubts=tuple(dict.fromkeys(doubts)),
+        )
+
+    def _pod_sets(self, manifest: Raw) -> tuple[PodSet, ...]:
+        """Those that have pods. A Ray worker group, for one, may have none."""
+        raw_sets = items_at(manifest, "spec", "podSets")
+        if not raw_sets:
+            raise missing("podSets", "a list of pod sets").under("spec")
+        assignments, pod_sets = _assignments(manifest), []
+        for index, raw in enumerate(raw_sets):
+            name = intern(text_at(raw, "name") or "main")
+            try:
+                count = _whole(raw, "count", most=MOST_PODS)
+                count = 1 if count is None else count
+                minimum = _whole(raw, "minCount", most=count) or 0
+                spec = self._spec(dig(raw, "template", "spec"))
+            except InputError as problem:
+                raise problem.under("spec", "podSets", index) from None
+            admitted = dig(assignments.get(name), "count")
+            admitted = admitted if isinstance(admitted, int) and 0 < admitted < count else count
+            if count:
+                pod_sets.append(PodSet(name, count, minimum, admitted, spec, _topology(raw)))
+        return tuple(pod_sets)
+
+    def _spec(self, raw: object) -> PodSpec:
+        if not items_at(raw, "containers"):
+            raise missing("containers", "a list of containers").under("template", "spec")
+        kept = {name: dig(raw, name) for name in _OF_POD if dig(raw, name)}
+        if affinity := dig(raw, "affinity", "nodeAffinity"):
+            kept["affinity"] = {"nodeAffinity": affinity}
+        for field in ("containers", "initContainers"):
+            kept[field] = [
+                {"name": f"{field.lower()}-{at}", **{name: each[name] for name in _OF_CONTAINER if name in each}}
+                for at, each in enumerate(items_at(raw, field))
+            ]
+        key = json.dumps(kept)
+        if key not in self._specs:
+            template = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec": kept}
+            try:
+                (pod,) = self._decoder.decode(template)
+            except InputError as problem:
+                raise problem.under("template") from None
+            assert isinstance(pod, Pod)
+            self._specs[key] = pod.spec
+        return self._specs[key]
+
+
+def _topology(pod_set: Raw) -> Mapping[str, str]:
+    """Kueue derives ``topologyRequest`` from these annotations. A prebuilt Workload may have only the request."""
+    written = {key: text_at(pod_set, "template", "metadata", "annotations", key) for key in ANNOTATIONS}
+    if not any(written.values()):
+        written = {key: text_at(pod_set, "topologyRequest", mode) for mode, key in MODE_KEYS.items()}
+    return {key: text for key, text in written.items() if text}
+
+
+class _Condition(NamedTuple):
+    holds: bool
+    since: int
+    reason: str
+
+
+def _conditions(manifest: Raw) -> dict[str, _Condition]:
+    conditions = {}
+    for index, raw in enumerate(items_at(manifest, "status", "conditions")):
+        try:
+            since = _time(raw, "lastTransitionTime")
+        except InputError as problem:
+            raise problem.under("status", "conditions", index) from None
+        holds = raw.get("status") in ("True", True)  # YAML reads True without quotes as a boolean
+        conditions[text_at(raw, "type")] = _Condition(holds, since, text_at(raw, "reason"))
+    return conditions
+
+
+def _started_slowly(ready: _Condition | None, admitted: int, finished: int | None) -> bool:
+    """Whether the pods never got ready, or took ten minutes, or over ten seconds and a tenth of the run."""
+    if ready is None or ready.reason in ("WaitForRecovery", "Recovered"):  # these hide the time of the start
+        return False
+    if not ready.holds:
+        return finished is None or finished - admitted > _USUAL_START
+    start = ready.since - admitted
+    return start > _LONG_START or (finished is not None and start > max(_USUAL_START, (finished - admitted) // 10))
+
+
+def _assignments(manifest: Raw) -> dict[str, Raw]:
+    return {text_at(each, "name"): each for each in items_at(manifest, "status", "admission", "podSetAssignments")}
+
+
+def _uses_other_quota(manifest: Raw, pod_sets: tuple[PodSet, ...]) -> bool:
+    assignments = _assignments(manifest)
+    for pod_set in pod_sets:
+        usage, requested = dig(assignments.get(pod_set.name), "resourceUsage"), pod_set.spec.requests.requested
+        for resource, quantity in usage.items() if isinstance(usage, Mapping) else ():
+            try:
+                used = amount_in(resource, quantity)
+            except InputError as problem:
+                raise problem.under("status", "admission", "podSetAssignments", "resourceUsage", resource) from None
+            if resource != "pods" and used != requested.get(resource) * pod_set.admitted:
+                return True
+    return False
+
+
+def _not_modelled(manifest: Raw) -> Iterator[str]:
+    """A warning for each thing that the Workload asks for, and that a table cannot say."""
+    raw_sets = items_at(manifest, "spec", "podSets")
+    fields = [name for name in ("admissionChecks", "clusterName") if dig(manifest, "status", name)]
+    for raw in raw_sets:
+        spec = dig(raw, "template", "spec")
+        fields += [name for name in _NOT_MODELLED_IN_POD if dig(spec, name)]
+        fields += [name for name in ("podAffinity", "podAntiAffinity") if dig(spec, "affinity", name)]
+    return (intern(f"{name} is not modelled in a list of Workloads; those that have it: {{:,}}") for name in fields)
+
+
+def _time(holder: Raw, *path: str) -> int:
+    text = text_at(holder, *path)
+    try:
+        if not text:
+            raise found("no time", "the time that a cluster writes; list the Workloads with kubectl get")
+        return epoch_nanoseconds(text)
+    except InputError as problem:
+        raise problem.under(*path) from None
+
+
+def _whole(holder: Raw, *path: str, least: int = 0, most: int = 2**31 - 1) -> int | None:
+    value = dig(holder, *path)
+    if value is not None and (type(value) is not int or not least <= value <= most):
+        raise found(describe(value), f"a whole number from {least:,} to {most:,}", *path)
+    return value
