@@ -1,9 +1,9 @@
 """What a replay without gangs costs, on the slice of the README's comparison. Each figure is a median of CPU times.
 
-    python benchmarks/replay_gangs.py [--rounds 3] [--chart docs/waiting.svg] [--plain-pods]
+    python benchmarks/replay_gangs.py [--rounds 3] [--plain-pods]
 
-The goals: ``--gangs none`` costs at most 4 times the replay with gangs, and the README's four runs at most twice
-what kube, volcano, drf and easy cost.
+The goals: ``--gangs none`` costs at most 4 times the replay with gangs, and the four runs of the study of gangs at most
+twice what kube, volcano, drf and easy cost.
 
 ``--plain-pods`` checks how near ``--gangs none`` is to pods without any PodGroup. It takes several minutes.
 """
@@ -23,14 +23,13 @@ from typing import NamedTuple
 from gangsched import Engine, compare
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
-from gangsched.experiments import charts
 from gangsched.experiments.run import Run
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Pod
 from gangsched_framework.testing import make_node, make_pod
 
 TRACE = Path(__file__).resolve().parents[1] / "examples" / "philly-10-days.csv.gz"
-OF_README = ("kube", "kube+gangs=none", "volcano", "kueue")
+OF_STUDY = ("kube", "kube+gangs=none", "volcano", "kueue")
 PRESETS = ("kube", "volcano", "drf", "easy")
 
 
@@ -94,26 +93,21 @@ class PlainPods:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--chart", type=Path, help="write the README's chart here")
     parser.add_argument("--plain-pods", action="store_true", help="also play the slice with plain pods")
     arguments = parser.parse_args()
 
-    cost, runs = {}, {}
-    for policy in dict.fromkeys((*OF_README, *PRESETS)):
+    cost = {}
+    for policy in dict.fromkeys((*OF_STUDY, *PRESETS)):
         rounds = [timed_run(policy) for _ in range(arguments.rounds)]
         cost[policy] = median(seconds for seconds, _ in rounds)
-        runs[policy] = rounds[0][1]
-        wait = runs[policy].summary["waiting_seconds"]["mean"]
+        wait = rounds[0][1].summary["waiting_seconds"]["mean"]
         print(f"{policy:16} {cost[policy]:6.2f} s   mean wait {wait / 60:.1f} min", flush=True)
     print(f"without gangs / with gangs: {cost['kube+gangs=none'] / cost['kube']:.2f}")
-    print(f"the README's runs / four presets: {sum(map(cost.get, OF_README)) / sum(map(cost.get, PRESETS)):.2f}")
+    print(f"the study's runs / four presets: {sum(map(cost.get, OF_STUDY)) / sum(map(cost.get, PRESETS)):.2f}")
     if arguments.plain_pods:
         plain = PlainPods()
         plain.run(until=3 * 24 * 3600 * SECOND)
         print(f"plain pods: {len(plain.waits)} jobs started, mean wait {mean(plain.waits) / SECOND / 60:.1f} min")
-    if arguments.chart:
-        chart = charts.svg(charts.waiting_cdf, [runs[policy] for policy in OF_README])
-        arguments.chart.write_text(chart, encoding="utf-8")
 
 
 if __name__ == "__main__":
