@@ -28,6 +28,7 @@ from gangsched.manifests.skipped import skip
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workload_api import TABLES, KnownWorkloads, check_workload
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError, path_text
@@ -295,7 +296,6 @@ class Decoder:
         self._context.label = f"{kind.scope.kind}/{meta.name}"
         if meta.annotations and kind.expand is None:
             warn_of_unread(self._context, kind.scope.kind, meta.annotations)
-        key = f"{kind.workload.name}/{meta.namespace}/{meta.name}" if kind.workload else ""
         objects: list[ClusterObject] = []
         if kind.read is not None:
             read = kind.read(self._context, manifest, meta)
@@ -303,23 +303,33 @@ class Decoder:
                 self._templates.forget()
             elif read is not None and (self._context.groups or not isinstance(read, PodGroup | CompositePodGroup)):
                 objects.append(read)
-        if kind.expand is not None and self._expands(kind, manifest, meta):
-            warn_of_marks(self._context, kind.scope.kind, meta.labels, meta.annotations)
-            earlier = self.expansions.earlier(key) if self.expansions else Earlier()
-            if earlier.workload and earlier.workload.uid:
-                meta = meta._replace(uid=earlier.workload.uid)
-            workload = Workload(self._context, self._pods, manifest, meta, now, earlier)
-            made = kind.expand(workload) if self.expansions is None else workload.expand_for_engine(kind.expand)
-            objects += earlier.with_dumped_groups(made)
-            # A TrainJob whose runtime is gone keeps its pods.
-            skipped = earlier.workload and key_of_manifest(manifest) in self._context.skipped_workloads
-            if self.expansions is not None and not skipped:
-                named = {**manifest, "metadata": {**manifest["metadata"], "name": meta.name}}
-                self.expansions.add(Expansion(key, meta.uid, named, tuple(objects)))
-        elif kind.expand is not None and self.expansions is not None:
-            self.expansions.dumped[key] = not wants_pods(manifest)
-        if meta.annotations and kind.expand is not None:
-            warn_of_unread(self._context, kind.scope.kind, not_handed_on(meta.annotations, objects))
+        if kind.workload is not None and kind.expand is not None:
+            objects = self._with_expansion(kind, kind.workload, manifest, meta, now, objects)
+            if meta.annotations:
+                warn_of_unread(self._context, kind.scope.kind, not_handed_on(meta.annotations, objects))
+        return objects
+
+    def _with_expansion(
+        self, kind: Kind, rules: WorkloadKind, manifest: Raw, meta: Metadata, now: int, own: list[ClusterObject]
+    ) -> list[ClusterObject]:
+        """The workload's ``own`` object, if it has one, and the pods and groups that no cluster has created for it."""
+        context, expansions, key = self._context, self.expansions, f"{rules.name}/{meta.namespace}/{meta.name}"
+        if not self._expands(kind, manifest, meta):
+            if expansions is not None:
+                expansions.dumped[key] = not wants_pods(manifest)
+            return own
+        warn_of_marks(context, kind.scope.kind, meta.labels, meta.annotations)
+        earlier = expansions.earlier(key) if expansions else Earlier()
+        if earlier.workload and earlier.workload.uid:
+            meta = meta._replace(uid=earlier.workload.uid)
+        workload = Workload(context, self._pods, manifest, meta, now, earlier)
+        made = rules.expand(workload) if expansions is None else workload.expand_for_engine(rules.expand)
+        objects = [*own, *earlier.with_dumped_groups(made)]
+        # A TrainJob whose runtime is gone keeps its pods.
+        skipped = earlier.workload and key_of_manifest(manifest) in context.skipped_workloads
+        if expansions is not None and not skipped:
+            named = {**manifest, "metadata": {**manifest["metadata"], "name": meta.name}}
+            expansions.add(Expansion(key, meta.uid, named, tuple(objects)))
         return objects
 
     def _to_delete(self, kind: Kind, manifest: Raw, expansions: Expansions) -> list[ClusterObject] | None:

@@ -197,19 +197,19 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         raise found(f"an API server's error ({printable(manifest.get('message'))})", "objects; repeat the request")
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in by_api.items() if (kind.group, other) == (group, name)]
-    # A known kind in an unknown API version is an error. These are skipped instead: Workloads, operators' jobs, device
-    # kinds, and dumped objects outside the core group.
-    if (
-        versions
-        and name != "Workload"
-        and (not context.from_server or not group)
-        and group not in ("resource.k8s.io", *(kind.group for kind in context.kinds if kind.skips_other_versions))
-    ):
+    if versions and not _skips_other_versions(context, group, name):
         raise found(describe(api), " or ".join(versions), "apiVersion")
     if group in _OTHERS and name not in _OTHERS[group] and not context.from_server:
         raise _unknown_kind(by_api, group, name)
     skip(context, manifest)
     return None
+
+
+def _skips_other_versions(context: Context, group: str, name: str) -> bool:
+    """Whether a known kind in an unknown API version is skipped. Otherwise it is an error."""
+    if name == "Workload" or group == "resource.k8s.io" or (context.from_server and group):
+        return True
+    return any(kind.group == group and kind.skips_other_versions for kind in context.kinds)
 
 
 def _unknown_kind(by_api: Mapping[tuple[str, str], Kind], group: str, name: str) -> Exception:

@@ -75,14 +75,8 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
     uid = raw.get("uid") or getattr(current, "uid", "")
     created, deleted = raw.get("creationTimestamp"), raw.get("deletionTimestamp")
     owners, generation = raw.get("ownerReferences"), raw.get("generation")
-    labels, owner = texts(raw, "labels"), None
-    if owners and (controller := next((each for each in owners if each.get("controller")), None)):
-        api, kind, owner_name = (controller.get(field) or "" for field in ("apiVersion", "kind", "name"))
-        labels.update(labels_from_owner(api, kind, owner_name))
-        # Prefix the API version if the kind only shares its name with a built-in selector owner, so that the two are
-        # not confused.
-        is_foreign = api != context.kinds.selector_owners.get(kind, api)
-        owner = f"{api}/{kind}" if is_foreign else kind, owner_name
+    labels = texts(raw, "labels")
+    owner = _controller(context, owners, labels) if owners else None
     return Metadata(
         namespace,
         name,
@@ -94,6 +88,19 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
         generation if generation else getattr(current, "generation", 1),
         owner,
     )
+
+
+def _controller(context: Context, owners: list[Raw], labels: dict[str, str]) -> tuple[str, str] | None:
+    """The kind and name of the controlling owner. If only a label tells its API group, this adds it to ``labels``."""
+    for owner in owners:
+        if owner.get("controller"):
+            api, kind, name = owner.get("apiVersion") or "", owner.get("kind") or "", owner.get("name") or ""
+            labels.update(labels_from_owner(api, kind, name))
+            # Prefix the API version if the kind only shares its name with a built-in selector owner, so that the two
+            # are not confused.
+            is_foreign = api != context.kinds.selector_owners.get(kind, api)
+            return f"{api}/{kind}" if is_foreign else kind, name
+    return None
 
 
 def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:

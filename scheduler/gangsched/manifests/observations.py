@@ -45,11 +45,7 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
     elif kind == "Node":
         _note_time(context, last_seen(manifest))
     elif api.startswith(KUEUE_API) and kind == "Workload":
-        spec = {name: dig(manifest, "spec", name) for name in ("queueName", "active", "priority")}
-        short, itself = {**_trimmed(manifest), "spec": spec}, {"kind": kind, "name": dig(manifest, "metadata", "name")}
-        for owner in items_at(manifest, "metadata", "ownerReferences") or [itself]:
-            job = key_of(text_at(owner, "kind"), text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
-            facts.keep(short, f"Workload/{job}")
+        _keep_kueues_workload(facts, manifest)
     elif _is_kept(api, kind, manifest) or not context.kinds.of_manifest(manifest).is_expanded:
         facts.keep(_trimmed(manifest))
     elif (api, kind) == (CRON_JOB_API, CRON_JOB) and is_from_server(manifest):
@@ -64,6 +60,18 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         context.holds.ordered[key] = None
     elif workload:
         context.holds.ordered.pop(key, None)
+
+
+def _keep_kueues_workload(facts: Facts, manifest: Raw) -> None:
+    """Keep it under the key of each owner, or under its own if it has none."""
+    spec = {name: dig(manifest, "spec", name) for name in ("queueName", "active", "priority")}
+    short, itself = (
+        {**_trimmed(manifest), "spec": spec},
+        {"kind": "Workload", "name": dig(manifest, "metadata", "name")},
+    )
+    for owner in items_at(manifest, "metadata", "ownerReferences") or [itself]:
+        job = key_of(text_at(owner, "kind"), text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
+        facts.keep(short, f"Workload/{job}")
 
 
 def last_seen(manifest: Raw) -> str:

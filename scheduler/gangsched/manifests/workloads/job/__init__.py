@@ -12,6 +12,7 @@ from gangsched.manifests.workloads.editing import Manifest, Operation, edit_sche
 from gangsched.manifests.workloads.job.failure import on_lost_pod
 from gangsched.manifests.workloads.job.pods import expand_job
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import ClusterObject, Group, Pod
@@ -25,10 +26,12 @@ class Job(WorkloadKind):
     kueue_quota = "per pod"
     has_partial_admission = True
     reads_min_member = True
-    on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_job(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     def pod_counts(self, manifest: Raw) -> PodCounts:
         has_failed_index = dig(manifest, "status", "failedIndexes")  # such an index never runs again

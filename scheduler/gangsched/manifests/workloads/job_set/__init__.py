@@ -11,6 +11,7 @@ from gangsched.manifests.workloads.editing import Manifest, edit_scheduling
 from gangsched.manifests.workloads.job_set.failure import on_lost_pod
 from gangsched.manifests.workloads.job_set.pods import expand_job_set
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
@@ -21,7 +22,6 @@ UID_LABEL = "jobset.sigs.k8s.io/jobset-uid"
 
 class JobSet(WorkloadKind):
     api, kind = "jobset.x-k8s.io/v1alpha2", "JobSet"
-    on_lost_pod = staticmethod(on_lost_pod)
     needs_all_pods = True
     role_label = "jobset.sigs.k8s.io/replicatedjob-name"
     child_kind = "Job"
@@ -30,6 +30,9 @@ class JobSet(WorkloadKind):
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_job_set(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     def parent_name(self, obj: Pod | Group, child: str) -> str:
         return obj.labels.get("jobset.sigs.k8s.io/jobset-name", "")

@@ -12,6 +12,7 @@ from gangsched.manifests.workloads.editing import Manifest, minimum_in, put
 from gangsched.manifests.workloads.kind import KueueQuota, Role, WorkloadKind
 from gangsched.manifests.workloads.kubeflow.failure import on_lost_pod, on_lost_pod_of_mpi_job
 from gangsched.manifests.workloads.kubeflow.pods import JOBS, expand_kubeflow_job
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.task_minimums import task_of
@@ -24,7 +25,6 @@ class KubeflowJob(WorkloadKind):
     """What these kinds share."""
 
     api = "kubeflow.org/v1"
-    on_lost_pod = staticmethod(on_lost_pod)
     skips_other_versions = True
     needs_all_pods = True
     role_label = "training.kubeflow.org/replica-type"
@@ -34,6 +34,9 @@ class KubeflowJob(WorkloadKind):
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_kubeflow_job(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     def pod_counts(self, manifest: Raw) -> PodCounts:
         roles = values_of(dig(manifest, "spec", JOBS[self.kind][0]))
@@ -90,7 +93,9 @@ class XGBoostJob(KubeflowJob):
 
 class MPIJob(KubeflowJob):
     api, kind, other_versions = "kubeflow.org/v2beta1", "MPIJob", ("v1",)
-    on_lost_pod = staticmethod(on_lost_pod_of_mpi_job)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod_of_mpi_job(loss)
 
     def is_ready_in_part(self, roles: Iterable[Role]) -> bool:
         return False

@@ -7,6 +7,7 @@ from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.leader_worker_set.failure import on_lost_pod
 from gangsched.manifests.workloads.leader_worker_set.pods import expand_leader_worker_set
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
@@ -21,10 +22,12 @@ class LeaderWorkerSet(WorkloadKind):
     child_kind = "StatefulSet"
     new_template = "rolls out"
     kueue_quota = "whole"
-    on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_leader_worker_set(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     def parent_name(self, obj: Pod | Group, child: str) -> str:
         return obj.labels.get("leaderworkerset.sigs.k8s.io/name", "")

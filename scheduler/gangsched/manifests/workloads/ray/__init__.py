@@ -9,6 +9,7 @@ from gangsched.manifests.facts import dig
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.editing import Manifest, put
 from gangsched.manifests.workloads.kind import Role, WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.ray.failure import on_lost_pod_of_cluster, on_lost_pod_of_job
 from gangsched.manifests.workloads.ray.pods import expand_ray
 from gangsched.manifests.workloads.workload import Workload
@@ -18,7 +19,6 @@ from gangsched_framework.objects import ClusterObject, Group, Pod
 class RayCluster(WorkloadKind):
     api, kind = "ray.io/v1", "RayCluster"
     other_versions = ("v1alpha1",)
-    on_lost_pod = staticmethod(on_lost_pod_of_cluster)
     skips_other_versions = True
     is_service = True
     role_label = "ray.io/group"
@@ -27,14 +27,19 @@ class RayCluster(WorkloadKind):
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_ray(workload)
 
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod_of_cluster(loss)
+
     def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
         put(manifest, ("metadata", "labels", "ray.io/priority-class-name"), patch.get("priorityClassName"))
 
 
 class RayJob(RayCluster):
     kind = "RayJob"
-    on_lost_pod = staticmethod(on_lost_pod_of_job)
     is_service = False
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod_of_job(loss)
 
     def is_stalled(self, bound: Sequence[Pod], *, has_gang: bool) -> bool:
         return all(pod.labels.get("ray.io/node-type") != "worker" for pod in bound)

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.workloads.editing import Manifest, PodPatch
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.spark.failure import on_lost_pod
 from gangsched.manifests.workloads.spark.pods import expand_spark
 from gangsched.manifests.workloads.workload import Workload
@@ -15,7 +16,6 @@ from gangsched_framework.objects import ClusterObject, Pod
 
 class SparkApplication(WorkloadKind):
     api, kind = "sparkoperator.k8s.io/v1beta2", "SparkApplication"
-    on_lost_pod = staticmethod(on_lost_pod)
     short_names = ("sparkapp",)
     skips_other_versions = True
     role_label = "spark-role"
@@ -24,6 +24,9 @@ class SparkApplication(WorkloadKind):
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_spark(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     def pod_specs(self, manifest: Manifest) -> Iterator[tuple[Manifest, str]]:
         """The driver and the executor also hold fields of a pod spec directly."""

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from gangsched.manifests.workloads.editing import Manifest, PodPatch
 from gangsched.manifests.workloads.job_set import JobSet
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.train_job.failure import on_lost_pod
 from gangsched.manifests.workloads.train_job.pods import expand_train_job
 from gangsched.manifests.workloads.workload import Workload
@@ -17,7 +18,6 @@ _MANAGER = "gangsched.dev/tolerations"
 
 class TrainJob(WorkloadKind):
     api, kind = "trainer.kubeflow.org/v1alpha1", "TrainJob"
-    on_lost_pod = staticmethod(on_lost_pod)
     skips_other_versions = True
     needs_all_pods = True
     role_label = JobSet.role_label
@@ -26,6 +26,9 @@ class TrainJob(WorkloadKind):
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_train_job(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     def edit_beside_templates(self, manifest: Manifest, patches: Sequence[PodPatch]) -> None:
         """Add tolerations as overrides of its runtime's template. Their field depends on the Trainer version."""

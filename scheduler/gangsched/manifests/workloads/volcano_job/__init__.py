@@ -12,6 +12,7 @@ from gangsched.manifests.workloads.counts import PodCounts, total
 from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch, minimum_in, put
 from gangsched.manifests.workloads.keys import VOLCANO_JOB
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.volcano_job.failure import on_lost_pod
 from gangsched.manifests.workloads.volcano_job.pods import expand_volcano_job
 from gangsched.manifests.workloads.workload import Workload
@@ -26,10 +27,12 @@ class VolcanoJob(WorkloadKind):
     short_names = ("vcjob", "vj", "volcanojobs")
     new_template = "is refused"
     refusal_note = "Volcano's controller may terminate a Job whose pods are refused, instead of letting it wait."
-    on_lost_pod = staticmethod(on_lost_pod)
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         return expand_volcano_job(workload)
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return on_lost_pod(loss)
 
     @property
     def name(self) -> str:
