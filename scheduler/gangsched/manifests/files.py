@@ -215,7 +215,8 @@ class _Reading:
             entries[index] = None  # each manifest is freed once its objects are there
             place, content = entry
             if isinstance(content, Pod):
-                decoded: list[ClusterObject] = [self.present.dated(content)]
+                self.present.date(content)
+                decoded: list[ClusterObject] = [content]
             else:
                 decoded = classes[index] if index in classes else self._decode(place, content)
                 links.add(content, decoded, place.source.name)

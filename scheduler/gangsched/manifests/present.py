@@ -14,7 +14,7 @@ from gangsched.manifests.observations import last_seen
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.times import SECOND, epoch_nanoseconds, rfc_3339
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import Condition, Pod, PodStatus
+from gangsched_framework.objects import Pod
 
 _EPOCH = "1970-01-01T00:00:00Z"
 _LAST = epoch_nanoseconds("9999-01-01T00:00:00Z")
@@ -33,6 +33,7 @@ class Present:
         self._sets_date = self._is_heeded and not self._facts.is_dump and self._facts.read_at is None
         self._second = now // SECOND * SECOND
         self._newest = 0  # in nanoseconds since 1970
+        self._newest_text = _EPOCH  # the newest of those in a server's form
         self._has_jobs = False
 
     def note(self, manifest: Raw) -> None:
@@ -45,18 +46,22 @@ class Present:
             if manifest.get("kind") == "Pod" and isinstance(status := manifest.get("status"), dict):
                 texts.append(status.get("startTime"))
                 texts += [each.get("lastTransitionTime") for each in items_at(status, "conditions")]
-        for text in texts:
-            if text and isinstance(text, str):
-                try:
-                    time = epoch_nanoseconds(text)
-                except InputError:
-                    continue  # decoding reports it
-                if self._newest < time < _LAST:
-                    self._newest = time
+        # Parsing a time is slow. Those that a server writes sort as text, so only the greatest needs it.
+        for text in sorted({text for text in texts if text and isinstance(text, str)}, reverse=True):
+            is_servers = len(text) == len(_EPOCH) and text[10] == "T" and text[-1] == "Z"
+            if is_servers and text <= self._newest_text:
+                continue
+            try:
+                time = epoch_nanoseconds(text)
+            except InputError:
+                continue  # decoding reports it
+            if self._newest < time < _LAST:
+                self._newest = time
+                self._newest_text = text if is_servers else self._newest_text
 
     @contextmanager
     def scanning(self) -> Iterator[None]:
-        """Call ``note`` for each manifest inside this block. Pass the pods that it decodes to ``dated`` afterwards."""
+        """Call ``note`` for each manifest inside this block. Pass the pods that it decodes to ``date`` afterwards."""
         context, defaults = self._context, self._context.defaults
         if self._sets_date:
             context.defaults = evolve(defaults, start=_EPOCH)
@@ -78,25 +83,19 @@ class Present:
         if facts.read_at is None or newest - start != known:
             facts.note_present(newest - start, self._now)
 
-    def dated(self, pod: Pod) -> Pod:
-        """A pod that was decoded before the date was known, with its times counted from that date."""
+    def date(self, pod: Pod) -> None:
+        """Count from the date the times of a pod that was decoded before the date was known.
+
+        Nobody else has the new pod yet, so this changes it in place. Copying every pod of a dump is slow.
+        """
         if not self._sets_date:
-            return pod
-        start, unset = epoch_nanoseconds(self._context.defaults.start), (0, self._second, self._now)
-
-        def moved(time: int) -> int:
-            return time if time in unset else time - start
-
-        # A dump may hold 100,000 pods, so this avoids ``evolve``, which is slow.
-        old = pod.status
-        conditions = tuple(
-            Condition(c.type, c.status, c.reason, c.message, moved(c.last_transition_time), c.observed_generation)
-            for c in old.conditions
-        )
-        started = old.start_time and moved(old.start_time)
-        copy = pod.with_status(PodStatus(old.phase, old.nominated_node_name, started, conditions, old.allocated))
-        object.__setattr__(copy, "creation_timestamp", moved(pod.creation_timestamp))
-        return evolve(copy, deletion_timestamp=moved(pod.deletion_timestamp)) if pod.deletion_timestamp else copy
+            return
+        start, unset = epoch_nanoseconds(self._context.defaults.start), (None, 0, self._second, self._now)
+        times: list[tuple[object, str]] = [(each, "last_transition_time") for each in pod.status.conditions]
+        times += (pod, "creation_timestamp"), (pod, "deletion_timestamp"), (pod.status, "start_time")
+        for holder, name in times:
+            if (time := getattr(holder, name)) not in unset:
+                object.__setattr__(holder, name, time - start)
 
 
 def _is_of_job(context: Context, manifest: Raw) -> bool:

@@ -23,7 +23,7 @@ def epoch_nanoseconds(text: str) -> int:
     match = _RFC_3339.fullmatch(text)
     if match is None:
         raise found(describe(text), "a time such as 2026-01-01T00:00:00Z")
-    year, month, day, hour, minute, second = (int(part) for part in match.groups()[:6])
+    year, month, day, hour, minute, second = map(int, match.group(1, 2, 3, 4, 5, 6))
     try:
         days = date(year, month, day).toordinal() - _EPOCH
     except ValueError:
@@ -32,7 +32,7 @@ def epoch_nanoseconds(text: str) -> int:
     if match[8]:
         offset = int(match[9]) * 3600 + int(match[10]) * 60
         seconds -= offset if match[8] == "+" else -offset
-    return seconds * SECOND + int((match[7] or "")[:9].ljust(9, "0"))
+    return seconds * SECOND + (int(match[7][:9].ljust(9, "0")) if match[7] else 0)
 
 
 def rfc_3339(nanoseconds: int) -> str:
