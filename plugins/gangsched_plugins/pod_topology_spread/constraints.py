@@ -112,12 +112,13 @@ def default_matcher(pod: Pod, owners: Iterable[SelectorOwner]) -> LabelMatcher:
 
 
 class OwnerIndex:
-    """The Services and controllers that may select a pod. It is rebuilt when the listers change."""
+    """The Services and controllers that may select a pod. It is rebuilt when one changes or goes."""
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
         self._version = (-1, 0)
         self._index: SelectorIndex[SelectorOwner] = SelectorIndex()
+        self._indexed: list[SelectorOwner] = []
 
     def candidates(self, pod: Pod) -> Iterable[SelectorOwner]:
         owners = self._handle.selector_owners
@@ -125,9 +126,12 @@ class OwnerIndex:
             return owners
         version = (self._handle.lister_version, len(owners))  # a test may add to a FakeHandle without a new version
         if version != self._version:
-            self._version, self._index = version, SelectorIndex()
-            for owner in owners:
+            current, known = list(owners), len(self._indexed)
+            if current[:known] != self._indexed:
+                self._index, known = SelectorIndex(), 0
+            for owner in current[known:]:
                 self._add(owner)
+            self._version, self._indexed = version, current
         return self._index.candidates(pod)
 
     def _add(self, owner: SelectorOwner) -> None:

@@ -138,7 +138,7 @@ class Admission:
     # --- what ends an obstacle ----------------------------------------------------------------------------------------
 
     def wake(self, key: str) -> None:
-        """Mark the pods that wait for this pod or group, so that ``release`` checks them again."""
+        """Mark the pods that wait for this pod, group or workload, so that ``release`` checks them again."""
         if key in self._waiting_for:
             self._to_judge.update(self._waiting_for.pop(key))
 
@@ -157,8 +157,8 @@ class Admission:
         self.retry_refused()
         if isinstance(obj, Pod | PodGroup):
             self.wake(obj.key)
-        elif isinstance(obj, SelectorOwner) and obj.kind == StatefulSet.kind:  # its podManagementPolicy may differ
-            self.retry_all()
+        elif isinstance(obj, SelectorOwner) and obj.kind == StatefulSet.kind and self._core.known(obj) is not None:
+            self.retry_all()  # its podManagementPolicy may differ
 
     def release(self) -> None:
         """Create the held pods that no longer have an obstacle, oldest first."""
@@ -174,7 +174,8 @@ class Admission:
                 rules.charge(pod)
                 self.create([pod])
             else:
-                self._waiting_for.setdefault(obstacle.waits_for, {})[key] = None
+                awaited = workload_key(pod) if self.is_suspended(pod) else obstacle.waits_for
+                self._waiting_for.setdefault(awaited, {})[key] = None
 
     def _explain_refusals(self) -> None:
         """If a quota or LimitRange explains why a dumped cluster refused a pod, drop the recorded refusal.

@@ -25,7 +25,11 @@ class Suspensions(Controller):
         self._api, self._context, self._suspended = api, context, api.workloads.suspended
         self._applied: dict[str, None] = {}
 
+    def workload_deleted(self, key: str) -> None:
+        self._api.admission.wake(key)  # a stored trace may keep its pods
+
     def workload_applied(self, key: str) -> None:
+        self._api.admission.wake(key)
         if key in self._suspended or self._is_to_be_suspended(key):
             self._applied[key] = None
 
