@@ -7,13 +7,15 @@ that an earlier release skipped is *optional*, and its faults are warnings.
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Sequence
+from itertools import accumulate
 
 from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.documents.errors import found, invalid
 from gangsched.host.observer import Observer
-from gangsched.manifests.facts import key_of_manifest
+from gangsched.host.owners import node_of_daemon
+from gangsched.manifests.facts import has_server_uid, key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.skipped import skip
@@ -44,9 +46,14 @@ class Client(Observer):
         """Whether a queue is created, with weight 1, when a pod or group first names it."""
         self.takes_kueue_objects = False
         self._optional: set[Identity] = set()  # the workloads' objects that 0.1.0 did not create
+        self._was_changed: dict[tuple[str, str], bool] = {}
+        """By a workload's namespace and name: whether the trace has updated it, or added it again."""
 
     def applied(self, obj: ClusterObject) -> None:
-        self.known[Identity.of(obj)] = obj
+        identity = Identity.of(obj)
+        if isinstance(obj, Pod) and identity not in self.known and node_of_daemon(obj):
+            self._optional.add(identity)
+        self.known[identity] = obj
 
     def deleted(self, obj: ClusterObject) -> None:
         if not self._is_down(obj):
@@ -80,6 +87,7 @@ class Client(Observer):
         if self.declares_queues:
             self._declare_queue(obj)
         self._api.put(obj)
+        self._optional.discard(identity)
 
     def _declare_queue(self, obj: ClusterObject) -> None:
         name = obj.annotations.get(QUEUE_NAME) if isinstance(obj, Pod | Group) else None
@@ -98,8 +106,10 @@ class Client(Observer):
         identity, new = event.identity, event.obj
         known = self.known.get(identity)
         if known is None:
-            raise _missing(event)
-        if new is None:
+            if not self._may_have_existed(identity):
+                raise _missing(event)
+            self._complaints.warn(event.line, _missing(event), "the event is skipped")
+        elif new is None:
             del self.known[identity]
             self._optional.discard(identity)
             if not self._is_down(known):
@@ -111,7 +121,15 @@ class Client(Observer):
             if not isinstance(new, Pod):
                 self._api.update(new if self._api.admission.known(new) else _with_uid_of(known, new))
             elif (current := self._api.admission.pod(new.key)) is not None:  # otherwise it has ended
-                self._api.update(self._in_same_group(event, current, new))
+                self._api.update(_in_same_workload(current, self._in_same_group(event, current, new)))
+
+    def _may_have_existed(self, identity: Identity) -> bool:
+        """Whether 0.3.0 may have had this pod or group. It had no controllers, so a changed workload had others."""
+        if identity in self._optional:
+            return True
+        stems = accumulate(identity.name.split("-"), lambda stem, part: f"{stem}-{part}")
+        is_owned = identity.kind in ("Pod", "PodGroup")
+        return is_owned and any(self._was_changed.get((identity.namespace, stem)) for stem in stems)
 
     def _in_same_group(self, event: TraceEvent, current: Pod, new: Pod) -> Pod:
         """A trace for 0.1.0 updates a workload's pod without the group that 0.1.0 did not create."""
@@ -167,6 +185,8 @@ class Client(Observer):
         return max(1, before - len(self.known))
 
     def _apply(self, event: TraceEvent, manifest: Manifest) -> int:
+        name = event.identity.namespace, event.identity.name
+        self._was_changed[name] = name in self._was_changed
         key = key_of_manifest(manifest.content)
         if key in self._api.workloads.suspended:  # a stored trace resumes a workload by adding it again
             event = evolve(event, verb="update")
@@ -233,6 +253,13 @@ def _check_annotations(identity: Identity, obj: ClusterObject) -> None:
         duration_of(identity, obj)
     elif isinstance(obj, Group):
         check_group(identity, obj)
+
+
+def _in_same_workload(current: Pod, new: Pod) -> Pod:
+    """A trace cannot write the ownerReferences of a pod that our controller made, so an update keeps them."""
+    if new.workload is None and current.workload is not None and not has_server_uid(current):
+        return evolve(new, workload=current.workload, owner=current.owner)
+    return new
 
 
 def _with_uid_of(known: ClusterObject, new: ClusterObject) -> ClusterObject:

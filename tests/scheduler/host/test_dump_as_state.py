@@ -44,6 +44,14 @@ def test_a_heartbeat_of_an_earlier_read_counts_as_the_present():
     assert created(engine, "old") == engine.cluster.pods["default/old"].status.start_time == -30 * MINUTE - 1
 
 
+@pytest.mark.parametrize("last", ["2026-03-02T09:10:00Z", "2026-03-02T08:10:00-01:00", "2026-03-02t09:10:00.0z"])
+def test_the_newest_time_is_found_in_any_form(last):
+    engine = Engine()
+    engine.apply(pod("old", at(5)), pod("last", last), pod("east", "2026-03-02T11:00:00+02:00"), pod("next", at(6)))
+    ages = [-1 - created(engine, name) for name in ("last", "next", "old", "east")]
+    assert ages == [0, 4 * MINUTE, 5 * MINUTE, 10 * MINUTE]
+
+
 def test_a_refused_dump_sets_no_date():
     engine = Engine()
     with pytest.raises(GangschedError):

@@ -1,11 +1,14 @@
 """A trace's workloads go through the API server, so their controllers act as in an ``Engine``."""
 
 import json
+from unittest.mock import patch
 
 import pytest
 
 from gangsched import GangschedError, replay_trace
+from gangsched.host.admission import Rules
 from gangsched_framework.testing import make_node, make_pod
+from gangsched_plugins.pod_topology_spread.constraints import OwnerIndex
 
 DURATION, GPU = "gangsched.dev/duration", "nvidia.com/gpu"
 KUEUE = "kueue.x-k8s.io/v1beta2"
@@ -87,6 +90,46 @@ def test_pods_that_the_trace_deletes_by_name_stay_until_then(replay):
         "default/web-1": 10,
         "default/web-2": 25,
     }
+
+
+def test_a_pod_that_the_trace_lists_replaces_that_of_a_daemon_set(replay):
+    daemons, notes = service("DaemonSet", 0), []
+    del daemons["spec"]["replicas"]
+    (name,) = (row["pod"].partition("/")[2] for row in replay((0, "add", daemons)).pods)
+    result = replay((0, "add", daemons), (10, "add", pod(name)), on_note=notes.append, quiet=False)
+    assert runs(result) == [(0, None, 10), (10, 110, None)]
+    assert any("this one replaces it" in note for note in notes)
+    with pytest.raises(GangschedError, match="already exists"):
+        replay((0, "add", daemons), (10, "add", pod(name)), (20, "add", pod(name)))
+
+
+def test_a_pod_that_is_updated_by_name_stays_in_its_workload(replay):
+    result = replay((0, "add", job(completions=2)), (10, "update", pod("train-00000")))
+    assert runs(result) == [(0, 100, None), (100, 200, None)]
+
+
+def test_a_missing_pod_only_warns_if_its_workload_was_changed(replay):
+    notes, deletion = [], (20, "delete", named("Pod", "train-00007"))
+    with pytest.raises(GangschedError, match="does not exist"):
+        replay((0, "add", job()), deletion)
+    replay((0, "add", job()), (10, "add", job()), deletion, on_note=notes.append, quiet=False)
+    assert any("t.jsonl:4" in note and "the event is skipped" in note for note in notes)
+
+
+@pytest.mark.parametrize(
+    ("workload", "counted"),
+    [
+        (job(suspend=True), (Rules, "obstacle")),
+        (service("StatefulSet", 2), (Rules, "obstacle")),
+        (service("StatefulSet", 1), (OwnerIndex, "_add")),
+    ],
+    ids=["suspended", "in order", "selectors"],
+)
+def test_a_new_workload_does_not_check_all_earlier_ones(replay, workload, counted):
+    events = [(n, "add", {**workload, "metadata": {"name": f"w{n}"}}) for n in range(60)]
+    with patch.object(*counted, autospec=True, side_effect=getattr(*counted)) as calls:
+        replay(*events, nodes="8x8gpu" if counted[0] is OwnerIndex else "1x8gpu")
+    assert 60 <= calls.call_count <= 6 * 60
 
 
 def test_a_job_that_is_added_again_runs_again(replay):
