@@ -14,11 +14,12 @@ from attrs import evolve
 from gangsched.api import Engine
 from gangsched.documents.errors import found, invalid
 from gangsched.host.observer import Observer
-from gangsched.host.owners import node_of_daemon
+from gangsched.host.owners import node_of_daemon, owner_keys
 from gangsched.manifests.facts import has_server_uid, key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.skipped import skip
+from gangsched.manifests.workloads.job.pods import has_later_completions
 from gangsched.traces.annotations import at, check_group, duration_of, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, Manifest, TraceEvent
@@ -197,6 +198,9 @@ class Client(Observer):
                 raise _missing(event)
             self._complaints.warn(event.line, _missing(event), "the event is skipped")
             return 0
+        if is_new and self._has_completions_left(key):
+            running = at(event.identity, invalid("is added again before it has ended"))
+            self._complaints.warn(event.line, running, "the pods of both runs count as completions of the new one")
         objects: list[ClusterObject] | None = None
         # Adding a workload again submits another run of it. What is left of the earlier run goes on beside that one.
         spared = _Everything() if is_new else manifest.spared
@@ -210,6 +214,12 @@ class Client(Observer):
             self._complaints.warn(event.line, problem, "the event is skipped")
             return 0
         return len(objects) if is_new else max(1, len(objects))
+
+    def _has_completions_left(self, key: str) -> bool:
+        workloads = self._api.workloads
+        if (run := workloads.applied.get(key)) is None or run.manifest is None:
+            return False
+        return has_later_completions(run.manifest.get("spec")) and bool(workloads.existing(run.pods))
 
     def _expanded(self, event: TraceEvent, content: Raw) -> list[ClusterObject]:
         """The workload's objects. If it is invalid today, warn and read it as 0.1.0 did."""
@@ -237,6 +247,10 @@ class Client(Observer):
             elif event.verb == "add" and is_optional:
                 self._complaints.warn(event.line, _exists(identity), "the event is skipped")
                 continue
+            elif event.verb == "add" and self._was_spared(identity, content):
+                kept = at(identity, invalid("has outlived its workload, because a later line names it"))
+                self._complaints.warn(event.line, kept, "this one replaces it")
+                self._api.remove(self.known[identity])
             elif event.verb == "add":
                 raise _exists(identity)
             elif is_optional and identity not in self._optional and not getattr(self.known[identity], "workload", None):
@@ -246,6 +260,11 @@ class Client(Observer):
                 obj = with_valid_time_limit(identity, obj, self._complaints, event.line)
             _check_annotations(identity, obj)
             yield obj
+
+    def _was_spared(self, identity: Identity, content: Raw) -> bool:
+        """Whether the object is left over from a deleted workload of this name."""
+        key = key_of_manifest(content)
+        return key not in self._api.workloads.applied and key in owner_keys(self.known[identity])
 
 
 def _check_annotations(identity: Identity, obj: ClusterObject) -> None:

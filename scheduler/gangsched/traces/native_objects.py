@@ -19,7 +19,7 @@ from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.manifests import Decoder
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, kind_names
-from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.kueue.store import READERS, is_of_kueue
 from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.skipped import skip
@@ -78,7 +78,7 @@ class NativeObjects:
                 if owned in self._optional:
                     yield from self.delete(time, line, owned)
             return
-        if identity.kind not in kind_names(self._kinds):
+        if identity.kind not in kind_names(self._kinds) and identity.kind not in READERS:
             raise not_one_of(identity.kind, kind_names(self._kinds), "delete", "kind")
         yield TraceEvent(time, line, "delete", identity, optional=identity in self._optional)
         self._optional.discard(identity)

@@ -132,6 +132,26 @@ def test_a_new_workload_does_not_check_all_earlier_ones(replay, workload, counte
     assert 60 <= calls.call_count <= 6 * 60
 
 
+def test_a_stateful_set_comes_back_although_a_later_line_names_its_pod(replay):
+    web, notes = service("StatefulSet", 1), []
+    events = (0, "add", web), (10, "delete", named("StatefulSet", "web")), (50, "add", web)
+    result = replay(*events, (60, "delete", named("Pod", "web-0")), on_note=notes.append, quiet=False)
+    assert runs(result) == [(0, None, 50), (50, None, 60)]
+    assert any("has outlived its workload" in note for note in notes)
+
+
+@pytest.mark.parametrize(("time", "warns"), [(150, True), (350, False)])
+def test_a_job_that_is_added_again_before_its_last_completion_warns(replay, time, warns):
+    notes = []
+    replay((0, "add", job(completions=3)), (time, "add", job(completions=3)), on_note=notes.append, quiet=False)
+    assert any("before it has ended" in note for note in notes) == warns
+
+
+def test_a_missing_queue_of_kueue_is_no_unknown_kind(replay):
+    with pytest.raises(GangschedError, match="LocalQueue/default/lba: does not exist"):
+        replay(*((0, "add", each) for each in queues(4)), (1, "delete", named("LocalQueue", "lba")), policy="kueue")
+
+
 def test_a_job_that_is_added_again_runs_again(replay):
     assert runs(replay((0, "add", job()), (50, "add", job()), (500, "add", job()))) == [
         (start, start + 100, None) for start in (0, 50, 500)
