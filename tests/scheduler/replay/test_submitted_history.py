@@ -82,6 +82,17 @@ def test_a_pod_loses_its_flavors_selector_if_the_workload_shows_it(tmp_path, pol
     assert warns(replay, "may be a flavor's") == (own is None)
 
 
+@pytest.mark.parametrize("policy", ["kube", "kueue-topology"])
+def test_a_pod_loses_the_selector_of_its_place_in_a_topology(tmp_path, policy):
+    host = "kubernetes.io/hostname"
+    workload = of_kueue("Workload", "job-a", spec={"podSets": [{"template": {"spec": {}}}]})
+    workload["metadata"]["ownerReferences"] = [{"kind": "Job", "name": "a", "uid": "uid-a"}]
+    workload["status"] = {"admission": {"podSetAssignments": [{"topologyAssignment": {"levels": [host]}}]}}
+    pinned = changed(pod("a-1", 0, 0, 9), {"nodeSelector": {host: "gone"}})
+    replay = replayed(tmp_path, [*queue("lab", 8), queued(job("a", 0)), pinned, workload], policy=policy)
+    assert starts(replay) == {"a-1": 0}
+
+
 def volcano_job(name, created, replicas, listed):
     spec = {"queue": "default", "tasks": [{"name": "main", "replicas": replicas, "template": TEMPLATE}]}
     marks = {"volcano.sh/job-name": name, "volcano.sh/task-spec": "main"}
