@@ -59,6 +59,7 @@ nav:
   - docs/reference/inputs.md
   - docs/reference/claims.md
   - docs/reference/traces.md
+  - docs/reference/pools.md
   - docs/reference/comparisons.md
   - docs/reference/causes.md
   - docs/reference/volcano.md

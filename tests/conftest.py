@@ -41,7 +41,8 @@ def tables_are_replayed_both_ways():
         fast = play_jobs(options, engine, table, present, complaints, log)
         if len(jobs) < 1000:
             table.jobs()[:], notes = jobs, Notes(twin, table.decoder, present)
-            slow = run._play_events(evolve(options, on_progress=None), twin, table, present, complaints, None, notes)
+            cluster = run._Cluster(present, pools=[], possible=[])
+            slow = run._play_events(evolve(options, on_progress=None), twin, table, cluster, complaints, None, notes)
             assert fast.summary == slow.summary | {"path": "job-level"}
             assert (fast.jobs, fast.pods, fast.shares) == (slow.jobs, slow.pods, slow.shares)
         return fast

@@ -243,6 +243,27 @@ class Node:
     written_allocatable: Mapping[str, int] = {}
 
 
+@frozen(eq=False)
+class Pool:
+    """Nodes that an autoscaler adds for waiting pods, and removes when they are unneeded. Times are in nanoseconds.
+
+    Attributes:
+        template: What a new node is like. Its name, if it has one, starts the names of the new nodes. An existing node
+            is a member if it has all the template's labels.
+        max: The most nodes, including those that boot.
+        min: The pool does not shrink below this size. It does not grow to reach it.
+        boot: The time from ordering a node until it takes pods.
+        scale_down_after: How long a node must be unneeded, and no pool may have grown, before the node is removed.
+    """
+
+    name: str
+    template: Node
+    max: int
+    min: int = 0
+    boot: int = 300 * 10**9
+    scale_down_after: int = 600 * 10**9
+
+
 @value(eq=False)
 class _Group:
     kind: ClassVar[str]
@@ -373,6 +394,7 @@ ClusterObject = (
     | Queue
     | HyperNode
     | ResourceQuota
+    | Pool
     | VolumeObject
     | DeviceObject
 )
@@ -401,6 +423,7 @@ __all__ = [
     "PodGroup",
     "PodSpec",
     "PodStatus",
+    "Pool",
     "PriorityClass",
     "Queue",
     "ResourceQuota",

@@ -197,6 +197,8 @@ class PodSpec:
     """As written; empty if it is not set."""
     active_deadline: int | None = None
     """``activeDeadlineSeconds``."""
+    local_volumes: tuple[str, ...] = ()
+    """The names of the ``hostPath`` volumes, and of the ``emptyDir`` volumes on disk."""
 
     # Computed eagerly: a cached property would make every attribute read of a spec five times slower.
     requests: PodRequests = field(init=False, repr=False, default=Factory(requests_of_spec, takes_self=True))

@@ -186,7 +186,7 @@ class Engine:
         self.core.advance(target - self.now)
 
     def next_due(self) -> int | None:
-        """The time in nanoseconds of the next retry, session, end of work or timer of Kueue, or else None."""
+        """The time in nanoseconds of the next retry, session, end of work or timer of a controller, or else None."""
         due, end = self.core.next_due(), self.lifecycle.next_due()
         if end is None:
             return due
@@ -268,11 +268,11 @@ class Engine:
     def run(self, max_cycles: int | None = None) -> list[CycleReport]:
         """Run cycles and skip over backoffs, until a whole round changes nothing or ``max_cycles`` have run.
 
-        With ``finish_by_duration``, it also runs until all work with a duration has ended. It stops at an eviction
-        loop, which ``eviction_loop`` then describes.
+        It goes on until the pools have settled. With ``finish_by_duration``, it also runs until all work with a
+        duration has ended. It stops at an eviction loop, which ``eviction_loop`` then describes.
         """
         if not self.lifecycle.clock.enabled:
-            return self._run_through_timeouts(max_cycles)
+            return self._run_through_timers(max_cycles)
         with closing(Playback(self)) as playback:
             reports = latest = self._run(max_cycles, wait=False)
             while len(reports) != max_cycles and not (latest and self._continues_loop(latest[-1])):
@@ -284,11 +284,11 @@ class Engine:
                 reports += latest
         return reports
 
-    def _run_through_timeouts(self, max_cycles: int | None) -> list[CycleReport]:
-        """A workload may react to a victim only after a timeout. That frees nodes, so the run is not over before."""
+    def _run_through_timers(self, max_cycles: int | None) -> list[CycleReport]:
+        """A run is not over before a pool has settled, or a workload has reacted to a victim after a timeout."""
         reports = self._run(max_cycles, wait=True)
         while len(reports) != max_cycles and self.eviction_loop is None:
-            if (time := self.lifecycle.victims.next_timeout()) is None:
+            if (time := self.lifecycle.next_timer(awaited_only=True)) is None:
                 break
             self._advance_to(max(time, self.now))
             reports += self._run(None if max_cycles is None else max_cycles - len(reports), wait=True)
@@ -376,8 +376,9 @@ class Engine:
         return any(entity.key not in tried for entity in waiting)
 
     def _wait(self) -> bool:
-        due = self.core.next_due()
-        if due is None:
+        """Move to the next retry. False if there is none, or if a timer that ``run`` waits for comes first."""
+        due, timer = self.core.next_due(), self.lifecycle.next_timer(awaited_only=True)
+        if due is None or (timer is not None and timer <= due):
             return False
         self.core.advance(due - self.now)
         if self.lifecycle.next_timer() is not None:
@@ -531,6 +532,7 @@ class Engine:
             *(watch.warnings() if watch else ()),
             *(self.core.volcano.surprises() if self.core.volcano else ()),
             *self.lifecycle.victims.failed.values(),
+            *(text for controller in self.lifecycle.controllers for text in controller.surprises()),
             *self.lifecycle.victims.caveat_lines(),
             *(f"eviction loop: {loop}" for loop in self.lifecycle.loops.seen.values()),
         ]

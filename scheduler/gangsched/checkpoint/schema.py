@@ -81,7 +81,7 @@ STATE = _keys(
         world=_keys(
             "assumed forest succeeded nominations",
             objects=_keys(
-                "Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner HyperNode ResourceQuota"
+                "Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner HyperNode ResourceQuota Pool"
             ),
             store=_keys("objects assumed"),
             table=_keys(
@@ -125,6 +125,10 @@ STATE = _keys(
                 )
             ],
         ),
+    ),
+    pools=_keys(
+        "booting down unneeded draining grown_at next_look regrowths has_shrunk surprises added removed evicted",
+        requests=_keys("pending granted news"),
     ),
     host=_keys("bindings evicted controllers"),
     decoder=_keys(

@@ -32,12 +32,14 @@ _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
     *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample", "full_engine"),
     *("job_gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
+    *("pool", "boot", "scale_down_after"),
 )
 _OF_EFFECT = ("kind", "estimate", "ci_low", "ci_high", "direction")
 _OF_JUDGEMENT = ("by", "value", *(f"effect_{key}" for key in _OF_EFFECT), "goals_met")
 _HOW_TO_VARY = {
     **{name: f"vary it with --policy kube+{name}=…" for name in VARIED if name not in ("gangs", "restart-cost")},
     "nodes": "gangsched sweep and --policy kube+nodes=… vary the cluster, and a node table describes a mixed one",
+    "scale_down_after": "vary it with --policy kube+scale-down-after=…",
     "by": "to group by two columns, join them in one column of the trace",
     **dict.fromkeys(("load", "seed"), "gangsched sweep takes several loads and seeds"),
     "retry": "compare retry modes with --policy kube --policy kube+on-release",

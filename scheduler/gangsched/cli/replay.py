@@ -18,6 +18,7 @@ from gangsched.cli.options import (
     gates_option,
     groups_option,
     nodes_option,
+    one_or_all,
     plugin_option,
     policy_option,
     retry_option,
@@ -72,7 +73,7 @@ class PodKey(click.ParamType[str]):
 
 _GROUPS = {
     "Reading the trace": "--format --columns --pod-per-gpu --operator-gangs --lenient --load --seed --seeds --resample",
-    "Cluster": "--nodes --queues",
+    "Cluster": "--nodes --queues --pool --boot --scale-down-after",
     "Scheduling": "--policy --retry --config --plugin --feature-gates --group-scheduling",
     "Gangs, racks and failures": "--gangs --topology --slowdown --failures --mtbf --repair --checkpoint",
     "Time and evictions": "--until --evicted --restart-cost --grace",
@@ -112,6 +113,20 @@ class Grouped(Reporting):
     help="Job tables: the column and unit of each field, such as submit=arrival,duration=took:min,gpus=cards.",
 )
 @nodes_option
+@click.option(
+    "--pool",
+    multiple=True,
+    callback=one_or_all,
+    metavar="FILE|MIN..MAXxSHAPE",
+    help="Add nodes that an autoscaler brings and removes, such as 0..64x8gpu. May be repeated.",
+)
+@click.option("--boot", type=Moment(), metavar="DURATION", help="How long a pool's node boots.  [default: 5m]")
+@click.option(
+    "--scale-down-after",
+    type=Moment(),
+    metavar="DURATION",
+    help="How long a pool keeps an unneeded node.  [default: 10m]",
+)
 @click.option("--queues", metavar="FILE", help="Queue manifests. The replay then reports each queue's share.")
 @click.option("--until", type=Moment(), help="Stop at this time, in seconds or such as 1d12h.")
 @click.option(

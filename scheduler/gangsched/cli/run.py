@@ -21,6 +21,7 @@ from gangsched.cli.views.run_view import view_run
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.gc_tuning import calm_collector
+from gangsched.host.pools.deadlocks import deadlocks
 from gangsched.manifests.facts import Facts
 from gangsched.why.caveats import Caveats
 from gangsched.why.wording import with_caveats
@@ -68,12 +69,16 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
         if Cluster(engine).lacks_volumes:
             without_unread_volumes(engine)
     reports = _one_cycle(engine) if once else engine.run()
-    warn(engine.surprises)
+    autoscaler = engine.api_server.autoscaler
+    stuck = deadlocks(autoscaler, engine.api_server)
+    warn((*engine.surprises, *map(str, stuck)))
     skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
         document = {**view_run(engine, reports).document(), "notModelled": list(rules)}
         if engine.eviction_loop is not None:
             document["evictionLoop"] = engine.eviction_loop.document()
+        if autoscaler is not None:
+            document |= {"pools": autoscaler.counts(), "poolDeadlocks": [each.document() for each in stuck]}
         print_document(document | ({"skipped": skipped} if skipped else {}), output)
     elif output == "wide":
         print_text(with_caveats(run_text(view_run(engine, reports)), rules, width))

@@ -22,19 +22,20 @@ from typing import Any
 from attrs import evolve, frozen
 
 from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
-from gangsched.documents.errors import invalid
+from gangsched.documents.errors import describe, found, invalid
 from gangsched.experiments.libraries import is_library, loaders_in
 from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.sources import STDIN, standard_input
 from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
+from gangsched.traces import pool_option
 from gangsched.traces.nodes import nodes_of
 from gangsched.traces.tables.node_list import files_in
 from gangsched.traces.tables.parquet import parts_in
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
-_FILE_OPTIONS = ("trace", "nodes", "queues", "config", "failures")
+_FILE_OPTIONS = ("trace", "nodes", "queues", "config", "failures", "pool")
 _HERE = "<inputs>/"
 _PICKLE = "<pickle>"
 """In packed options, ``{_PICKLE: path}`` stands for the object in that file."""
@@ -50,7 +51,7 @@ def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> Rep
     for name in _FILE_OPTIONS:
         if (value := getattr(options, name)) is not None:
             is_list = isinstance(value, list | tuple)
-            several = is_list and (name == "config" or (name == "nodes" and all(map(is_path, value))))
+            several = is_list and (name in ("config", "pool") or (name == "nodes" and all(map(is_path, value))))
             changed[name] = [change(name, each) for each in value] if several else change(name, value)
     return evolve(options, **changed)
 
@@ -162,6 +163,10 @@ class Packer:
             if not is_path(value):  # a table may be large, and JSON would lose the types of its cells
                 return as_pickle(value) if option in ("trace", "nodes", "failures") else value
             if option == "nodes" and self._is_shape(str(value)):
+                return value
+            if option == "pool" and not os.path.exists(value):
+                if pool_option.pool_of_shape(str(value)) is None:
+                    raise found(describe(str(value)), pool_option.EXPECTED, "--pool")
                 return value
             name, members = self._bundle(os.fspath(value), option)
             files.update(dict.fromkeys(members))

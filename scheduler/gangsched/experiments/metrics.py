@@ -15,7 +15,7 @@ from gangsched.replay.spread import SLOWDOWN_BOUND, Spread
 from gangsched.replay.time_in_line import queued_column_in
 from gangsched.replay.trees import whole_job_rows
 
-Unit = Literal["count", "seconds", "part", "ratio", "index"]
+Unit = Literal["count", "seconds", "part", "ratio", "index", "hours"]
 
 
 class Metric(NamedTuple):
@@ -49,6 +49,7 @@ METRICS = {
     "gpu_held": Metric("GPU time held", "part"),
     "gpu_lost": Metric("GPU time lost", "part"),
     "failed": Metric("failed", "count"),
+    "node_hours": Metric("node hours", "hours"),
     **{f"queued_{name}": Metric(f"time in line, {name}", "seconds") for name in ("mean", "p50", "p90", "p99", "max")},
 }
 QUEUED = tuple(name for name in METRICS if name.startswith("queued_"))
@@ -60,11 +61,14 @@ OF_JOBS = (
 """The metrics that any set of jobs has. The others describe the cluster."""
 GPU_TIME = {"goodput": "useful", "gpu_idle": "idle", "gpu_held": "held", "gpu_lost": "lost"}
 """Each of these metrics is a part of the summary's ``gpu_seconds``, divided by the capacity."""
-OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival", *GPU_TIME, "failed")
+OPTIONAL = (
+    *("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival"),
+    *(*GPU_TIME, "failed", "node_hours"),
+)
 """Metrics that only some runs have.
 
 A run has the utilisation of CPU or memory if that is its main resource. It has the ``GPU_TIME`` metrics if its nodes
-have GPUs. It has ``failed`` unless it is a run folder of 0.3.0 or earlier.
+have GPUs. It has ``failed`` and ``node_hours`` unless it is a run folder of 0.3.0 or earlier.
 """
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
@@ -87,6 +91,7 @@ DEFINITIONS = {
     "last arrival leaves out the tail in which the cluster empties.",
     "goodput": "The part of the GPU time that went into progress that was kept. The rest was idle, held by jobs that "
     "lacked their minimum, or lost to restarts and slowdown.",
+    "node hours": "The time of all nodes together until the replay ends. A pool's node counts from its order.",
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
     "fairness of shares": "Jain's index of each queue's allocated / deserved while it asked for more than it held. "
     "1 is even; 1/n means that one of n queues got everything.",
@@ -173,6 +178,8 @@ def optional_metrics(summary: Mapping[str, Any], jobs: Sequence[Row], unit: str)
         values |= {name: round(time[part] / time["capacity"], 6) for name, part in GPU_TIME.items()}
     if "failed" in summary:
         values["failed"] = summary["failed"]
+    if "node_seconds" in summary:
+        values["node_hours"] = round(summary["node_seconds"] / 3600, 6)
     return values
 
 

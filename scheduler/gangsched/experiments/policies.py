@@ -13,6 +13,7 @@ from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
 from gangsched.notes import as_warning
 from gangsched.replay.options import ReplayOptions
+from gangsched.traces import pool_option
 from gangsched.traces.nodes import nodes_of
 
 Options = dict[str, Any]
@@ -23,6 +24,7 @@ Policies = str | Iterable[str] | Mapping[str, ReplayOptions | Mapping[str, Any]]
 VARIED = (
     *("queues", "nodes", "gangs", "topology", "slowdown"),
     *("failures", "mtbf", "repair", "checkpoint", "evicted", "restart-cost"),
+    *("pool", "boot", "scale-down-after"),
 )
 """The options that a policy's text may set, as in ``kube+gangs=none``."""
 
@@ -63,7 +65,7 @@ def parse_policy(given: object) -> Options:
         if equals and name in VARIED and not os.path.isfile(part):
             option = name.replace("-", "_")
             _require_file(option, value)
-            if option == "nodes" and value and options.get(option):  # as --nodes does when it is repeated
+            if option in ("nodes", "pool") and value and options.get(option):  # as --nodes does when it is repeated
                 options[option] = [*listed(options[option]), value]
             else:
                 options[option] = value or fields_dict(ReplayOptions)[option].default
@@ -83,8 +85,11 @@ def parse_policy(given: object) -> Options:
 
 def _require_file(option: str, value: str) -> None:
     """Refuse a missing file now. Its replay would do so only after those of the earlier policies."""
-    if option not in ("queues", "nodes", "failures") or value in ("", "-") or os.path.exists(value):
+    if option not in ("queues", "nodes", "failures", "pool") or value in ("", "-") or os.path.exists(value):
         return
-    if option != "nodes" or nodes_of(value) is None:
+    if option == "pool":
+        if pool_option.pool_of_shape(value) is None:
+            raise found(f"pool={describe(value)}", pool_option.EXPECTED, "--policy")
+    elif option != "nodes" or nodes_of(value) is None:
         allowed = "a file, or a count and a shape such as 80x8gpu" if option == "nodes" else "a file"
         raise found(f"{option}={describe(value)}, which does not exist", allowed, "--policy")

@@ -20,7 +20,7 @@ _MOST_ROWS = 10
 """How many values of ``by`` the short table shows."""
 _SHORTEST_NAME = 15
 
-_SHORT = ("jobs", "queued_mean", "queued_p90", "queued_max", "wait_mean", "completion_mean", "goodput")
+_SHORT = ("jobs", "queued_mean", "queued_p90", "queued_max", "node_hours", "wait_mean", "completion_mean", "goodput")
 _SHORT_UNLESS_ZERO = ("never_placed", "failed", "evictions")
 _UTILISATIONS = [f"{resource}_utilisation_until_last_arrival" for resource in ("cpu", "gpu", "memory")]
 
@@ -67,12 +67,17 @@ def _shown_metrics(outcome: Outcome, records: Sequence[Row], wide: bool) -> list
     measured = [name for name in measured if METRICS[name].unit != "part" or is_nonzero(name)]
     if not is_nonzero("gpu_held") and not is_nonzero("gpu_lost"):  # without waste, these repeat the utilisation
         measured = [name for name in measured if name not in GPU_TIME]
-    measured.sort(key=lambda name: 0 if METRICS[name].unit == "count" else 1 if name.startswith("queued_") else 2)
+    measured.sort(key=_rank)
     if wide:
         return measured
     utilisation = [name for name in _UTILISATIONS if name in measured][:1]
     chosen = {*_SHORT, *filter(is_nonzero, _SHORT_UNLESS_ZERO), *utilisation, *(goal.metric for goal in outcome.goals)}
     return [name for name in measured if name in chosen]
+
+
+def _rank(name: str) -> int:
+    """Counts come first. Then comes time in line, with the node hours that it costs."""
+    return 0 if METRICS[name].unit == "count" else 1 if name.startswith("queued_") else 2 if name == "node_hours" else 3
 
 
 def _marked(cells: list[str], best: int | None) -> list[str]:

@@ -27,6 +27,7 @@ from gangsched.host.lookup import Found, find, find_of_kueue, suggestion, with_d
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions
 from gangsched.host.owners import belongs_to_node, owner_keys
+from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.rollout import Plan
 from gangsched.host.sources import Source as Source
 from gangsched.host.sources import flat, form_of, read_sources
@@ -38,15 +39,17 @@ from gangsched.manifests.facts import Facts, has_server_uid, key_of_manifest, wo
 from gangsched.manifests.kueue import store as kueue_store
 from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.observations import observe
+from gangsched.manifests.pools import check_pool
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.workloads.job.pods import has_later_completions
 from gangsched_framework.errors import GangschedError, InputError
-from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PriorityClass, ResourceQuota
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, Pool, PriorityClass, ResourceQuota
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.saved_state import State
 
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
+    from gangsched.host.pools.controller import Autoscaler
 
 
 @define
@@ -91,6 +94,9 @@ class ApiServer:
         self.lifecycle.add_controller(Suspensions(self, decoder.context))
         self.kueue: Kueue | None = None
         """Set once the input has Kueue's objects."""
+        self.autoscaler: Autoscaler | None = None
+        """Set once the input has a Pool."""
+        self.provisioning: ProvisioningRequests | None = None
         self.kueue_config: KueueConfig | None = None
         self.queues_in_kueue = False
         """Whether Kueue admits every job, with or without its label."""
@@ -115,10 +121,10 @@ class ApiServer:
         self.lifecycle.observers.append(observer)
 
     def objects(self) -> list[ClusterObject]:
-        """The nodes, queues, groups and pods that exist, with the pods that admission holds."""
+        """The pools, nodes, queues, groups and pods that exist, with the pods that admission holds."""
         world = self._core.world
         pods = (*world.pods.values(), *self.admission.held.values())
-        return [*world.nodes.values(), *world.queues.values(), *world.forest.groups(), *pods]
+        return [*world.pools.values(), *world.nodes.values(), *world.queues.values(), *world.forest.groups(), *pods]
 
     @property
     def has_controllers(self) -> bool:
@@ -140,6 +146,14 @@ class ApiServer:
         if self.kueue is not None and not start:
             self.kueue.take_changes(is_new=is_new)
 
+    def _start_autoscaler(self) -> None:
+        if self.autoscaler is None:
+            from gangsched.host.pools.controller import Autoscaler  # most inputs never need it
+
+            self.autoscaler = Autoscaler(self, self.daemon_sets)
+            self.provisioning = self.autoscaler.requests
+            self.lifecycle.add_controller(self.autoscaler)
+
     def export_controllers(self) -> State:
         """The state of each controller that has any, by its name."""
         states = {controller.name: controller.export_state() for controller in self.lifecycle.controllers}
@@ -148,6 +162,8 @@ class ApiServer:
     def restore_controllers(self, states: State) -> None:
         if "kueue" in states:
             self.update_kueue(start=True)
+        if "pools" in states:
+            self._start_autoscaler()
         for controller in self.lifecycle.controllers:
             controller.restore_state(states.get(controller.name))
         self.update_kueue()
@@ -189,6 +205,15 @@ class ApiServer:
         """Delete the object. A pod is not replaced, even if it is a victim that has not left yet."""
         self._remove([obj])
         self._end_request()
+
+    def announce(self, node: Node) -> None:
+        """Say that a node is ordered. ``put`` follows when it has booted."""
+        for observer in self.lifecycle.observers:
+            observer.node_ordered(node)
+
+    def reconcile_again(self) -> None:
+        """Give the other controllers another round, although no object has changed."""
+        self.lifecycle.note_action()
 
     # --- evictions ----------------------------------------------------------------------------------------------------
 
@@ -361,8 +386,18 @@ class ApiServer:
                 obj = evolve(obj, workload=known.workload, owner=known.owner)
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
+        if isinstance(obj, Pool):
+            self._admit_pool(obj)
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
         self.lifecycle.put(obj)
+
+    def _admit_pool(self, pool: Pool) -> None:
+        try:
+            check_pool(pool)  # a framework object has passed no reader
+        except InputError as error:
+            error.label = f"Pool/{pool.name}"
+            raise
+        self._start_autoscaler()
 
     def delete(self, sources: Sequence[Source | Iterable[Source]], *, spared: Container[object] = ()) -> None:
         """Delete the objects with their dependents, except those whose identity is in ``spared``."""

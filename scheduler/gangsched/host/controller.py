@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
 from attrs import frozen
@@ -17,12 +18,19 @@ class Controller(Observer):
     name: str
     """The key of its state in a fork or a checkpoint."""
 
+    is_awaited = False
+    """Whether it changes the cluster as a user does. A run then waits for its timers, even without the host's clock."""
+
     def reconcile(self) -> None:
         """Act on what has changed, and on the timers that are due. No cycle is being carried out."""
 
     def next_due(self) -> int | None:
         """The time of its next timer."""
         return None
+
+    def surprises(self) -> Iterable[str]:
+        """Warnings about its rules that affected the result."""
+        return ()
 
     def export_state(self) -> State | None:
         """A copy of what it cannot read from the cluster again."""

@@ -29,12 +29,15 @@ from gangsched.host.victims import Outcome, Victims
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched_framework.durations import DURATION
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.infos import PENDING
 
 _SUCCEEDED = PodStatus("Succeeded")
+MOST_ROUNDS = 1000
+"""How often the controllers may react to each other's requests at one instant."""
 
 
 class Lifecycle:
@@ -61,6 +64,9 @@ class Lifecycle:
         """True inside a request and inside ``reconcile``. The controllers act when the outermost of these ends."""
         self.start_next_completions: Callable[[], None] = lambda: None
         """Set by the ``ApiServer``, which does this at the end of each request."""
+        self.acting: Controller | None = None
+        """The awaited controller that is in its ``reconcile``, and so makes the current request."""
+        self._last_actor: Controller | None = None
         self._routing: Routing | None = None
         self._grace = 0
         host.on_victim = self._note_victim
@@ -196,6 +202,7 @@ class Lifecycle:
 
     def _note_request(self, obj: ClusterObject) -> None:
         self.has_work = True
+        self.note_action()
         self.admission.note_change(obj)
         # A custom ``evict`` may update its victim. That must not reset the count that detects eviction loops.
         if not (isinstance(obj, Pod) and obj.key in self.victims):
@@ -251,6 +258,8 @@ class Lifecycle:
 
     def fail_node(self, node: Node) -> None:
         """Delete the node, and stop each job that has a pod on it."""
+        for observer in self.observers:
+            observer.node_failing(node)
         self.delete(node)
         for pod in self.jobs.by_node().pods(node.name):
             current = self._core.pod(pod.key)
@@ -273,16 +282,37 @@ class Lifecycle:
             return
         self.is_busy = True
         try:
-            self._replace_victims()
-            for pod, outcome in self.victims.take_timed_out():
-                self._follow_loss(pod, outcome)
-            for controller in self.controllers:
-                controller.reconcile()
+            self._run_controllers()
             self.admission.release()
             self.clock.settle()
         finally:
-            self.is_busy = False
+            self.is_busy, self.acting = False, None
         self.has_work = False
+
+    def _run_controllers(self) -> None:
+        """Run rounds until no awaited controller makes a request. Its new node needs DaemonSets' pods, for example."""
+        rounds = 0
+        while (actor := self._run_round()) is not None:
+            if (rounds := rounds + 1) == MOST_ROUNDS:
+                raise GangschedError(
+                    f"controller {actor.name} never settles: it has changed the cluster in {MOST_ROUNDS:,} rounds at "
+                    "one instant; make a request only if the cluster differs from what you want"
+                )
+
+    def _run_round(self) -> Controller | None:
+        """Returns the last awaited controller that has acted."""
+        self._replace_victims()
+        for pod, outcome in self.victims.take_timed_out():
+            self._follow_loss(pod, outcome)
+        for controller in self.controllers:
+            self.acting = controller if controller.is_awaited else None
+            controller.reconcile()
+        actor, self._last_actor, self.acting = self._last_actor, None, None
+        return actor
+
+    def note_action(self) -> None:
+        """If an awaited controller acts now, the others get another round."""
+        self._last_actor = self.acting or self._last_actor
 
     def _replace_victims(self) -> None:
         for victim, by in self.victims.take_gone():
@@ -371,11 +401,11 @@ class Lifecycle:
         end, timer = self.clock.next_due(), self.next_timer()
         return end if timer is None else timer if end is None else min(end, timer)
 
-    def next_timer(self) -> int | None:
+    def next_timer(self, *, awaited_only: bool = False) -> int | None:
         """The time of a controller's next timer, or of the next timeout after an eviction."""
         first = self.victims.next_timeout()
         for controller in self.controllers:
-            time = controller.next_due()
+            time = controller.next_due() if controller.is_awaited or not awaited_only else None
             if time is not None and (first is None or time < first):
                 first = time
         return first

@@ -177,6 +177,7 @@ def _others(core: Scheduler, key: str, may_be_cluster_wide: bool) -> dict[str, F
     )
     if may_be_cluster_wide:
         others.update(namespace=world.namespaces.get(name), hypernode=world.hypernodes.get(name))
+        others.update(pool=world.pools.get(name))
     return others
 
 

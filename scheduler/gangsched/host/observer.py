@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched.engine.model.report import CycleReport
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, Node, Pod
 
 
 class Observer:
@@ -27,6 +27,12 @@ class Observer:
 
     def workload_deleted(self, key: str) -> None:
         """The workload ``Kind/namespace/name`` is deleted. Its pods have gone before it."""
+
+    def node_ordered(self, node: Node) -> None:
+        """An autoscaler pays for the node from now on. It is applied when it has booted."""
+
+    def node_failing(self, node: Node) -> None:
+        """The node is about to be deleted because it has failed. It is applied again if it is repaired."""
 
     # --- decisions ----------------------------------------------------------------------------------------------------
 

@@ -13,7 +13,7 @@ from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.observer import Observer
-from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 
 LOOP_EVICTIONS_PLAYED = 1000
 """This many evictions in loops are simulated before time skips ahead.
@@ -106,6 +106,12 @@ class Playback(Observer):
     def _note_skipped(self, retries: SkippedRetries) -> None:
         if retries.serial > self._retries_before:
             self._tried[retries.entity] = None
+
+    def applied(self, obj: ClusterObject) -> None:
+        if self._lifecycle.acting is not None:  # the caller reports its own requests
+            self.changed()
+
+    deleted = applied
 
     def cycle_ended(self, report: CycleReport) -> None:
         if not report.changed:

@@ -12,6 +12,7 @@ from gangsched.manifests.expansion import Expansion, Identity, identity_of
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+from gangsched_framework.pod_spec import PodSpec
 
 _COUNTS = ("replicas", "maxReplicas", "parallelism", "completions", "minAvailable", "minCount", "numNodes", "instances")
 """The fields that scale a workload."""
@@ -215,8 +216,13 @@ def _metadata(pod: Pod) -> tuple[object, ...]:
 def same_template(one: Pod, other: Pod) -> bool:
     names = ("scheduler_name", "priority", "priority_class_name", "preemption_policy", "scheduling_gates", "node_name")
     return all(getattr(one, name) == getattr(other, name) for name in names) and (
-        one.spec is other.spec or astuple(one.spec, recurse=False) == astuple(other.spec, recurse=False)
+        one.spec is other.spec or _spec_fields(one.spec) == _spec_fields(other.spec)
     )
+
+
+def _spec_fields(spec: PodSpec) -> tuple[object, ...]:
+    """The pods in a checkpoint of 0.3.0 lack ``local_volumes``, and must still match their workload's template."""
+    return astuple(spec, recurse=False, filter=lambda field, _: field.name != "local_volumes")
 
 
 def _group_fields(group: ClusterObject) -> tuple[object, ...]:

@@ -24,6 +24,7 @@ from gangsched.manifests.limit_range import read_limit_range
 from gangsched.manifests.metadata import Metadata, Scope
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.nodes import read_node
+from gangsched.manifests.pools import POOL_API, read_pool
 from gangsched.manifests.queues import read_queue, read_volcano_pod_group
 from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
@@ -124,6 +125,7 @@ KINDS = (
     _kind("ResourceClaim", _RESOURCE, devices.read_resource_claim, shape="DeviceResourceClaim"),
     _kind("ResourceClaimTemplate", _RESOURCE, devices.read_claim_template),
     _kind("Service", "v1", read_service, label=True),
+    _kind("Pool", POOL_API, read_pool, namespaced=False),
     _kind("HyperNode", "topology.volcano.sh/v1alpha1", read_hypernode, namespaced=False),
     _kind("Queue", "scheduling.volcano.sh/v1beta1", read_queue, namespaced=False),
     _kind("PodGroup", "scheduling.volcano.sh/v1beta1", read_volcano_pod_group, shape="VolcanoPodGroup"),

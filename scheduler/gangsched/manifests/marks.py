@@ -46,6 +46,9 @@ _PROJECTS = {
         "gang.scheduling.koordinator.sh/",
         "quota.scheduling.koordinator.sh/",
     ),
+    "Karpenter is not simulated, nor are its prices and its choice of instances; a Pool stands in for a NodePool": (
+        *("karpenter.sh/v1", "karpenter.k8s.aws/v1"),
+    ),
     "Armada's gangs are not modelled": ("armadaproject.io/gang",),
     "gangs without a PodGroup object are not modelled": ("pod-group.scheduling.sigs.k8s.io/",),
     "some of Volcano's marks are not modelled": (

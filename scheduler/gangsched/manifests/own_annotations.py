@@ -19,6 +19,9 @@ DELETE_WHEN_FINISHED = f"{PREFIX}delete-when-finished"
 RECORDED_WAIT = f"{PREFIX}recorded-wait"
 """The nanoseconds that a job really waited, according to its table or recording."""
 
+ROW = f"{PREFIX}row"
+"""On the pods and groups of a job table: the number of their row."""
+
 INTERRUPTED = f"{PREFIX}interrupted"
 """On a recorded pod: it was ``evicted`` or ``deleted`` while it ran, so a later pod may be its replacement."""
 

@@ -16,7 +16,7 @@ _CONTAINER_STATUS = ("name", "allocatedResources", "resources")
 _STARTUP_CONDITIONS = ("ContainersReady", "Initialized", "PodReadyToStartContainers")
 _FINISHED = ("Aborted", "Complete", "Completed", "Failed", "Succeeded", "Terminated", "COMPLETED", "FAILED")
 _MULTIKUEUE = "kueue.x-k8s.io/multikueue"
-_LOCAL_VOLUMES = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret"})
+_UNREAD_VOLUMES = frozenset({"configMap", "downwardAPI", "projected", "secret"})
 
 
 def is_from_server(manifest: Raw) -> bool:
@@ -69,7 +69,7 @@ def trimmed_pod(manifest: Raw) -> Raw:
             if spec.get(name):
                 spec[name] = [_without(container, _CONTAINER) for container in spec[name]]
         if spec.get("volumes"):
-            spec["volumes"] = [volume for volume in spec["volumes"] if _LOCAL_VOLUMES.isdisjoint(volume)]
+            spec["volumes"] = [volume for volume in spec["volumes"] if _UNREAD_VOLUMES.isdisjoint(volume)]
         is_pending = status.get("phase") == "Pending"  # then its status says why it has not started
         kept = (*_CONTAINER_STATUS, "state") if is_pending else _CONTAINER_STATUS
         for name in ("containerStatuses", "initContainerStatuses"):

@@ -129,9 +129,15 @@ def _spec(raw: Raw, defaulting: bool, from_server: bool) -> PodSpec:
         unsupported=unsupported_fields(raw),
         restart_policy=raw.get("restartPolicy") or "",
         active_deadline=raw.get("activeDeadlineSeconds"),
+        local_volumes=tuple(volume.get("name") or "" for volume in volumes if _is_on_node_disk(volume)),
         **claim_fields(raw, from_server),
     )
     return part(raw, "resources", lambda resources: with_pod_level(spec, resources, defaulting)) or spec
+
+
+def _is_on_node_disk(volume: Raw) -> bool:
+    scratch = volume.get("emptyDir")
+    return volume.get("hostPath") is not None or (scratch is not None and scratch.get("medium") != "Memory")
 
 
 def toleration(raw: Raw) -> Toleration:

@@ -10,6 +10,7 @@ from attrs import frozen
 from gangsched.host.controller import GateQueue
 from gangsched.host.jobs import workload_name
 from gangsched.host.needs import NEEDS
+from gangsched.host.pools.deadlocks import deadlocks
 from gangsched.replay.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
@@ -35,6 +36,8 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     runs = ((first, last_run.get((first.pod.key, first.arrived), first)) for first in firsts)
     jobs += [_pod(first, last, columns, reasons, names) for first, last in runs]
     assert result.gpu_time is not None
+    assert result.node_time is not None
+    api = result.evictions.engine.api_server
     _note_spans_in_line(jobs, result)
     return Records(
         path="engine",
@@ -56,6 +59,9 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
         gpu_time=result.gpu_time,
         deadlock=() if result.work_left else tuple(_stuck(result)),
         failed=ledger.failed_jobs,
+        node_time=result.node_time.total(result.end),
+        pools=result.node_time.of_pools(api.autoscaler.counts() if api.autoscaler else (), result.end),
+        pool_deadlocks=() if result.work_left else deadlocks(api.autoscaler, api),
     )
 
 

@@ -28,6 +28,7 @@ class Failures:
         self.down: Counter[str] = Counter()
         """The nodes that are down, each with its number of overlapping outages."""
         self._for_good_since: dict[str, int] = {}  # the nodes with an outage that never ends
+        self._scaled_down: set[str] = set()  # their random outages hit nothing
         self.unknown_nodes: dict[str, None] = {}
         self.jobs_stopped = 0
         self.loss = Loss()
@@ -38,6 +39,14 @@ class Failures:
         if self._mtbf and name not in self._draws:
             self._draws[name] = drawn_outages(name, now, self._mtbf, self._repair, self._seed)
             self._plan(next(self._draws[name]), is_drawn=True)
+
+    def node_provisioned(self, name: str) -> None:
+        """A controller has added the node. It is a new machine, whatever outage its name had."""
+        self._scaled_down.discard(name)
+        self.down.pop(name, None)
+
+    def node_released(self, name: str) -> None:
+        self._scaled_down.add(name)
 
     def _plan(self, outage: Outage, is_drawn: bool) -> None:
         heappush(self._ahead, (outage.down, _DOWN, outage.node, is_drawn))
@@ -65,6 +74,11 @@ class Failures:
         """Yield each node that fails or is repaired now. ``down`` is updated before the node is yielded."""
         while self._ahead and self._ahead[0][0] <= now:
             _, change, node, is_drawn = heappop(self._ahead)
+            is_void = (is_drawn and node in self._scaled_down) if change == _DOWN else node not in self.down
+            if change == _UP and is_drawn:
+                self._plan(next(self._draws[node]), is_drawn=True)
+            if is_void:
+                continue
             if change == _DOWN:
                 self.down[node] += 1
                 self._times.append(now)
@@ -73,8 +87,6 @@ class Failures:
                 self.down[node] -= 1
                 if not self.down[node]:
                     del self.down[node]
-                if is_drawn:
-                    self._plan(next(self._draws[node]), is_drawn=True)
             yield node
 
     def document(self, end: int) -> dict[str, Any]:

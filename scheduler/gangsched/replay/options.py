@@ -24,15 +24,16 @@ from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span
 from gangsched_framework.errors import InputError, is_timedelta, on_one_line
-from gangsched_framework.objects import Queue
+from gangsched_framework.objects import Pool, Queue
 
 File = str | os.PathLike[str]
 Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | SchedulerConfig | None
+PoolSource = File | Mapping[str, Any] | Pool
 Time = float | str | timedelta
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 MOST_SLOWDOWN = 1000
-TIMES = ("until", "grace", "restart_cost", "mtbf", "repair", "checkpoint")
+TIMES = ("until", "grace", "restart_cost", "mtbf", "repair", "checkpoint", "boot", "scale_down_after")
 """The options that take a ``Time``."""
 _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "columns": ((str, Mapping), "text or a dict"),
@@ -61,6 +62,13 @@ class ReplayOptions:
     """A path, a shape such as ``"80x8gpu"``, a list of those, manifests, Node objects, or a node table."""
     queues: File | Iterable[Queue | Mapping[str, Any]] | None = None
     """A path, manifests or Queue objects. Any value, even ``[]``, makes the replay measure shares."""
+
+    pool: PoolSource | Sequence[PoolSource] | None = None
+    """Nodes that come and go: a shape such as ``"0..64x8gpu"``, a path, a manifest or a Pool, or a list of those."""
+    boot: Time | None = None
+    """How long a new node of ``pool`` takes to become ready; by default 5 minutes."""
+    scale_down_after: Time | None = None
+    """How long a node of ``pool`` stays when it is unneeded; by default 10 minutes."""
 
     format: str | None = None
     """The format of the trace. By default its content decides."""
@@ -156,7 +164,7 @@ class ReplayOptions:
             raise invalid(f"applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost")
         self._check_failures()
         slowdowns(self.slowdown)
-        for name in ("plugins", "nodes", "queues", "failures"):
+        for name in ("plugins", "nodes", "queues", "failures", "pool"):
             if isinstance(items := getattr(self, name), Iterator):  # an iterator would be empty for a second replay
                 object.__setattr__(self, name, tuple(items))
 
@@ -184,6 +192,9 @@ class ReplayKeywords(TypedDict, total=False):
     """The fields of ``ReplayOptions`` as keyword arguments, for type checkers. A test keeps the two equal."""
 
     queues: File | Iterable[Queue | Mapping[str, Any]] | None
+    pool: PoolSource | Sequence[PoolSource] | None
+    boot: Time | None
+    scale_down_after: Time | None
     format: str | None
     columns: str | Mapping[str, str] | None
     pod_per_gpu: bool

@@ -10,8 +10,10 @@ from typing import Literal, NamedTuple, Protocol
 
 from attrs import define, field, frozen
 
+from gangsched.host.pools.deadlocks import Deadlock
 from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.ledger import Integrals
+from gangsched.replay.node_time import PoolSummary
 from gangsched.traces.events import TraceHeader
 
 
@@ -139,3 +141,7 @@ class Records:
     deadlock: Sequence[Stuck] = ()
     failed: int = 0
     """The number of jobs that failed. A workload or a tree counts once."""
+    node_time: int = 0
+    """The node-nanoseconds that are paid for."""
+    pools: Sequence[PoolSummary] = ()
+    pool_deadlocks: Sequence[Deadlock] = ()

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import ExitStack, closing
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Unpack
+from typing import Any, NamedTuple, Unpack
 
 from attrs import evolve
 
@@ -17,6 +17,7 @@ from gangsched.config.plugin_loading import plugin_sources
 from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
+from gangsched.host.pools.members import grown_to
 from gangsched.manifests.marks import note_kueue
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
@@ -41,6 +42,7 @@ from gangsched.replay.options import (
 )
 from gangsched.replay.options import nanoseconds as nanoseconds
 from gangsched.replay.player import Player, ReadOnlyHook
+from gangsched.replay.pools import pools_of
 from gangsched.replay.recorded import for_engine, routing_of
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
@@ -59,7 +61,7 @@ from gangsched.traces.tables.variation import Variation
 from gangsched.traces.times import seconds
 from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import ConfigurationError
-from gangsched_framework.objects import Node, Queue
+from gangsched_framework.objects import Node, Pool, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
 LONG_REPLAY = 5000
@@ -71,6 +73,14 @@ _SKIPPED_LOOPS = (
     "so it counts too few victims; change the configuration, or use --evicted lost"
 )
 _ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling", "tracing", "logging", "idle")
+
+
+class _Cluster(NamedTuple):
+    """What exists at time 0. ``possible`` has the nodes of the cluster with every pool at its maximum."""
+
+    present: list[Node | Queue]
+    pools: list[Pool]
+    possible: list[Node]
 
 
 class Replay:
@@ -138,8 +148,9 @@ def replay_trace(
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
     options = _with_listed_queues(options, source, engine, complaints.tell)
-    present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
-    present = studies.leave_placement_to_kueue(source, engine, present, complaints.tell)
+    cluster = _cluster(source, engine, options, complaints.tell)
+    present = studies.leave_placement_to_kueue(source, engine, cluster.present, complaints.tell)
+    cluster = cluster._replace(present=present)
     if (config := studies.config_for_topology(source, engine)) is not None:
         engine = _engine(evolve(options, config=config, policy=None), source.header, complaints)
     if options.on_start is not None:
@@ -151,10 +162,10 @@ def replay_trace(
         if isinstance(source, TableTrace) and _takes_job_level(options, engine, source, present):
             replay = _play_jobs(options, engine, source, present, complaints, log)
         else:
-            replay = _play_events(options, engine, source, present, complaints, log, notes)
+            replay = _play_events(options, engine, source, cluster, complaints, log, notes)
         if isinstance(source, TableTrace):
             evicted = replay.figures.preemption is not None
-            for text in caveats(replay.figures.records, source, present, engine.config, evicted=evicted):
+            for text in caveats(replay.figures.records, source, cluster.possible, engine.config, evicted=evicted):
                 complaints.tell(as_warning(text))
         for line in notes.lines():
             complaints.tell(line)
@@ -247,7 +258,7 @@ def _play_events(
     options: ReplayOptions,
     engine: Engine,
     source: EventSource,
-    present: list[Node | Queue],
+    cluster: _Cluster,
     complaints: Complaints,
     log: OutcomeLog | None,
     notes: Notes,
@@ -279,7 +290,7 @@ def _play_events(
         restart_cost=nanoseconds(options.restart_cost, "restart_cost"),
         grace=nanoseconds(options.grace, "grace"),
         declare_queues=series is not None and isinstance(source, TableTrace),
-        failures=studies.failures_of(options, source, present),
+        failures=studies.failures_of(options, source, cluster.possible),
         host_options=evolve(studies.host_options(options), routing=routing),
         takes_kueue_objects=not _has_queues(options),
     )
@@ -293,7 +304,8 @@ def _play_events(
     engine.api_server.watch(notes)
     causes = CauseWatch(engine, player.ledger) if options.causes else None
     result = player.play(
-        for_engine(source, routing, in_kueue=engine.config.queues_in_kueue), [*present, *studies.hypernodes(source)]
+        for_engine(source, routing, in_kueue=engine.config.queues_in_kueue),
+        [*cluster.pools, *cluster.present, *studies.hypernodes(source)],
     )
     if result.skipped_loops:
         complaints.tell(as_warning(_SKIPPED_LOOPS))
@@ -338,25 +350,26 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
     return Engine(config, feature_gates=gates, on_warning=warn, **keywords)
 
 
-def _cluster(
-    source: EventSource, engine: Engine, nodes: Any, queues: Any, policy: str | None, tell: Tell
-) -> list[Node | Queue]:
-    """The queues and nodes that are there at time 0."""
-    decoder = source.decoder
+def _cluster(source: EventSource, engine: Engine, options: ReplayOptions, tell: Tell) -> _Cluster:
+    decoder, queues = source.decoder, options.queues
     decoder.heed_gates(engine.gates)
     if engine.config.queues_in_kueue:
         note_kueue(decoder.context)
-    cluster = cluster_nodes(nodes, source, tell)
+    pools = pools_of(options, source, tell)
+    nodes = [] if pools and options.nodes is None else cluster_nodes(options.nodes, source, tell)
+    possible = grown_to("max", pools, nodes)
     if isinstance(source, TableTrace):
-        kube = engine.config.volcano is None or policy not in (None, VOLCANO)
-        source.run_on(cluster, Inspector(engine.core).profiles if kube else [VOLCANO])
+        kube = engine.config.volcano is None or options.policy not in (None, VOLCANO)
+        source.run_on(possible, Inspector(engine.core).profiles if kube else [VOLCANO])
         framework = Inspector(engine.core).profiles[source.scheduler] if kube else None
         if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
-            source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
+            source.shares_gpus, nodes = True, list(map(with_shared_gpus, nodes))
+            pools = [evolve(pool, template=with_shared_gpus(pool.template)) for pool in pools]
+    nodes = grown_to("min", pools, nodes)
     if engine.config.queues_in_kueue and queues is not None:  # only the engine's own reader keeps Kueue's objects
         engine.apply(queues if isinstance(queues, str | os.PathLike | Mapping) else list(queues))
-        return [*engine.core.world.queues.values(), *cluster]
-    return [*cluster_queues(queues, decoder), *cluster]
+        return _Cluster([*engine.core.world.queues.values(), *nodes], pools, possible)
+    return _Cluster([*cluster_queues(queues, decoder), *nodes], pools, possible)
 
 
 # --- the run folder ---------------------------------------------------------------------------------------------------
@@ -365,7 +378,7 @@ def _cluster(
 def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSource, options: dict[str, Any]) -> None:
     from importlib.metadata import version  # slow to import, and only a run folder needs it
 
-    given = (options.get(name) for name in ("config", "nodes", "queues", "failures"))
+    given = (options.get(name) for name in ("config", "nodes", "queues", "failures", "pool"))
     named = [name for each in given for name in (each if isinstance(each, list) else [each])]
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]

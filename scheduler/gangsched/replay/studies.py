@@ -13,6 +13,7 @@ from gangsched.config import SchedulerConfig
 from gangsched.documents.columns import listed
 from gangsched.documents.errors import invalid, printable
 from gangsched.host.options import HostOptions
+from gangsched.manifests.pools import HOSTNAME
 from gangsched.notes import Tell
 from gangsched.replay.failures import Failures
 from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
@@ -20,7 +21,6 @@ from gangsched.replay.player import ReplayResult
 from gangsched.replay.records import Records
 from gangsched.traces.events import EventSource
 from gangsched.traces.outages import read_outages
-from gangsched.traces.shape_labels import HOSTNAME
 from gangsched.traces.tables.kueue_requests import KueueRequests
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.times import SECOND, seconds
@@ -113,6 +113,7 @@ def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
             yield f"deadlock: these jobs hold each other up, each with only some of its pods: {names}"
         else:
             yield f"deadlock: {names} holds its nodes for ever, because the rest of its pods do not fit"
+    yield from map(str, records.pool_deadlocks)
     nodes = result.ledger.nodes.values()
     for label in result.evictions.engine.lifecycle.clock.slowdowns:
         if nodes and not any(label in node.labels for node in nodes):
@@ -128,10 +129,13 @@ def recorded(options: ReplayOptions) -> dict[str, Any]:
     """The study options that are set, in the form that run.json holds."""
     given = options.keywords()
     values: dict[str, Any] = {name: given[name] for name in ("gangs", "topology") if name in given}
-    times = (name for name in ("mtbf", "repair", "checkpoint") if name in given)
+    times = (name for name in ("mtbf", "repair", "checkpoint", "boot", "scale_down_after") if name in given)
     values |= {name: seconds(nanoseconds(given[name], name)) for name in times}
     if factors := slowdowns(options.slowdown):
         values["slowdown"] = ",".join(f"{label}={slower / faster}" for label, (slower, faster) in factors.items())
     if options.failures is not None:
         values["failures"] = os.fspath(options.failures) if isinstance(options.failures, str | os.PathLike) else None
+    if options.pool is not None:
+        pools = options.pool if isinstance(options.pool, list | tuple) else [options.pool]
+        values["pool"] = [os.fspath(each) if isinstance(each, str | os.PathLike) else None for each in pools]
     return values

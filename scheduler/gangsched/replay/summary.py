@@ -55,6 +55,11 @@ DEFINITIONS = {
     "failures": "outages: of nodes, until the end. jobs_stopped: how often a failure stopped a job. lost_gpu_seconds: "
     "the progress that they threw away, and the restart costs",
     "deadlock": "the jobs that hold nodes without their minimum when no running job is left to end",
+    "node_seconds": "the time of all nodes together, each from its order to its removal or the replay's end. A node "
+    "counts while it boots and while it is down",
+    "pools": "added and removed: nodes. evicted: pods, to remove their nodes. peak: the most nodes at one time. "
+    "idle_node_seconds: the part of node_seconds in which a node ran no pod but those of DaemonSets",
+    "pool_deadlocks": "the jobs that wait at the end for a pool that waits for them, or that keeps idle nodes for them",
     "main_resource": "what the jobs ask for: cpu if over ten times as many ask for CPUs as for GPUs, else gpu, else "
     "memory. main_utilisation is defined for it as gpu_utilisation is for GPUs",
     "path": "engine, or job-level if the replay kept one record for each job and no pods; the results are equal",
@@ -194,6 +199,11 @@ class ReplaySummary:
             "goodput": result.gpu_time.goodput,
             "gpu_seconds": result.gpu_time.document(),
             "held_idle_gpu_seconds": gpu_seconds(result.gpu_time.held),
+            "node_seconds": seconds(result.node_time),
+            **({"pools": [pool.document() for pool in result.pools]} if result.pools else {}),
+            **(
+                {"pool_deadlocks": [each.document() for each in result.pool_deadlocks]} if result.pool_deadlocks else {}
+            ),
             **({"failures": dict(self.failures)} if self.failures is not None else {}),
             **({"deadlock": [asdict(job) for job in result.deadlock]} if result.deadlock else {}),
             "never_placed": [
@@ -215,6 +225,7 @@ class ReplaySummary:
         applies = {"preemption": self.preemption is not None, "recorded": self.recorded_waiting.count > 0}
         applies |= {"failures": self.failures is not None, "deadlock": bool(self.records.deadlock)}
         applies["causes"] = self.causes is not None
+        applies |= {"pools": bool(self.records.pools), "pool_deadlocks": bool(self.records.pool_deadlocks)}
         own = {name: text for name, text in DEFINITIONS.items() if applies.get(name, True)}
         return own | (queue_summary.DEFINITIONS if self.queues is not None else {})
 

@@ -8,6 +8,7 @@ from textwrap import fill
 from gangsched.documents.columns import columns, duration, grouped
 from gangsched.replay.causes.text import causes_text
 from gangsched.replay.match import match_sentence
+from gangsched.replay.node_time import PoolSummary
 from gangsched.replay.queue_summary import queues_text
 from gangsched.replay.records import JobRecord, NeverPlaced, Stuck
 from gangsched.replay.spread import PERCENTS, Spread
@@ -43,6 +44,7 @@ def replay_text(summary: ReplaySummary) -> str:
         ("cycles", grouped(result.cycles)),
         *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
         *_gpu_time(summary),
+        ("node hours", _hours(result.node_time)),
         ("decisions", grouped(result.decisions)),
         ("decisions_hash", result.decisions_hash),
     ]
@@ -54,6 +56,8 @@ def replay_text(summary: ReplaySummary) -> str:
     if summary.causes is not None:
         causes = summary.causes.document()
         parts.append(causes_text(causes["causes"], causes["causes_by_queue"]))
+    if result.pools:
+        parts.append(_pools(result.pools))
     if summary.preemption is not None:
         parts.append(_preemption(summary.preemption))
     if result.deadlock:
@@ -101,6 +105,18 @@ def _gpu_time(summary: ReplaySummary) -> Iterator[tuple[str, str]]:
     if failures is not None:
         cost = "jobs stopped: {jobs_stopped:,}; GPU seconds lost: {lost_gpu_seconds:,.0f}".format(**failures)
         yield "outages", f"{grouped(failures['outages'])} ({cost})"
+
+
+def _hours(node_time: int) -> str:
+    return f"{seconds(node_time) / 3600:,.2f}"
+
+
+def _pools(pools: Sequence[PoolSummary]) -> str:
+    rows: list[tuple[str, ...]] = [("POOL", "PEAK", "ADDED", "REMOVED", "EVICTED", "NODE HOURS", "IDLE")]
+    for pool in pools:
+        counts = map(grouped, (pool.peak, pool.added, pool.removed, pool.evicted))
+        rows.append((pool.name, *counts, _hours(pool.node_time), _hours(pool.idle_time)))
+    return columns(rows, right=(1, 2, 3, 4, 5, 6))
 
 
 def _deadlock(jobs: Sequence[Stuck]) -> str:

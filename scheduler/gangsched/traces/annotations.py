@@ -7,6 +7,7 @@ from attrs import evolve
 from gangsched.documents.errors import describe, found
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
 from gangsched.manifests.own_annotations import RECORDED_WAIT as RECORDED_WAIT
+from gangsched.manifests.own_annotations import ROW as ROW
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.times import parse_duration
@@ -17,7 +18,6 @@ from gangsched_framework.objects import Group, Pod
 JOB_NAME = f"{PREFIX}job-name"
 """A job's name in its table. It may be any text and may repeat, so it cannot name the PodGroup."""
 
-ROW = f"{PREFIX}row"
 """A job's position among the rows of its table, from 0."""
 
 

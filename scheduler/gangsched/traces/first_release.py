@@ -24,6 +24,7 @@ _OTHER_KINDS = (
     ("leaderworkerset.x-k8s.io", "LeaderWorkerSet"),
     ("scheduling.volcano.sh", "PodGroup"),
     ("scheduling.volcano.sh", "Queue"),
+    ("gangsched.dev", "Pool"),  # the kind is ours, so no trace of 0.1.0 has it
 )
 
 

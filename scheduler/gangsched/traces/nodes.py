@@ -15,10 +15,12 @@ from gangsched.documents.errors import closest, describe, found, invalid, printa
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.names import require_qualified
+from gangsched.manifests.pools import HOSTNAME
+from gangsched.manifests.pools import MOST_NODES as MOST_NODES
 from gangsched.manifests.sources import STDIN
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
-from gangsched.traces.shape_labels import EXPLICIT, HOSTNAME, is_label, labels_of
+from gangsched.traces.shape_labels import EXPLICIT, is_label, labels_of
 from gangsched.traces.tables.node_list import AMPLE, ListedNode, is_table, open_node_list, read_node_list
 from gangsched.traces.tables.pools import GPU_MODEL as GPU_MODEL
 from gangsched.traces.tables.pools import partition_label, partition_names
@@ -27,16 +29,15 @@ from gangsched.traces.times import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
-from gangsched_framework.objects import HyperNode, Node, Queue, ResourceQuota
+from gangsched_framework.objects import HyperNode, Node, Pool, Queue, ResourceQuota
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
 
-Present = TypeVar("Present", Node, Queue)
+Present = TypeVar("Present", Node, Queue, Pool)
 
 _COUNT = re.compile(r"([0-9]{1,20})x(.+)")
 _GPUS = re.compile(r"([0-9]{1,4})gpu")
-MOST_NODES = 200_000
 _LABELS = ("model=", "partition=", "rack=")
 RACK = "rack"
 _NUMBERED_RACKS = re.compile("(^[0-9]+x|,)rack=")
@@ -142,7 +143,7 @@ def read_nodes(
         complaints = Complaints(path, tell=tell)
         listed = read_node_list(open_node_list(complaints), complaints, MOST_NODES)
         return [_listed_node(each, limit_pods) for each in listed]
-    nodes = _read_only(Node, path, decoder, "--nodes")
+    nodes = read_only(Node, path, decoder, "--nodes")
     if not nodes:  # no error, because a native trace or another file may bring the nodes
         decoder.tell(f"{path}: holds no Node, so --nodes adds none")
     return nodes
@@ -157,10 +158,10 @@ def nodes_from_rows(rows: object, tell: Callable[[str], None], limit_pods: bool 
 
 def read_queues(path: str, decoder: Decoder) -> list[Queue]:
     """The queues of a file or folder of manifests, which holds nothing else. Raises InputError."""
-    return _read_only(Queue, path, decoder, "--queues")
+    return read_only(Queue, path, decoder, "--queues")
 
 
-def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) -> list[Present]:
+def read_only(kind: type[Present], path: str, decoder: Decoder, option: str) -> list[Present]:
     if path == STDIN:
         raise found("standard input", "a file or folder", option)
     loaded = read_files([path], decoder=decoder)
@@ -170,7 +171,8 @@ def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) ->
     others = [obj for obj in loaded.objects if not isinstance(obj, (kind, HyperNode, ResourceQuota))]
     if others:
         what = f"{kind.__name__.lower()}s"
-        raise invalid(f"found {Identity.of(others[0])}, but expected {what} only", option, where=path)
+        what += " only; give a Pool with --pool or -f" if isinstance(others[0], Pool) else " only"
+        raise invalid(f"found {Identity.of(others[0])}, but expected {what}", option, where=path)
     return [obj for obj in loaded.objects if isinstance(obj, kind)]
 
 

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 
 from gangsched.documents.errors import invalid, printable
 from gangsched.manifests.names import LABEL_VALUE, require_qualified
+from gangsched.manifests.pools import HOSTNAME
 from gangsched.traces.tables.pools import GPU_MODEL
 from gangsched_framework.resources import HUGE_PAGES
 
 EXPLICIT = "label:"
 """With this prefix, an item is a label whatever its value is."""
-HOSTNAME = "kubernetes.io/hostname"
 _RESOURCE_WORDS = ("cpu", "cpus", "memory", "mem", "pods", "ephemeral-storage", "gpus")
 
 

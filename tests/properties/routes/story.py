@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 
 from tests import kueue_manifests
 from tests.kueue_manifests import GPU, HOST, RACK
+from tests.pool_manifests import pool
 
 STEP = 100
 """Seconds between two changes. Pods end well between them."""
@@ -37,6 +38,18 @@ class Node:
         if story.has_topology:
             node["metadata"]["labels"] |= {RACK: f"r{int(self.name[1:]) // 2}", HOST: self.name}
         return [{**node, "spec": {"unschedulable": self.cordoned}}]
+
+
+@frozen
+class Pool:
+    """Each of its nodes takes one pod, so it shrinks without an eviction."""
+
+    name: str
+    nodes: int
+    boot: int
+
+    def manifests(self, story):
+        return [pool(self.name, POD_GPUS, labels={"pool": "a", "pooled": "yes"}, max=self.nodes, boot=f"{self.boot}s")]
 
 
 @frozen
@@ -181,6 +194,12 @@ def draw(seed, scheduler):
         verb, thing = rng.choice(rng.choice([each for each in options.values() if each]))
         story = evolve(story, changes=(*story.changes, Change(number * STEP, verb, thing)))
     return story
+
+
+def with_pool(story, seed):
+    """The story with a pool beside its nodes."""
+    rng = random.Random(seed)
+    return evolve(story, cluster=(*story.cluster, Pool("spare", rng.randint(1, 4), rng.choice((5, 40)))))
 
 
 def _new_work(rng, story):

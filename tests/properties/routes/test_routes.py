@@ -12,7 +12,19 @@ from tests.budget import seeds
 from tests.kueue_manifests import RACK
 from tests.properties.routes.cluster import dump, record
 from tests.properties.routes.reference import SETTLE, Life, Reference, work_of
-from tests.properties.routes.story import FIRST_JOBS, POD_GPUS, SCHEDULERS, STEP, Change, Node, Queue, Work, draw
+from tests.properties.routes.story import (
+    FIRST_JOBS,
+    POD_GPUS,
+    SCHEDULERS,
+    STEP,
+    Change,
+    Node,
+    Pool,
+    Queue,
+    Work,
+    draw,
+    with_pool,
+)
 from tests.scheduler.cli.command import gangsched
 
 
@@ -25,6 +37,12 @@ def scheduler(request):
 def story(request, scheduler, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     return draw(request.param, scheduler)
+
+
+@pytest.fixture(params=["fixed", "pool"])
+def any_story(request, story):
+    """A story for the routes that can hold a Pool. A real cluster has none, so its dumps and histories do not."""
+    return with_pool(story, str(story)) if request.param == "pool" else story
 
 
 def write(name, text):
@@ -84,7 +102,8 @@ def queues_option(story):
     return {"queues": write_list("queues.json", [*flavors, *queues])}
 
 
-def test_native_trace(story):
+def test_native_trace(any_story):
+    story = any_story
     # A trace has no event for an eviction, so it only cordons a node.
     changes = [evolve(change, verb="update") if change.verb == "drain" else change for change in story.changes]
     events = [{"t": 0, "add": each} for each in (*story.fixtures(), *story.manifests(story.cluster))]
@@ -96,7 +115,8 @@ def test_native_trace(story):
     assert_same_replay(Reference(story).play_to_end(changes), trace)
 
 
-def test_table(story):
+def test_table(any_story):
+    story = any_story
     # A table's job is a gang, whose priority may evict. A Job is none, so only Volcano and Kueue get several pods.
     sizes = dict.fromkeys(("pods", "completions"), 1 + (story.scheduler != "kube"))
     reference = arrivals(story, priority=0, rack="required" if story.has_topology else "", **sizes)
@@ -106,9 +126,9 @@ def test_table(story):
     ]
     nodes = write_list("nodes.json", story.manifests(thing for thing in story.cluster if isinstance(thing, Node)))
     policy = {"policy": "volcano"} if story.scheduler == "volcano" else {}
-    assert_same_replay(
-        reference, write("jobs.csv", "\n".join(rows)), nodes=nodes, **policy, **queues_option(reference.story)
-    )
+    pools = story.manifests(thing for thing in story.cluster if isinstance(thing, Pool))
+    options = {"nodes": nodes, "pool": pools or None, **policy, **queues_option(reference.story)}
+    assert_same_replay(reference, write("jobs.csv", "\n".join(rows)), **options)
 
 
 def test_list_of_jobs(story):
@@ -192,8 +212,8 @@ def test_a_job_that_is_added_to_a_dump_is_the_youngest(story):
     assert_same_from_dump(Reference(story).play(earlier), last, Change(last.time, "delete", first))
 
 
-def test_manifests(story):
-    story = evolve(story, timed=False)
+def test_manifests(any_story):
+    story = evolve(any_story, timed=False)
 
     def at_once(count):
         things = story.things(count).values()

@@ -13,6 +13,7 @@ from gangsched.checkpoint import file, schema
 from gangsched.manifests.context import Context
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.testing import make_pod
+from tests.pool_manifests import pool
 
 
 def edited(tmp_path, edit):
@@ -74,7 +75,9 @@ def test_the_engine_writes_every_key_that_the_schema_accepts():
                 compare(state[key], keys[key])
 
     with_everything = evolve(Engine(policy="volcano").config, queues_in_kueue=True)
-    compare(Engine(with_everything)._export("save"), schema.STATE)
+    engine = Engine(with_everything)
+    engine.apply(pool())
+    compare(engine._export("save"), schema.STATE)
 
 
 def test_an_older_version_goes_through_its_migration(tmp_path, monkeypatch):

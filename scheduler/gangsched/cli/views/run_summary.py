@@ -28,6 +28,7 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
     jobs, answers = cluster.jobs, waiting_jobs(cluster, had_pods)
     ordered = sorted(jobs.by_name.values(), key=lambda job: (job not in answers, job.name))
     podless = list(waiting_without_pods(cluster, None))
+    pools = engine.api_server.autoscaler.counts() if engine.api_server.autoscaler else []
     victims: dict[str, list[str]] = {}
     for key, by in sorted(engine.evicted.items()):
         victims.setdefault(by, []).append(key)
@@ -37,6 +38,7 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
         ],
         ("PODS", "STATE", "NODES OR CAUSE"): list(_pod_rows(ordered, answers)),
         ("JOB", "STATE", "CAUSE"): [(each.job, each.state, each.brief) for each in podless],
+        ("POOL", "ADDED", "REMOVED", "EVICTED"): [tuple(map(str, each.values())) for each in pools],
         ("FOR", "EVICTED"): [(by, listed(keys)) for by, keys in victims.items()],
     }
     parts = [_head(cluster, [job for job in ordered if job.pods or job in answers], len(podless))]

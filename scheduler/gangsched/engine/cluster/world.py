@@ -21,6 +21,7 @@ from gangsched_framework.objects import (
     Node,
     Pod,
     PodDisruptionBudget,
+    Pool,
     PriorityClass,
     Queue,
     ResourceQuota,
@@ -58,6 +59,7 @@ class World:
     queues: dict[str, Queue] = field(factory=dict)
     hypernodes: dict[str, HyperNode] = field(factory=dict)
     resource_quotas: dict[str, ResourceQuota] = field(factory=dict)
+    pools: dict[str, Pool] = field(factory=dict, kw_only=True)
     _assumed: dict[str, str] = field(factory=dict)  # key of a known pod whose binding is under way -> its node
     accounts: Accounts | None = None
     """What tenants and jobs hold and request. It is None until a plugin asks for it."""
@@ -403,6 +405,7 @@ class World:
             "SelectorOwner": self.selector_owners,
             "HyperNode": self.hypernodes,
             "ResourceQuota": self.resource_quotas,
+            "Pool": self.pools,
         }
 
     def _check(self) -> None:

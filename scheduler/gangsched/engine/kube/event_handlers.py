@@ -25,6 +25,7 @@ from gangsched_framework.objects import (
     PodDisruptionBudget,
     PodGroup,
     PodStatus,
+    Pool,
     PriorityClass,
     Queue,
     ResourceQuota,
@@ -316,6 +317,7 @@ class EventHandlers:
             PodDisruptionBudget: world.disruption_budgets,  # type: ignore[dict-item]
             HyperNode: world.hypernodes,  # type: ignore[dict-item]
             ResourceQuota: world.resource_quotas,  # type: ignore[dict-item]
+            Pool: world.pools,  # type: ignore[dict-item]
             SelectorOwner: world.selector_owners,  # type: ignore[dict-item]
         }
         store = stores.get(type(obj))

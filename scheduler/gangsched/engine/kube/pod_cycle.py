@@ -14,6 +14,8 @@ from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.interface import PostFilterResult
 from gangsched_framework.status import FitError, Status, unschedulable
 
+_FIT = "NodeResourcesFit"
+
 
 @define(eq=False)
 class PodCycle:
@@ -77,7 +79,7 @@ class PodCycle:
         nominate = NOMINATION_CLEARED if outcome.clear_nomination else None
         if fit_error is None:
             context.world.release()
-            return context.submitter.fail(self.entity, Failure(status, nominate))
+            return context.submitter.fail(self.entity, Failure(status, nominate, self._without_nodes()))
         if not self._framework.has_post_filter:  # without preemption, v1.37.2 drops an old nomination
             nominate = NOMINATION_CLEARED
         result, message = self._post_filter(outcome, fit_error)
@@ -90,6 +92,17 @@ class PodCycle:
             context.committer.evict(result.victims, preemptor, nominate or "")
             context.committer.clear_nominations(result.cleared)
         return context.submitter.fail(self.entity, Failure(status, nominate, fit_error))
+
+    def _without_nodes(self) -> FitError | None:
+        """If every pool is at zero, the pod waits for a node with room.
+
+        Upstream retries it every ten seconds while there is no node at all. A cluster with an autoscaler has a node for
+        that autoscaler, which our input may leave out.
+        """
+        world = self.context.world
+        if world.nodes or not world.pools or _FIT not in self._framework.plugins:
+            return None
+        return FitError(0, unschedulable_plugins=frozenset((_FIT,)))
 
     def _post_filter(self, outcome: PodOutcome, fit_error: FitError) -> tuple[PostFilterResult | None, str]:
         """Returns the plugins' result and message. Upstream: ``RunPostFilterPlugins``."""

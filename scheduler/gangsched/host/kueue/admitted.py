@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
+from gangsched.host.kueue.checks import Checks
 from gangsched.host.kueue.flavors import Assigner, Assignment
 from gangsched.host.kueue.members import Members
 from gangsched.host.kueue.pod_sets import count_with_quota, pods_per_job
@@ -33,10 +34,11 @@ class Admitted:
         assigner: Assigner,
         topology: TopologyController,
         readiness: Readiness,
+        checks: Checks,
     ) -> None:
         self._api, self._admission, self._kinds = api, api.admission, context.kinds
         self._members, self._queues, self._assigner = members, queues, assigner
-        self._topology, self._readiness = topology, readiness
+        self._topology, self._readiness, self._checks = topology, readiness, checks
 
     def admit(self, entry: Assignment, number: int) -> None:
         """``number`` orders the admissions."""
@@ -92,6 +94,8 @@ class Admitted:
             self._queues.lower_usage(workload, dict(Counter(workload.usage) - returned))
 
     def _let_pods_in(self, workload: Workload) -> None:
+        if self._checks.hold(workload):
+            return
         for pod_set in workload.pod_sets:
             outside = [key for key, is_in in pod_set.pods.items() if not is_in]
             room = pod_set.admitted - (len(pod_set.pods) - len(outside))
@@ -115,6 +119,7 @@ class Admitted:
         """
         admitted = [key for pod_set in workload.pod_sets for key, is_in in pod_set.pods.items() if is_in]
         self._queues.release(workload)
+        self._checks.withdraw(workload)
         self._readiness.starting.pop(workload, None)
         workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
         workload.is_evicted, workload.is_requeued = False, is_requeued

@@ -17,12 +17,13 @@ from gangsched.host.kueue.workload import Workload
 from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.objects import DYNAMIC_QUOTA, ClusterQueue, Cohort, Flavor, LocalQueue, Topology
-from gangsched.manifests.kueue.store import CONFIGURATION, READERS
+from gangsched.manifests.kueue.store import CHECK_KINDS, CONFIGURATION, READERS
 from gangsched.manifests.server import is_from_server
 from gangsched_framework.objects import Node
 
 _NAMESPACE_MISMATCH = "namespace doesn't match ClusterQueue selector"
 """A part of Kueue's message."""
+_PROVISIONING, _ATOMIC = "kueue.x-k8s.io/provisioning-request", "best-effort-atomic-scale-up.autoscaling.x-k8s.io"
 
 
 class Catalog:
@@ -90,6 +91,8 @@ class Catalog:
         if kind == "WorkloadPriorityClass":
             self.priorities[name] = manifest["value"]
             return
+        if kind in CHECK_KINDS:
+            return
         read = READERS[kind](name, manifest.get("spec") or {})
         if kind == "LocalQueue":
             self._add_local_queue(manifest["metadata"].get("namespace") or "default", name, read)
@@ -134,6 +137,16 @@ class Catalog:
         if (local := self.local_queues.get((namespace, name))) is not None:
             return GateQueue(namespace, name, local.cluster_queue, len(namespaces) > 1)
         return GateQueue(namespace, name, name if by_name and name in self.cluster_queues else "", bool(namespaces))
+
+    def atomic_request(self, check: str) -> tuple[str, ...] | None:
+        """The ``managedResources`` of an AdmissionCheck that makes atomic ProvisioningRequests. None for any other."""
+        spec = _parsed(self._table.get(f"AdmissionCheck/default/{check}", "{}")).get("spec")
+        name = text_at(spec, "parameters", "name")
+        config = _parsed(self._table.get(f"ProvisioningRequestConfig/default/{name}", "{}")).get("spec")
+        if text_at(spec, "controllerName") != _PROVISIONING or text_at(config, "provisioningClassName") != _ATOMIC:
+            return None
+        resources = dig(config, "managedResources")
+        return tuple(map(str, resources)) if isinstance(resources, list) else ()
 
     def flavors_of(self, queue: ClusterQueue) -> list[Flavor]:
         return [self.flavors[name] for group in queue.groups for name in group.flavors if name in self.flavors]

@@ -21,6 +21,7 @@ from gangsched.host.kueue.admitted import Admitted, local_queue_key
 from gangsched.host.kueue.adoption import Adoption
 from gangsched.host.kueue.by_weight import levels_of
 from gangsched.host.kueue.catalog import Catalog
+from gangsched.host.kueue.checks import Checks
 from gangsched.host.kueue.cycle import run_cycle
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.members import Members
@@ -32,11 +33,13 @@ from gangsched.host.kueue.topology.controller import TopologyController
 from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
+from gangsched.host.pools.members import grown_to
 from gangsched.host.requests import Requests
 from gangsched.host.victims import has_controller
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.kueue.objects import CHECKS
 from gangsched.manifests.kueue.store import CHANGES
 from gangsched.manifests.marks import KUEUE_OBJECTS
 from gangsched_framework import objects
@@ -119,7 +122,8 @@ class Kueue(Gate):
         if self._shares_by_weight:
             world = self._core.world
             weights = dict.fromkeys(self._named_queues, 1) | {name: each.weight for name, each in world.queues.items()}
-            self.catalog.share_by_weight(weights, world.nodes.values())
+            elastic = [pool for pool in world.pools.values() if pool.min < pool.max]
+            self.catalog.share_by_weight(weights, grown_to("max", elastic, world.nodes.values()))
         if self._places_all:
             self.catalog.place_all(levels_of(self._named_levels, self._core.world.nodes.values()))
         self.config = self._readiness.config = self._given_config or self.catalog.config or KueueConfig()
@@ -132,7 +136,10 @@ class Kueue(Gate):
         self.queues = Queues(self.catalog, world.namespaces, ledger, by_name=self._takes_all)
         self._topology = TopologyController(self._api, self.members, self.queues, self._context.tell)
         parts = self._api, self._context, self.members, self.queues, self.assigner, self._topology, self._readiness
-        self._admitted, self._adoption = Admitted(*parts), Adoption(*parts)
+        self._checks = Checks(self._api, self.catalog, self.members)
+        self._admitted, self._adoption = Admitted(*parts, self._checks), Adoption(*parts)
+        if all(map(self._checks.are_modelled, self.catalog.cluster_queues.values())):
+            self._context.withdraw(CHECKS)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
         """Rebuild the queues and requeue the pending Workloads.
@@ -160,7 +167,9 @@ class Kueue(Gate):
     # --- notifications and queries from the host ----------------------------------------------------------------------
 
     def applied(self, obj: ClusterObject) -> None:
-        if isinstance(obj, Namespace) or (self._shares_by_weight and isinstance(obj, Node | objects.Queue)):
+        if isinstance(obj, Namespace | objects.Pool) or (
+            self._shares_by_weight and isinstance(obj, Node | objects.Queue)
+        ):
             self._is_stale = True
         if self.queues.placing:
             if isinstance(obj, Node):
@@ -274,7 +283,9 @@ class Kueue(Gate):
         if pod_set.pods[pod.key]:
             return None
         text = "Kueue has not admitted its job"
-        if pod.key in workload.unready:
+        if self._checks.is_pending(workload):
+            text = "Kueue has reserved its quota, and waits until a pool can add all nodes of its ProvisioningRequest"
+        elif pod.key in workload.unready:
             text = "Kueue has admitted its job, but gives no place to the pods beyond the last whole slice"
         elif workload.admitted_by:
             text = f"Kueue has admitted its job with only {pod_set.admitted:,} of {pod_set.count:,} pods at a time"
@@ -298,6 +309,7 @@ class Kueue(Gate):
             # A replay may take its queues from a cluster, but not that cluster's jobs.
             if not self._takes_all or Facts(self._context.facts).is_dump:
                 self._adoption.measure_queues(self.elsewhere)
+        self._checks.note_granted()
         self._catch_up()
         while (expired := self._readiness.pop_expired()) is not None:
             self._expire(expired)
@@ -373,7 +385,9 @@ class Kueue(Gate):
     def not_modelled(self, workload: Workload) -> list[str]:
         """Describe the unmodelled settings of its ClusterQueue, flavors and Configuration, and what was assumed."""
         queue = self.queues.route(workload)[0]
-        of_queue = () if queue is None else self.catalog.not_modelled(queue.spec)
+        of_queue = [] if queue is None else self.catalog.not_modelled(queue.spec)
+        if queue is not None and CHECKS in of_queue and self._checks.are_modelled(queue.spec):
+            of_queue.remove(CHECKS)
         of_config = (f"{name} of Kueue's Configuration is not modelled" for name in self.config.not_modelled)
         return [*of_queue, *of_config, *self._assumed(workload, queue)]
 
@@ -414,6 +428,7 @@ class Kueue(Gate):
         self._readiness.starting.pop(workload, None)
         for key in workload.pod_keys() if self.queues.placing else ():
             self.queues.ledger.note_pod(key)  # a pod that outlives its Workload takes room as any other
+        self._checks.withdraw(workload)
         self.members.remove(workload)
         self._admission.wake(workload.key)
 

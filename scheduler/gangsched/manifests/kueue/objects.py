@@ -9,6 +9,7 @@ from attrs import frozen
 
 from gangsched.documents.errors import found, invalid, missing
 from gangsched.manifests.amounts import amount_of
+from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw, each, need, one_of, part, texts
 from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched.manifests.names import require_qualified
@@ -25,10 +26,10 @@ FlavorResource = tuple[str, str]
 NEVER, LOWER_PRIORITY, LOWER_OR_NEWER, ANY = "Never", "LowerPriority", "LowerOrNewerEqualPriority", "Any"
 HOLD, HOLD_AND_DRAIN = "Hold", "HoldAndDrain"
 _STOP, _TRY_NEXT = "MayStopSearch", "TryNextFlavor"
-_CHECKS = "Kueue's admission checks are not modelled, and count as passed"
+CHECKS = "Kueue's admission checks are not modelled, and count as passed"
 _NOT_MODELLED = {
-    "admissionChecks": _CHECKS,
-    "admissionChecksStrategy": _CHECKS,
+    "admissionChecks": CHECKS,
+    "admissionChecksStrategy": CHECKS,
     "admissionScope": "Kueue's admission fair sharing is not modelled",
     "concurrentAdmissionPolicy": "Kueue's concurrent admission is not modelled",
 }
@@ -104,6 +105,8 @@ class ClusterQueue(Cohort):
     stops_at_preemption: bool
     prefers_preemption: bool
     not_modelled: tuple[str, ...]
+    checks: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    """Its admission checks, each with the only flavors that it applies to, if there are any."""
 
 
 @frozen
@@ -173,7 +176,18 @@ def read_cluster_queue(name: str, spec: Raw) -> ClusterQueue:
         stops_at_preemption=fungibility.get("whenCanPreempt") in (_STOP, "Preempt"),
         prefers_preemption=fungibility.get("preference") == "PreemptionOverBorrowing",
         not_modelled=tuple(dict.fromkeys(text for field, text in _NOT_MODELLED.items() if spec.get(field))),
+        checks=_checks(spec),
     )
+
+
+def _checks(spec: Raw) -> tuple[tuple[str, tuple[str, ...]], ...]:
+    rules: list[Raw] = [{"name": each} for each in _list(spec.get("admissionChecks"))]
+    rules += items_at(spec, "admissionChecksStrategy", "admissionChecks")
+    return tuple((text_at(rule, "name"), tuple(map(str, _list(rule.get("onFlavors"))))) for rule in rules)
+
+
+def _list(value: object) -> list[object]:
+    return list(value) if isinstance(value, list | tuple) else []
 
 
 def _stop_policy(spec: Raw) -> str:

@@ -40,7 +40,9 @@ _COHORT_FIELDS = ("cohortName", "cohort", "parentName", "parent")
 
 A named Cohort need not exist, so no other check would catch a bad name.
 """
-_KINDS = (*READERS, "WorkloadPriorityClass", "Workload")
+CHECK_KINDS = ("AdmissionCheck", "ProvisioningRequestConfig")
+"""They are kept unchecked. A queue whose checks cannot be read from them draws a warning."""
+_KINDS = (*READERS, *CHECK_KINDS, "WorkloadPriorityClass", "Workload")
 CLUSTER_WIDE_KINDS = frozenset(_KINDS).difference(_NAMESPACED)
 
 
@@ -96,7 +98,7 @@ def _keep_object(context: Context, manifest: Raw) -> None:
     context.may_be_newer = True
     meta = read_metadata(context, Scope(kind, kind in _NAMESPACED), manifest, 0, None)
     context.label = f"{kind}/{meta.name}"
-    if kind != "Workload":
+    if kind not in ("Workload", *CHECK_KINDS):
         context.check(f"Kueue{kind}", manifest)
     if kind == "WorkloadPriorityClass":
         need(manifest, "value", "a priority")

@@ -29,6 +29,7 @@ OPTIONS = frozenset(
         *("nodes", "queues", "policy", "retry", "config", "plugins", "feature_gates", "group_scheduling"),
         # These have no effect where nothing is evicted.
         *("evicted", "grace", "restart_cost", "checkpoint"),
+        *("boot", "scale_down_after"),  # these have no effect without a pool
         *("until", "causes", "out", "quiet", "on_note", "on_progress"),
     }
 )
@@ -45,7 +46,7 @@ A table's columns need no list, because they reach a replay only as fields of a 
 """
 
 _FLAGS = {"check": "--check", "tracing": "--trace", "logging": "--verbose"}
-_FLAGS |= {name: f"--{name}" for name in ("gangs", "topology", "slowdown", "failures", "mtbf", "repair")}
+_FLAGS |= {name: f"--{name}" for name in ("gangs", "topology", "slowdown", "failures", "mtbf", "repair", "pool")}
 _FLAGS |= {"on_start": "--explain or on_start", "on_instant": "--why or on_instant"}
 _LARGEST = 1 << 55
 """Scores multiply amounts by 100, in 64 bits."""

@@ -135,6 +135,7 @@ class JobPlayer:
             pods=JobPods(jobs, self._names),
             capacity=capacity,
             whole=whole,
+            node_time=len(self._names) * end,
             busy=_integrals(jobs, capacity, arrived),
             arrived=arrived,
             end=end,

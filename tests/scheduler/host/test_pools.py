@@ -1,0 +1,325 @@
+"""Pools in an ``Engine``: cluster-autoscaler's rules, Kueue's ProvisioningRequest, and the deadlocks."""
+
+import pytest
+
+from gangsched import Engine, GangschedError
+from gangsched.host.pools.deadlocks import deadlocks
+from gangsched_framework.durations import SECOND
+from gangsched_framework.objects import Node, Pool
+from tests import kueue_manifests as kueue
+from tests.pool_manifests import job, member, pool
+
+SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+APART = {
+    "podAntiAffinity": {
+        "requiredDuringSchedulingIgnoredDuringExecution": [
+            {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "a"}}}
+        ]
+    }
+}
+
+
+def engine_with(*objects, **options):
+    engine = Engine(**options)
+    engine.apply(*objects)
+    return engine
+
+
+def settled(*objects, **options):
+    engine = engine_with(*objects, **options)
+    engine.run()
+    return engine
+
+
+def counts(engine):
+    return {
+        each["name"]: (each["added"], each["removed"], each["evicted"])
+        for each in engine.api_server.autoscaler.counts()
+    }
+
+
+def at(engine, seconds):
+    """The numbers of nodes and of bound pods at that time."""
+    engine.run_until(seconds * SECOND)
+    return len(engine.cluster.nodes), len(engine.bindings)
+
+
+def stuck(engine):
+    return {each.kind: each.jobs for each in deadlocks(engine.api_server.autoscaler, engine.api_server)}
+
+
+# --- growing ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_node_is_ordered_after_30_seconds_boots_and_goes_when_it_has_been_unneeded():
+    engine = engine_with(pool(), job("a", seconds=200), finish_by_duration=True)
+    # It is ordered at 30 and ready at 90. The job ends at 290, the look at 300 sees that, and 100 seconds pass.
+    assert [at(engine, time) for time in (89, 90, 399, 400)] == [(0, 0), (1, 1), (1, 0), (0, 0)]
+    assert engine.lifecycle.next_due() == 410 * SECOND
+    at(engine, 410)
+    assert engine.lifecycle.next_due() is None
+
+
+def test_a_pod_without_gpus_gets_its_node_at_the_first_look():
+    engine = engine_with(pool(), job("a", gpus=0))
+    assert [at(engine, time) for time in (69, 70)] == [(0, 0), (1, 1)]
+
+
+def test_pods_are_packed_largest_first_and_booting_nodes_count():
+    engine = settled(pool(), job("small", 2, 0, cpu=12), job("large", 2, 0, cpu=20))
+    assert counts(engine) == {"gpu": (2, 0, 0)}
+
+
+def test_the_pool_that_wastes_least_grows():
+    engine = settled(pool("big", cpu=64), pool("small", cpu=8), pool("cpu", gpus=0, cpu=4), job("a", cpu=4))
+    assert counts(engine) == {"big": (0, 0, 0), "small": (1, 0, 0), "cpu": (0, 0, 0)}
+
+
+def test_pools_with_equal_labels_keep_their_own_nodes():
+    pools = [pool(name, labels={"team": "a"}, max=1) for name in ("one", "two")]
+    assert counts(settled(*pools, job("a", 3))) == {"one": (1, 0, 0), "two": (1, 0, 0)}
+
+
+@pytest.mark.parametrize(
+    "spec, added",
+    [
+        ({}, 1),
+        ({"affinity": APART}, 3),
+        ({"nodeSelector": {"pool": "other"}}, 0),
+        ({"priority": -11}, 0),
+        ({"schedulingGates": [{"name": "example.com/wait"}]}, 0),
+    ],
+)
+def test_the_rules_of_a_pod_decide_how_many_nodes_come(spec, added):
+    engine = settled(pool(), job("a", 3, gpus=1, **spec))
+    assert counts(engine) == {"gpu": (added, 0, 0)}
+    assert len(engine.bindings) == (3 if added else 0)
+
+
+def test_a_new_node_has_the_pods_of_its_daemon_sets():
+    agent = job("agent", gpus=0, cpu=10)["spec"]["template"]
+    del agent["spec"]["restartPolicy"]
+    spec = {"selector": {"matchLabels": {"app": "agent"}}, "template": agent}
+    daemons = {"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "agent"}, "spec": spec}
+    engine = settled(pool(), daemons, job("a", 2, gpus=1, cpu=12))
+    assert [len(node.pods) for node in engine.cluster.nodes.values()] == [2, 2]
+    engine.finish("job/a")
+    engine.run()
+    assert (counts(engine), dict(engine.cluster.pods)) == ({"gpu": (2, 2, 0)}, {})
+
+
+def test_a_pool_does_not_grow_to_its_minimum():
+    assert not settled(pool(min=2)).cluster.nodes
+
+
+def test_a_raised_maximum_takes_effect_and_a_deleted_pool_leaves_its_nodes():
+    engine = settled(pool(max=1), job("a", 2))
+    engine.apply(pool(max=2))
+    engine.run()
+    engine.delete("pool/gpu", "job/a")
+    engine.run()
+    assert list(engine.cluster.nodes) == ["gpu-1", "gpu-2"]
+
+
+# --- shrinking --------------------------------------------------------------------------------------------------------
+
+DISK = {"volumes": [{"name": "scratch", "emptyDir": {}}]}
+
+
+@pytest.mark.parametrize(
+    "fields, evicted",
+    [
+        ({}, 1),
+        ({"gpus": 5}, 0),
+        ({"annotations": {SAFE: "false"}}, 0),
+        (DISK, 0),
+        ({"volumes": [{"name": "logs", "hostPath": {"path": "/var/log"}}]}, 0),
+        ({"volumes": [{"name": "shm", "emptyDir": {"medium": "Memory"}}]}, 1),
+        ({**DISK, "annotations": {SAFE: "true"}}, 1),
+        ({**DISK, "annotations": {f"{SAFE}-local-volumes": "scratch"}}, 1),
+        ({"affinity": APART}, 0),
+    ],
+)
+def test_what_keeps_a_half_empty_node(fields, evicted):
+    engine = settled(pool(), member("n1"), member("n2"), job("a", 2, **{"gpus": 4, "cpu": 8, **fields}))
+    assert counts(engine) == {"gpu": (0, evicted, evicted)}
+    assert len(engine.bindings) == 2
+
+
+def test_a_budget_and_a_bare_pod_keep_their_nodes():
+    spec = {"maxUnavailable": 0, "selector": {"matchLabels": {"app": "a"}}}
+    budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "a"}, "spec": spec}
+    bare = {**job("b", gpus=1, nodeName="n3")["spec"]["template"], "apiVersion": "v1", "kind": "Pod"}
+    bare["metadata"]["name"] = "b"
+    engine = settled(pool(), *map(member, ("n1", "n2", "n3")), budget, bare, job("a", 2, gpus=1, cpu=8))
+    assert counts(engine) == {"gpu": (0, 0, 0)}
+
+
+def test_an_expendable_pod_keeps_no_node():
+    engine = settled(pool(), member("n1"), job("a", priority=-11))
+    assert (counts(engine), engine.bindings) == ({"gpu": (0, 1, 1)}, {})
+
+
+def test_ten_nodes_go_at_once_down_to_the_minimum():
+    disabled = member("keep", annotations={"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"})
+    engine = engine_with(pool(min=2, max=30), disabled, *(member(f"n{n}") for n in range(14)))
+    assert [at(engine, time)[0] for time in (109, 110, 120, 999)] == [15, 5, 2, 2]
+    assert [node.node.taints for node in engine.cluster.nodes.values()] == [(), ()]
+    assert "keep" in engine.cluster.nodes
+
+
+def test_a_pod_avoids_an_unneeded_node_and_clears_its_taint():
+    engine = engine_with(pool(), member("n1"))
+    at(engine, 10)
+    assert [taint.effect for taint in engine.cluster.nodes["n1"].node.taints] == ["PreferNoSchedule"]
+    engine.apply(job("a"))
+    assert (at(engine, 999), engine.cluster.nodes["n1"].node.taints) == ((1, 1), ())
+
+
+# --- copies -----------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("time", [0, 35, 95, 250, 310])
+def test_a_fork_and_a_checkpoint_go_on_alike(time, tmp_path):
+    def story(engine):
+        return [at(engine, later) for later in range(320, 700, 10)], counts(engine)
+
+    work = [kueue.job("a", "q", 2, 8, seconds=100), kueue.job("b", "q", 3, 8, seconds=50)]
+    engine = engine_with(*atomic(max=3), *work, finish_by_duration=True)
+    at(engine, time)
+    engine.save(tmp_path / "saved")
+    copies = engine.fork(), Engine.load(tmp_path / "saved")
+    assert [story(copy) for copy in copies] == [story(engine)] * 2
+    assert counts(engine)["gpu"][1] >= 3
+
+
+# --- Kueue ------------------------------------------------------------------------------------------------------------
+
+
+def atomic(**spec):
+    config = {"provisioningClassName": "best-effort-atomic-scale-up.autoscaling.x-k8s.io"}
+    check = {"controllerName": "kueue.x-k8s.io/provisioning-request", "parameters": {"name": "all"}}
+    return [
+        pool("gpu", labels={"pool": "a"}, **spec),
+        kueue.flavor(),
+        kueue.kueue("ProvisioningRequestConfig", "all", **config),
+        kueue.kueue("AdmissionCheck", "nodes", **check),
+        *kueue.queue("q", 64, admissionChecksStrategy={"admissionChecks": [{"name": "nodes"}]}),
+    ]
+
+
+def test_an_atomic_request_orders_at_once_and_the_pods_are_created_then():
+    engine = engine_with(*atomic(), kueue.job("a", "q", 3, 8))
+    assert (at(engine, 9), len(engine.core.world.pods)) == ((0, 0), 0)
+    assert (at(engine, 10), len(engine.core.world.pods)) == ((0, 0), 3)
+    assert (at(engine, 70), counts(engine), engine.warnings) == ((3, 3), {"gpu": (3, 0, 0)}, [])
+
+
+def test_an_atomic_request_gets_all_nodes_or_none():
+    engine = settled(*atomic(max=3), kueue.job("a", "q", 4, 8))
+    assert (counts(engine), stuck(engine)) == ({"gpu": (0, 0, 0)}, {"atomic-request": ("job/default/a",)})
+    assert "ProvisioningRequest" in engine.why("job/a").summary
+
+
+def test_a_failed_request_is_retried_after_one_minute_and_then_after_two():
+    engine = engine_with(*atomic(max=3), kueue.job("a", "q", 4, 8))
+    at(engine, 100)
+    engine.apply(atomic(max=4)[0])
+    assert [at(engine, time) for time in (249, 250)] == [(0, 0), (4, 4)]  # it failed at 10 and 70, and passes at 190
+
+
+def test_without_a_pool_the_check_counts_as_passed():
+    engine = settled(*atomic()[1:], kueue.node(), kueue.job("a", "q", 2, 8))
+    assert len(engine.bindings) == 2
+    assert any("admission checks are not modelled" in warning for warning in engine.warnings)
+
+
+def test_pools_that_flap_do_not_keep_a_run_going():
+    """The job times out before its node has booted, and the node goes during the job's backoff."""
+    ready = kueue.configuration(waitForPodsReady={"timeout": "50s", "requeuingStrategy": {"backoffBaseSeconds": 600}})
+    objects = [pool(labels={"pool": "a"}), kueue.flavor(), *kueue.queue("q", 64), kueue.job("a", "q", 1, 8, seconds=9)]
+    engine = settled(ready, *objects, finish_by_duration=True)
+    assert counts(engine) == {"gpu": (21, 21, 0)}
+    assert any("shrank and grew again" in warning for warning in engine.warnings)
+
+
+# --- deadlocks and why ------------------------------------------------------------------------------------------------
+
+
+def volcano_job(pods, **spec):
+    template = job("a")["spec"]["template"]
+    template["spec"]["containers"][0]["resources"]["requests"][kueue.GPU] = 8
+    spec = {"schedulerName": "volcano", "tasks": [{"name": "w", "replicas": pods, "template": template}], **spec}
+    return {"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "metadata": {"name": "a"}, "spec": spec}
+
+
+NO_ENQUEUE = {
+    "actions": "allocate",
+    "tiers": [{"plugins": [{"name": n} for n in ("gang", "predicates", "proportion")]}],
+}
+SMALL_QUEUE = {
+    "apiVersion": "scheduling.volcano.sh/v1beta1",
+    "kind": "Queue",
+    "metadata": {"name": "small"},
+    "spec": {"capability": {kueue.GPU: 8}},
+}
+
+
+@pytest.mark.parametrize(
+    "objects, config, kind",
+    [
+        ([volcano_job(2)], None, "volcano-enqueue"),
+        ([member("n1"), member("n2"), volcano_job(4)], NO_ENQUEUE, "volcano-gang"),
+        ([volcano_job(5)], NO_ENQUEUE, "at-maximum"),
+        ([SMALL_QUEUE, volcano_job(3, queue="small", minAvailable=1)], NO_ENQUEUE, "refused-room"),
+        ([volcano_job(4)], NO_ENQUEUE, None),
+        ([job("a", 5)], None, None),
+        ([job("a", gpus=16)], None, None),
+    ],
+)
+def test_a_deadlock_is_named(objects, config, kind):
+    engine = engine_with(pool(), *objects, config=config)
+    answer = engine.why("job/a")
+    assert any(line.startswith("Deadlock with a pool") for line in answer.details) == bool(kind)
+    engine.run()
+    assert list(stuck(engine)) == ([kind] if kind else [])
+
+
+def test_why_says_that_a_job_starts_on_nodes_that_do_not_exist_yet():
+    answer = engine_with(pool(), job("a", 2)).why("job/a")
+    assert "It waits until a pool has added and booted 2 nodes for it." in answer.details
+    assert any(rule.startswith("pools:") for rule in answer.not_modelled)
+
+
+# --- input ------------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "spec, said",
+    [
+        ({"min": 5}, "spec.min: 5 is above the maximum of 4"),
+        ({"min": -1}, "spec.min: found -1 nodes"),
+        ({"max": 200_001}, "spec.max: found 200001 nodes, but expected 0 to 200000"),
+        ({"max": None}, "spec.max"),
+        ({"template": None}, "spec.template"),
+        ({"template": {"status": {"allocatable": {"cpu": 4}}}}, "spec.template.status.allocatable.pods"),
+        ({"boot": 300}, "spec.boot: found"),
+        ({"scaleDownAfter": "-1s"}, "spec.scaleDownAfter: found"),
+    ],
+)
+def test_a_bad_pool_is_refused(spec, said):
+    with pytest.raises(GangschedError) as caught:
+        Engine().apply(pool(**spec))
+    assert said in str(caught.value)
+
+
+def test_a_pool_object_is_checked_too():
+    with pytest.raises(GangschedError, match="3 is above the maximum of 2"):
+        Engine().apply(Pool("gpu", Node(""), max=2, min=3))
+
+
+def test_spot_nodes_and_karpenter_draw_a_warning():
+    node_pool = {"apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": {"name": "gpu"}}
+    spot, karpenter = engine_with(pool(labels={"karpenter.sh/capacity-type": "spot"}), node_pool).warnings
+    assert "spot nodes and prices are not modelled" in spot
+    assert "its choice of instances" in karpenter

@@ -1,0 +1,133 @@
+"""``--pool`` in replay, compare and sweep, and node hours."""
+
+import json
+
+import pytest
+
+from gangsched import GangschedError, compare, replay_trace, sweep
+from tests.pool_manifests import job, pool
+from tests.scheduler.cli.command import gangsched
+
+TIMES = {"boot": 60, "scale_down_after": 100}
+TWO = [{"submit": 0, "duration": 200, "gpus": 16}, {"submit": 10**7, "duration": 200, "gpus": 8}]
+
+
+def summary(rows=TWO, **options):
+    return replay_trace(rows, quiet=True, **options).summary
+
+
+def test_a_node_is_paid_from_its_order_to_its_removal_and_idle_time_costs_no_instant():
+    instants = []
+    found = summary(pool="0..4x8gpu", policy="fifo", on_progress=lambda *_: instants.append(1), **TIMES)
+    # Each of three nodes is ordered at 30, works from 90 to 290, and goes at 400.
+    counts = {"name": "pool", "added": 3, "removed": 3, "evicted": 0, "peak": 2}
+    assert found["pools"] == [{**counts, "node_seconds": 3 * 370, "idle_node_seconds": 3 * 170}]
+    assert (found["node_seconds"], found["waiting_seconds"]["mean"]) == (3 * 370, 90)
+    assert len(instants) < 25
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_fixed_cluster_has_node_hours_too(full_engine):
+    found = summary(nodes="3x8gpu", policy="fifo", full_engine=full_engine)
+    assert (found["node_seconds"], "pools" in found) == (3 * (10**7 + 200), False)
+
+
+def test_fixed_nodes_stay_beside_a_pool():
+    found = summary(nodes="1x8gpu", pool="0..4x8gpu", policy="fifo", **TIMES)
+    assert (found["pools"][0]["added"], found["gangs"]["finished"]) == (1, 2)
+    assert found["node_seconds"] == found["end_seconds"] + found["pools"][0]["node_seconds"]
+
+
+def test_a_replay_that_is_cut_while_nodes_boot_counts_up_to_the_cut():
+    found = summary(TWO[:1], pool="0..4x8gpu", until=50, **TIMES)
+    assert (found["end_seconds"], found["node_seconds"], "pool_deadlocks" in found) == (50, 40, False)
+
+
+def test_jobs_behind_the_first_bring_nodes_too():
+    found = summary([TWO[0]] * 2, pool="0..4x8gpu", policy="strict-fifo", **TIMES)
+    assert found["waiting_seconds"]["max"] == 90
+
+
+def test_kueue_shares_out_the_pool_at_its_maximum():
+    assert summary(pool="0..4x8gpu", policy="kueue")["gangs"]["finished"] == 2
+
+
+def test_a_victim_keeps_its_node_for_its_grace_and_then_resumes():
+    rows = [{"submit": 0, "duration": 1000, "gpus": 4, "cpus": 20}] * 2
+    replay = replay_trace(rows, pool="2..2x8gpu", quiet=True)
+    assert len(set(replay.bindings.values())) == 2
+    shrinking = {"nodes": "2x8gpu,pool=gpu", "pool": pool(), "evicted": "resume", "grace": 30}
+    found = summary(rows, **shrinking)
+    assert (found["pools"][0]["evicted"], found["gangs"]["finished"]) == (1, 2)
+    assert found["pools"][0]["node_seconds"] == 140 + found["end_seconds"]
+
+
+@pytest.mark.parametrize("options, kind", [({"policy": "volcano"}, "volcano-enqueue"), ({}, "at-maximum")])
+def test_a_replay_that_ends_in_a_deadlock_says_which(options, kind):
+    found = summary([{"submit": 0, "duration": 9, "gpus": 32}], pool="0..3x8gpu", **options)
+    assert [(each["kind"], len(each["jobs"])) for each in found["pool_deadlocks"]] == [(kind, 1)]
+    assert any(f"deadlock ({kind})" in warning for warning in found["warnings"])
+
+
+def test_outages_do_not_hit_nodes_that_the_pool_has_removed():
+    found = summary(pool="0..4x8gpu", mtbf="2h", **TIMES)
+    assert found["gangs"]["finished"] == 2
+    assert found["failures"]["outages"] <= 1
+    assert not any("did not exist" in warning for warning in found.get("warnings", ()))
+
+
+def test_a_native_trace_brings_its_own_pool(tmp_path):
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": pool()}, {"t": 0, "add": job("a", 2, seconds=200)}]
+    (trace := tmp_path / "trace.jsonl").write_text("\n".join(map(json.dumps, events)))
+    assert summary(trace)["pools"][0]["node_seconds"] == 2 * 370
+    trace.write_text(trace.read_text().replace('"max": 4', '"max": -4'))
+    with pytest.raises(GangschedError, match="found -4 nodes"):
+        summary(trace)
+
+
+def test_a_pod_that_waits_without_any_node_costs_no_instants(tmp_path):
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": pool()}, {"t": 0, "add": job("a", gpus=16)}]
+    events.append({"t": 10**6, "add": job("b", seconds=5)})
+    (trace := tmp_path / "trace.jsonl").write_text("\n".join(map(json.dumps, events)))
+    instants = []
+    assert summary(trace, on_progress=lambda *_: instants.append(1))["pods"]["finished"] == 1
+    assert len(instants) < 25
+
+
+@pytest.fixture
+def table(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "jobs.csv").write_text("submit,duration,gpus\n0,200,16\n")
+    (tmp_path / "pool.json").write_text(json.dumps(pool()))
+    return "jobs.csv"
+
+
+POLICIES = ["kube+nodes=2x8gpu", "kube+pool=0..4x8gpu+boot=60s+scale-down-after=100s", "kube+pool=pool.json"]
+HOURS = [pytest.approx(seconds / 3600, abs=1e-6) for seconds in (400, 740, 740)]
+
+
+def test_compare_gives_node_hours(table):
+    assert [row["node_hours"] for row in compare(table, policies=POLICIES, quiet=True).table] == HOURS
+
+
+@pytest.mark.slow
+def test_sweep_gives_node_hours(table):
+    assert [row["node_hours"] for row in sweep(table, policies=POLICIES, quiet=True, processes=1).runs] == HOURS
+
+
+@pytest.mark.parametrize(
+    "words, said",
+    [
+        ("--pool 4..2x8gpu", "4 is above the maximum of 2"),
+        ("--pool 0..200001x8gpu", "expected 0 to 200000"),
+        ("--pool 0..150000x8gpu --pool 0..150000x4gpu", "the limit is 200,000"),
+        ("--pool 4x8gpu", "MIN..MAXxSHAPE"),
+        ("--pool 0..4x8gpu,rack=2", "form no racks"),
+        ("--pool 0..4xmemroy=8Gi", "did you mean memory?"),
+        ("--pool pool.json --pool pool.json", "given twice"),
+        ("--nodes pool.json", "give a Pool with --pool"),
+    ],
+)
+def test_a_bad_pool_is_one_error(table, words, said):
+    result = gangsched("replay", table, *words.split())
+    assert (result.exit_code, said in result.stderr) == (2, True), result.stderr
