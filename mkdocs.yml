@@ -49,6 +49,7 @@ nav:
   - docs/guides/plugins.md
   - docs/guides/volcano-plugins.md
   - docs/guides/kinds.md
+  - docs/guides/controllers.md
   - docs/guides/benchmarking.md
 - Concepts:
   - docs/concepts/jobs.md
@@ -72,6 +73,7 @@ nav:
   - Results: reference/results.md
   - Answers of why: reference/gangsched.why.model.md
   - Workload kinds: reference/gangsched.kinds.md
+  - Controllers: reference/gangsched.controllers.md
   - Plugin contract: reference/gangsched_framework.api.md
   - Plugin declarations: reference/gangsched_framework.declarations.md
   - Session contract: reference/gangsched_framework.volcano.md

@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parent.parent
 MODULES = (
     "gangsched",
     "gangsched.kinds",
+    "gangsched.controllers",
     "gangsched.why.model",
     "gangsched_framework.api",
     "gangsched_framework.declarations",
@@ -33,7 +34,7 @@ MEMBERS = {
 }
 """What to show of the classes whose other methods only the engine calls."""
 
-FIRST = ("Engine", "replay_trace", "compare", "sweep", "WorkloadKind", "SessionPlugin", "Session")
+FIRST = ("Engine", "replay_trace", "compare", "sweep", "WorkloadKind", "Controller", "SessionPlugin", "Session")
 """The names that open their page."""
 
 RESULTS = (

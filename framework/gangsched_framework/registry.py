@@ -27,8 +27,13 @@ class KindPlugin:
     """The base of ``gangsched.kinds.WorkloadKind``. Such a plugin serves the host, and no extension point."""
 
 
-def is_kind_plugin(plugin: object) -> bool:
-    return isinstance(plugin, KindPlugin) or (isinstance(plugin, type) and issubclass(plugin, KindPlugin))
+class ControllerPlugin:
+    """The base of ``gangsched.controllers.Controller``, which serves the host too."""
+
+
+def is_plugin_of(base: type, plugin: object) -> bool:
+    """Whether ``plugin`` is a subclass or an instance of ``base``."""
+    return isinstance(plugin, base) or (isinstance(plugin, type) and issubclass(plugin, base))
 
 
 class _Classes(UserDict[str, Any]):
@@ -57,6 +62,10 @@ class Registry:
         """The in-tree Volcano plugins. A registered class with ``on_session_open`` replaces the one of its name."""
         self.kind_plugins: list[Any] = []
         """The workload kinds, as classes or instances: the installed ones, then those that a user passes."""
+        self.controller_plugins: list[Any] = []
+        """The controllers that a user passes, as classes or instances."""
+        self.installed_controllers: dict[str, str] = {}
+        """``module:Class`` by the name of the entry point. Such a controller runs only if a user passes that name."""
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
 
@@ -120,8 +129,10 @@ class Registry:
                 raise ConfigurationError(
                     f'plugin "{point.name}" cannot be loaded from {point.value}: {reason}'
                 ) from None
-            if is_kind_plugin(cls):
+            if is_plugin_of(KindPlugin, cls):
                 self.kind_plugins.append(cls)
+            elif is_plugin_of(ControllerPlugin, cls):
+                self.installed_controllers[point.name] = f"{point.module}:{point.attr}"
             else:
                 self.register(point.name, cls)
 

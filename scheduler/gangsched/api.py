@@ -32,6 +32,7 @@ from gangsched.host.job_shares import with_admission
 from gangsched.host.lookup import named_pod
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.playback import Playback
+from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
 from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import OperatorGangs
@@ -53,7 +54,7 @@ if TYPE_CHECKING:
 
 _PARTS = (
     *("api_server", "cluster", "config", "core", "decoder", "host", "lifecycle", "on_report", "on_skipped"),
-    *("registry", "_plugins", "_settings", "_watch"),
+    *("registry", "_controllers", "_plugins", "_settings", "_watch"),
 )
 """The attributes that a copied engine builds anew instead of copying."""
 
@@ -65,7 +66,7 @@ class Engine:
       mapping, a list with one of each, or a ``SchedulerConfig``. None gives the default.
     - ``policy``: a preset such as ``fifo``. ``retry``: ``backoff`` or ``on-release``.
     - ``plugins``: classes, instances or ``file.py:Class``. Each runs at every extension point that it serves, unless
-      ``config`` enables it. A ``WorkloadKind`` adds a kind of workload.
+      ``config`` enables it. A ``WorkloadKind`` adds a kind of workload, and a ``Controller`` a controller.
     - ``feature_gates``, ``node_order`` and ``group_scheduling`` (such as ``{"childOrder": "smallest"}``) override the
       configuration.
     - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
@@ -133,6 +134,7 @@ class Engine:
         self.lifecycle = self.api_server.lifecycle
         self.lifecycle.clock.resumes = _expects_victims_to_resume(config)
         self.cluster = ClusterView(self)
+        self._controllers = start_controllers(registry.controller_plugins, self.api_server, self.cluster)
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
         self.on_skipped: list[Callable[[SkippedRetries], None]] = []
@@ -286,10 +288,12 @@ class Engine:
 
     def _run_through_timers(self, max_cycles: int | None) -> list[CycleReport]:
         """A run is not over before a pool has settled, or a workload has reacted to a victim after a timeout."""
+        self.lifecycle.check_timers(has_end=True)
         reports = self._run(max_cycles, wait=True)
         while len(reports) != max_cycles and self.eviction_loop is None:
             if (time := self.lifecycle.next_timer(awaited_only=True)) is None:
                 break
+            self.lifecycle.check_timers(has_end=False)
             self._advance_to(max(time, self.now))
             reports += self._run(None if max_cycles is None else max_cycles - len(reports), wait=True)
         return reports
@@ -439,6 +443,7 @@ class Engine:
         with read_checkpoint(path) as state:
             require_same_plugins(state["config"], registry)
             require_kinds(state.get("kinds", ()), workload_kinds(registry.kind_plugins))
+            require_controllers(state.get("controllers", ()), registry.controller_plugins)
             engine = cls.__new__(cls)
             engine._restore(state, sources, registry)
             return engine
@@ -476,6 +481,7 @@ class Engine:
             "workloads": self.api_server.workloads.export_state(),
             "lifecycle": self.lifecycle.export_state(),
             **self.api_server.export_controllers(),
+            "controllers": {name: each.export_own_state() for name, each in self._controllers.items()},
             "decoder": export_context(self.decoder.context),
         }
 
@@ -488,6 +494,8 @@ class Engine:
         self.lifecycle.restore_state(state.get("lifecycle"))
         restore_context(self.decoder.context, state["decoder"], self.api_server.workloads.applied)
         self.api_server.restore_controllers(state)
+        for name, saved in state.get("controllers", {}).items():
+            self._controllers[name].restore_own_state(saved)
 
     # --- views --------------------------------------------------------------------------------------------------------
 

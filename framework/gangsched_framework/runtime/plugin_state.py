@@ -19,13 +19,22 @@ _OURS = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_que
 
 def export_plugins(plugins: Mapping[str, Any], registry: Registry) -> State:
     """Each plugin's state by its name. It is copied here, so a plugin may return its own containers."""
-    saved: State = {}
-    for name, plugin in plugins.items():
-        if hasattr(plugin, "export_state") and hasattr(plugin, "restore_state"):
-            saved[name] = {"state": detached(plugin.export_state())}
-        elif registry.is_third_party(name):
-            saved[name] = {"attributes": _fingerprint(plugin)}
-    return saved
+    return {
+        name: export_plugin(plugin)
+        for name, plugin in plugins.items()
+        if _exports_state(plugin) or registry.is_third_party(name)
+    }
+
+
+def export_plugin(plugin: Any) -> State:
+    """The plugin's state, or else what ``restore_plugins`` needs to warn of its loss."""
+    return (
+        {"state": detached(plugin.export_state())} if _exports_state(plugin) else {"attributes": _fingerprint(plugin)}
+    )
+
+
+def _exports_state(plugin: object) -> bool:
+    return hasattr(plugin, "export_state") and hasattr(plugin, "restore_state")
 
 
 def restore_plugins(plugins: Mapping[str, Any], saved: State) -> None:

@@ -130,6 +130,7 @@ STATE = _keys(
         "booting down unneeded draining grown_at next_look regrowths has_shrunk surprises added removed evicted",
         requests=_keys("pending granted news"),
     ),
+    controllers=[_keys("changes is_due timer", own=_keys("state attributes"))],
     host=_keys("bindings evicted controllers"),
     decoder=_keys(
         "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "

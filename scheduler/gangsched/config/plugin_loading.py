@@ -13,11 +13,14 @@ from types import ModuleType
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line, unreadable
-from gangsched_framework.registry import Registry, class_of_instance, is_kind_plugin
+from gangsched_framework.registry import ControllerPlugin, KindPlugin, Registry, class_of_instance, is_plugin_of
 from gangsched_plugins.default_registry import default_registry
 
 PluginSource = object
-"""A plugin class or instance, the name of an in-tree plugin, ``path/to/file.py:Class`` or ``package.module:Class``."""
+"""A plugin class or instance, ``path/to/file.py:Class``, ``package.module:Class``, or a name.
+
+A name is that of an in-tree plugin or of an installed controller.
+"""
 
 
 def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
@@ -26,8 +29,10 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
     registry.load_entry_points()
     for source in plugin_sources(plugins):
         plugin = _load_class(source) if isinstance(source, str) else source
-        if is_kind_plugin(plugin):
+        if is_plugin_of(KindPlugin, plugin):
             registry.kind_plugins.append(plugin)
+        elif is_plugin_of(ControllerPlugin, plugin):
+            registry.controller_plugins.append(plugin)
         else:
             registry.supply(plugin if isinstance(plugin, type) else class_of_instance(plugin))
     return registry
@@ -57,6 +62,12 @@ def _checked(source: object) -> PluginSource:
     if isinstance(source, str) and source.isidentifier() and source in (registry := default_registry()):
         cls = registry.class_of(source)
         return f"{cls.__module__}:{cls.__name__}"
+    if (
+        isinstance(source, str)
+        and ":" not in source
+        and source in (installed := plugin_registry().installed_controllers)
+    ):
+        return installed[source]
     where, _, name = str(source).rpartition(":")
     if not where or not name.isidentifier():
         raise ConfigurationError(f"plugin: found {str(source)!r}, but expected file.py:Class or package.module:Class")

@@ -249,7 +249,7 @@ def code_digest(*plugins: str) -> str:
     """
     registry = plugin_registry(plugins)
     modules = {registry.class_of(name).__module__ for name in registry if registry.is_third_party(name)}
-    modules |= {kind.__module__ for kind in registry.kind_plugins}
+    modules |= {each.__module__ for each in (*registry.kind_plugins, *registry.controller_plugins)}
     files = dict.fromkeys(file for module in sorted(modules) for file in _files_of_package(module))
     return _digest(b"".join([_own_digest().encode(), *map(_read, files)]))
 

@@ -75,7 +75,7 @@ def parse_policy(given: object) -> Options:
                 raise found(f"{options[kind]} and {part}", "one of them; repeat --policy to compare them", "--policy")
         elif os.path.isfile(part) and not part.endswith(".py"):
             options.setdefault("config", []).append(part)
-        elif ":" in part or part in plugin_registry():
+        elif ":" in part or part in (registry := plugin_registry()) or part in registry.installed_controllers:
             options.setdefault("plugins", []).append(part)
         else:
             allowed = f"{', '.join(POLICIES)}, a configuration file, FILE.py:CLASS or an option such as gangs=none"

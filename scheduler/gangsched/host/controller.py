@@ -28,6 +28,12 @@ class Controller(Observer):
         """The time of its next timer."""
         return None
 
+    def check_timers(self, *, has_end: bool) -> None:
+        """Raise an error if its timers would keep a run going for ever.
+
+        ``has_end`` is True while something else bounds the run, such as an arrival that is ahead.
+        """
+
     def surprises(self) -> Iterable[str]:
         """Warnings about its rules that affected the result."""
         return ()
@@ -44,7 +50,7 @@ class Controller(Observer):
 class Obstacle:
     """Why a pod is not created. ``quota`` and ``resource`` are set for the kind ``quota``."""
 
-    kind: Literal["suspended", "ordered", "enqueue", "invalid", "quota", "refused", "kueue"]
+    kind: Literal["suspended", "ordered", "enqueue", "invalid", "quota", "refused", "kueue", "controller"]
     text: str
     quota: ResourceQuota | None = None
     resource: str = ""

@@ -29,7 +29,7 @@ from gangsched.host.victims import Outcome, Victims
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched_framework.durations import DURATION
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus
 from gangsched_framework.saved_state import State
@@ -294,8 +294,8 @@ class Lifecycle:
         rounds = 0
         while (actor := self._run_round()) is not None:
             if (rounds := rounds + 1) == MOST_ROUNDS:
-                raise GangschedError(
-                    f"controller {actor.name} never settles: it has changed the cluster in {MOST_ROUNDS:,} rounds at "
+                raise PluginError(
+                    f'controller "{actor.name}" never settles: it has changed the cluster in {MOST_ROUNDS:,} rounds at '
                     "one instant; make a request only if the cluster differs from what you want"
                 )
 
@@ -409,6 +409,11 @@ class Lifecycle:
             if time is not None and (first is None or time < first):
                 first = time
         return first
+
+    def check_timers(self, *, has_end: bool) -> None:
+        """Call this at each step of a run. It raises an error that names a controller which never settles."""
+        for controller in self.controllers:
+            controller.check_timers(has_end=has_end)
 
     def end_due_work(self) -> bool:
         """End the work whose time is up, and remove the victims whose grace period is over.

@@ -36,7 +36,10 @@ class Playback(Observer):
     It is over when no arrival or end is ahead, and each waiting job was tried since the last change.
     """
 
-    def __init__(self, engine: _Engine) -> None:
+    def __init__(self, engine: _Engine, *, has_end: bool = False) -> None:
+        """``has_end`` is True if the caller stops at a time of its own."""
+        self._has_end = has_end
+        engine.lifecycle.check_timers(has_end=True)
         self._engine, self._core, self._lifecycle = engine, engine.core, engine.lifecycle
         self.last_change = engine.core.now
         self.skipped_loops = False
@@ -74,6 +77,8 @@ class Playback(Observer):
         # A job that never gets ready times out again and again. So in a loop, Kueue's timers alone must not keep the
         # simulation running.
         timer = self._lifecycle.next_timer()
+        if timer is not None:
+            self._lifecycle.check_timers(has_end=self._has_end or arrival is not None)
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
         # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.

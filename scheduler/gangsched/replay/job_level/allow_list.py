@@ -66,6 +66,8 @@ def _of_config(engine: Engine) -> Iterator[str]:
     config, registry = engine.config, engine.registry
     framework = next(iter(Inspector(engine.core).profiles.values()))
     sort = framework.profile.points["queueSort"][0].name if framework.fair_order is None else ""
+    if registry.controller_plugins:
+        yield "a controller"
     if config.retry != "on-release":
         yield "--retry backoff"
     default = default_config(FeatureGates.BASE)

@@ -46,6 +46,8 @@ def _held(cluster: Cluster, goal: Goal) -> Finding | None:
     if obstacle.kind == "ordered":
         summary = f"its gang never forms: {obstacle.text}, and that pod waits for the rest."
         return Finding("quorum", summary if goal.group else f"{obstacle.text}.", left=held)
+    if obstacle.kind == "controller":
+        return Finding("gated", f"{obstacle.text}.", needed=goal.pending, row="controller")
     if obstacle.quota is None:
         summary = f"the API server refuses {counted(len(held), 'pod')}: {obstacle.text}."
         return Finding("invalid", summary, left=held)

@@ -1,0 +1,5 @@
+"""What a plugin needs to add a controller to the simulated cluster. docs/guides/controllers.md shows how."""
+
+from gangsched.host.user_controllers.contract import Client, Controller
+
+__all__ = ["Client", "Controller"]

@@ -1,0 +1,234 @@
+"""Runs a user's controller as one of the host's, and names it in every error that it causes."""
+
+from __future__ import annotations
+
+import inspect
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from datetime import timedelta
+from typing import Any
+
+from gangsched.documents.errors import closest, is_near_miss, printable
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.api_server import ApiServer
+from gangsched.host.controller import Gate, Obstacle
+from gangsched.host.sources import Source
+from gangsched.host.user_controllers.contract import Controller
+from gangsched.host.view import ClusterView
+from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, is_timedelta, on_one_line, whole
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod
+from gangsched_framework.runtime.plugin_state import export_plugin, restore_plugins
+from gangsched_framework.saved_state import State
+
+MOST_TIMERS = 10_000
+"""A controller whose timer alone keeps a run going this often would do so for ever."""
+
+_METHODS = ("applied", "deleted", "succeeded", "reconcile", "holds", "export_state", "restore_state")
+
+
+class UserController(Gate):
+    """It keeps the changes until ``reconcile``, so that the user's code never sees half a request."""
+
+    is_awaited = True
+
+    def __init__(self, plugin: Any, api: ApiServer, cluster: ClusterView) -> None:
+        self.name = name_of(plugin)
+        self._api, self._core, self._client = api, api.jobs.core, _Client(self, api, cluster)
+        self._own = _built(plugin, self.name)
+        self._holds_pods = inspect.getattr_static(self._own, "holds") is not vars(Controller)["holds"]
+        self._key = EntityKey(f"controller/{self.name}")
+        self._changes: list[tuple[str, ClusterObject]] = []
+        self._is_due = True
+        self._timer: int | None = None
+        self._timers_alone = 0
+
+    # --- what the host tells ------------------------------------------------------------------------------------------
+
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod) and obj.terminal:  # as after Engine.finish
+            self._changes.append(("succeeded" if obj.status.phase == "Succeeded" else "deleted", obj))
+        else:
+            self._changes.append(("applied", obj))
+
+    def deleted(self, obj: ClusterObject) -> None:
+        self._changes.append(("deleted", obj))
+
+    def lost(self, pod: Pod) -> None:
+        self.deleted(pod)
+
+    def unneeded(self, pod: Pod) -> None:
+        self.deleted(pod)
+
+    def succeeded(self, pod: Pod) -> None:
+        self._changes.append(("succeeded", pod))
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        self._changes += (("deleted", old), ("applied", new))
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        if report.changed:
+            self._is_due = self._api.lifecycle.has_work = True
+
+    # --- acting -------------------------------------------------------------------------------------------------------
+
+    def reconcile(self) -> None:
+        if self._api.workloads.with_ended_pods or not self._api.has_controllers:
+            return  # a Job that is about to start its next completion must not look as if it had ended
+        has_timer = self._timer is not None and self._timer <= self._core.now
+        if not (self._changes or self._is_due or has_timer):
+            return
+        changes, self._changes, self._is_due = self._changes, [], False
+        self._timer = None if has_timer else self._timer
+        for method, obj in changes:
+            self._call(method, obj)
+        with self._client.opened():
+            self._call("reconcile", self._client)
+        if has_timer and (self._changes or self._api.lifecycle.clock.next_due() is None):
+            self._timers_alone += 1
+        self._api.admission.wake(self._key)
+
+    def evict(self, pods: Iterable[Pod]) -> None:
+        current = (self._core.pod(key) for key in dict.fromkeys(pod.key for pod in pods))
+        if running := [pod for pod in current if pod is not None and pod.node_name and not pod.deleting]:
+            self._api.evict(running, self._key)
+            self._api.reconcile_again()
+
+    def manages(self, pod: Pod) -> bool:
+        return self._holds_pods
+
+    def obstacle(self, pod: Pod) -> Obstacle | None:
+        if not self._holds_pods or not self._api.has_controllers:
+            return None
+        reason = self._call("holds", pod)
+        if not isinstance(reason, str | None):
+            raise self._error(f"holds returned a {type(reason).__name__}, but must return the reason as text, or ''")
+        if not reason:
+            return None
+        text = f"the controller {self.name} holds it: {reason if reason.isprintable() else printable(reason)}"
+        return Obstacle("controller", text, waits_for=self._key)
+
+    # --- timers -------------------------------------------------------------------------------------------------------
+
+    def set_timer(self, time: int) -> None:
+        self._timer = time if self._timer is None else min(time, self._timer)
+
+    def next_due(self) -> int | None:
+        return self._timer
+
+    def check_timers(self, *, has_end: bool) -> None:
+        if has_end:
+            self._timers_alone = 0
+        elif self._timers_alone >= MOST_TIMERS:
+            raise PluginError(
+                f'controller "{self.name}" never settles: its timer has kept the run going {MOST_TIMERS:,} times; '
+                "call requeue_after only while something waits for it, or end the run with --until or run_until"
+            )
+
+    # --- calls and state ----------------------------------------------------------------------------------------------
+
+    def _call(self, method: str, argument: object) -> Any:
+        return self._guarded(method, lambda: getattr(self._own, method)(argument))
+
+    def _guarded(self, method: str, call: Callable[[], Any]) -> Any:
+        try:
+            return call()
+        except Exception as failure:  # a user's code may raise anything
+            raise self._error(f"{method} raised {type(failure).__name__}: {failure}") from failure
+
+    def _error(self, text: str) -> PluginError:
+        return PluginError(on_one_line(f'controller "{self.name}": {text}'))
+
+    def export_own_state(self) -> State:
+        own = self._guarded("export_state", lambda: export_plugin(self._own))
+        return {"own": own, "changes": self._changes.copy(), "is_due": self._is_due, "timer": self._timer}
+
+    def restore_own_state(self, state: State) -> None:
+        self._changes, self._is_due, self._timer = list(state["changes"]), state["is_due"], state["timer"]
+        self._guarded("restore_state", lambda: restore_plugins({self.name: self._own}, {self.name: state["own"]}))
+
+
+class _Client:
+    """Implements ``Client``."""
+
+    def __init__(self, controller: UserController, api: ApiServer, cluster: ClusterView) -> None:
+        self._controller, self._api, self.cluster = controller, api, cluster
+        self._is_open = False
+
+    @contextmanager
+    def opened(self) -> Iterator[None]:
+        self._is_open = True
+        try:
+            yield
+        finally:
+            self._is_open = False
+
+    def _require_open(self, call: str) -> None:
+        if not self._is_open:
+            raise GangschedError(f"{call}: a controller may change the cluster only inside reconcile")
+
+    @property
+    def now(self) -> int:
+        return self._api.jobs.core.now
+
+    def apply(self, *sources: Source | Iterable[Source]) -> None:
+        self._require_open("apply")
+        self._api.apply(sources)
+
+    def delete(self, *sources: Source | Iterable[Source]) -> None:
+        self._require_open("delete")
+        self._api.delete(sources)
+
+    def evict(self, *pods: Pod) -> None:
+        self._require_open("evict")
+        self._controller.evict(pods)
+
+    def requeue_after(self, seconds: int | timedelta) -> None:
+        self._require_open("requeue_after")
+        if is_timedelta(seconds):
+            delay = whole("requeue_after", seconds, "nanoseconds")
+        else:
+            delay = whole("requeue_after", seconds, "seconds") * SECOND
+        if not delay:
+            raise GangschedError("requeue_after: found 0, but expected a time above 0")
+        self._controller.set_timer(self.now + delay)
+
+
+def start_controllers(plugins: Sequence[Any], api: ApiServer, cluster: ClusterView) -> dict[str, UserController]:
+    """Add the controllers to the host, and return them by name. Raises ConfigurationError."""
+    for name, count in Counter(map(name_of, plugins)).items():
+        if count > 1:
+            raise ConfigurationError(f'controller "{name}" is given twice; set another name in one of them')
+    controllers = [UserController(plugin, api, cluster) for plugin in plugins]
+    for controller in controllers:
+        api.lifecycle.add_controller(controller)
+        api.lifecycle.has_work = True  # it may have something to do in an empty cluster
+    return {controller.name: controller for controller in controllers}
+
+
+def require_controllers(saved: Iterable[str], plugins: Sequence[Any]) -> None:
+    """Raise ConfigurationError if a checkpoint has a controller that ``plugins`` lacks."""
+    for name in saved:
+        if name not in map(name_of, plugins):
+            raise ConfigurationError(f'needs the controller "{name}"; pass it as Engine.load(path, plugins=[…])')
+
+
+def name_of(plugin: Any) -> str:
+    name = plugin.name
+    return name if name and isinstance(name, str) else (plugin if isinstance(plugin, type) else type(plugin)).__name__
+
+
+def _built(plugin: Any, name: str) -> Controller:
+    try:
+        own: Controller = plugin() if isinstance(plugin, type) else plugin
+    except Exception as failure:
+        text = f'controller "{name}": its constructor raised {type(failure).__name__}: {failure}'
+        raise ConfigurationError(on_one_line(text)) from failure
+    for method, _ in inspect.getmembers(type(own), inspect.isroutine):
+        if method[0] != "_" and method not in _METHODS and is_near_miss(method, meant := closest(method, _METHODS)):
+            fix = f'did you mean "{meant}"? Otherwise start its name with an underscore'
+            raise ConfigurationError(f'controller "{name}": {method} is never called; {fix}')
+    if hasattr(own, "export_state") != hasattr(own, "restore_state"):
+        raise ConfigurationError(f'controller "{name}": define both export_state and restore_state, or neither')
+    return own

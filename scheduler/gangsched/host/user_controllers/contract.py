@@ -1,0 +1,73 @@
+"""The public protocol of a controller. It shows none of the host's own classes, so that those may change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import timedelta
+from typing import TYPE_CHECKING, Protocol
+
+from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.registry import ControllerPlugin
+
+if TYPE_CHECKING:
+    from gangsched.host.sources import Source
+    from gangsched.host.view import ClusterView
+
+
+class Client(Protocol):
+    """A controller's access to the cluster. Use it only inside ``Controller.reconcile``."""
+
+    @property
+    def cluster(self) -> ClusterView:
+        """The nodes, pods, jobs and queues, as ``Engine.cluster`` shows them."""
+        ...
+
+    @property
+    def now(self) -> int:
+        """Engine time in nanoseconds since the start."""
+        ...
+
+    def apply(self, *sources: Source | Iterable[Source]) -> None:
+        """Add or update objects, as ``Engine.apply`` does."""
+        ...
+
+    def delete(self, *sources: Source | Iterable[Source]) -> None:
+        """Remove objects, as ``Engine.delete`` does."""
+        ...
+
+    def evict(self, *pods: Pod) -> None:
+        """Evict running pods. Their workloads' rules decide what follows. A pod that does not run is ignored."""
+        ...
+
+    def requeue_after(self, seconds: int | timedelta) -> None:
+        """Have ``reconcile`` called again after this time. Of several timers, only the earliest is kept."""
+        ...
+
+
+class Controller(ControllerPlugin):
+    """Subclass this, and pass the class or an instance as a plugin. Override only the methods that you need.
+
+    The engine calls ``applied``, ``deleted`` and ``succeeded`` for each change, then ``reconcile``, and then ``holds``.
+    It does so between cycles.
+
+    To carry state to forks and checkpoints, define ``export_state()`` and ``restore_state(state)``, as any plugin does.
+    """
+
+    name: str = ""
+    """Its name in messages and checkpoints. By default that of the class."""
+
+    def applied(self, obj: ClusterObject) -> None:
+        """The object was created or updated, by anybody. A binding only leads to ``reconcile``."""
+
+    def deleted(self, obj: ClusterObject) -> None:
+        """The object was deleted. For a pod, that includes an eviction; its replacement is then applied."""
+
+    def succeeded(self, pod: Pod) -> None:
+        """The pod has done its work, and is gone."""
+
+    def reconcile(self, client: Client) -> None:
+        """Bring the cluster to the state that you want. This is called after every change, including your own."""
+
+    def holds(self, pod: Pod) -> str:
+        """Why the pod must not be created yet, or ''. A held pod is asked about again after each ``reconcile``."""
+        return ""
