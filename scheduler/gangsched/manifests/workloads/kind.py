@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.counts import PodCounts
 from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch, minimum_in, templates_in
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
+from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
 from gangsched_framework.registry import KindPlugin
-
-if TYPE_CHECKING:
-    from gangsched.manifests.context import Context
-    from gangsched.manifests.fields import Raw
-    from gangsched.manifests.metadata import Metadata
-    from gangsched.manifests.workloads.workload import Workload
-    from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
-
 
 NewTemplate = Literal["is for new pods", "rolls out", "restarts the job", "is refused"]
 KueueQuota = Literal["none", "whole", "per job", "per pod", "pod by pod"]
@@ -110,11 +104,13 @@ class WorkloadKind(KindPlugin):
     child_kind: str = ""
     """The kind of the workloads that own its pods, if their marks lead back to it. See ``parent_name``."""
 
-    def expand(self, workload: Workload) -> list[ClusterObject]:
-        """All pods and groups that the controller wants for ``workload``. Raise InputError to refuse the manifest."""
+    # `Workload`, `Context` and `Metadata` depend on the kinds, so only a subclass can name those types.
+
+    def expand(self, workload: Any) -> list[ClusterObject]:
+        """All pods and groups that the controller wants for this ``Workload``. Raise InputError to refuse it."""
         raise NotImplementedError
 
-    def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner | None:
+    def read(self, context: Any, manifest: Raw, meta: Any) -> SelectorOwner | None:
         """The workload itself, if the scheduler or the host stores it."""
         return None
 
