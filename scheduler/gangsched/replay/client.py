@@ -6,10 +6,11 @@ that an earlier release skipped is *optional*, and its faults are warnings.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
+from functools import cache
 from itertools import accumulate
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gangsched.api import Engine
 from gangsched.documents.errors import found, invalid
@@ -28,9 +29,14 @@ from gangsched_framework.errors import InputError
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Node, Pod, Queue
 
 
-class _Everything:
-    def __contains__(self, item: object) -> bool:
-        return True
+@frozen
+class _Those:
+    """The identities whose kind passes a test."""
+
+    has_kind: Callable[[str], bool]
+
+    def __contains__(self, identity: object) -> bool:
+        return isinstance(identity, tuple) and self.has_kind(identity[0])
 
 
 class Client(Observer):
@@ -182,7 +188,7 @@ class Client(Observer):
 
     def _delete_workload(self, event: TraceEvent, manifest: Manifest) -> int:
         before = len(self.known)
-        self._api.delete([manifest.content], spared=manifest.spared)
+        self._api.delete([manifest.content], spared=self._spared(event, manifest))
         return max(1, before - len(self.known))
 
     def _apply(self, event: TraceEvent, manifest: Manifest) -> int:
@@ -203,7 +209,7 @@ class Client(Observer):
             self._complaints.warn(event.line, running, "the pods of both runs count as completions of the new one")
         objects: list[ClusterObject] | None = None
         # Adding a workload again submits another run of it. What is left of the earlier run goes on beside that one.
-        spared = _Everything() if is_new else manifest.spared
+        spared = _Those(lambda _: True) if is_new else self._spared(event, manifest)
         try:
             with self._api.applying(resubmit=is_new, spared=spared) as batch:
                 objects = list(self._unless_taken(event, manifest.content, self._expanded(event, manifest.content)))
@@ -214,6 +220,21 @@ class Client(Observer):
             self._complaints.warn(event.line, problem, "the event is skipped")
             return 0
         return len(objects) if is_new else max(1, len(objects))
+
+    def _spared(self, event: TraceEvent, manifest: Manifest) -> Container[object]:
+        """What a change to a workload must not delete: all that it has, if a later line names any of that."""
+        workload = self._api.workloads.applied.get(key_of_manifest(manifest.content))
+
+        @cache
+        def keeps_its_objects() -> bool:
+            if workload is None or not any(Identity.of(obj) in manifest.spared for obj in workload.objects):
+                return False
+            named = at(event.identity, invalid("a later line names one of its pods or groups"))
+            self._complaints.warn(event.line, named, "its earlier pods stay until they end or the trace deletes them")
+            return True
+
+        # The answer may need the rest of the trace, so it is sought only if a pod or a group is about to go.
+        return _Those(lambda kind: kind in ("Pod", "PodGroup") and keeps_its_objects())
 
     def _has_completions_left(self, key: str) -> bool:
         workloads = self._api.workloads

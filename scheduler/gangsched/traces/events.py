@@ -43,7 +43,7 @@ class Manifest:
     """Where it is in its line."""
     is_class: bool = False
     spared: Container[object] = ()
-    """The identities of the objects that this change to a workload must not delete."""
+    """The identities of the objects that a later line names. If the workload has any, this change deletes no pod."""
     has_listed_pods: bool = False
     """True for a workload of a history. The engine follows its rules, but creates no pod for it."""
 

@@ -82,12 +82,12 @@ def test_a_service_grows_shrinks_and_goes(replay, kind):
     assert [(bound, deleted) for bound, _, deleted in runs(result)] == [(0, 30), (10, 20), (10, 30)]
 
 
-def test_pods_that_the_trace_deletes_by_name_stay_until_then(replay):
+def test_a_trace_that_deletes_a_workloads_pods_by_name_deletes_only_those(replay):
     sizes = [(0, "add", service("StatefulSet", 3)), (10, "update", service("StatefulSet", 1))]
     result = replay(*sizes, (25, "delete", named("Pod", "web-2")))
     assert {row["pod"]: row["deleted"] for row in result.pods} == {
         "default/web-0": None,
-        "default/web-1": 10,
+        "default/web-1": None,
         "default/web-2": 25,
     }
 
