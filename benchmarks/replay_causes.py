@@ -2,7 +2,7 @@
 
     python -m benchmarks.replay_causes [--rounds 3] [CASE ...]
 
-Each figure is the median of the ratios of pairs of replays, without start-up. In a backlog, up to 5,000 jobs wait.
+Each figure is the median of the ratios of pairs of replays, without start-up. In a backlog, over 5,000 jobs wait.
 
 Goals: at most 70 % on the job-level path and 15 % on the engine.
 """
@@ -19,7 +19,7 @@ from gangsched import replay_trace
 from gangsched.gc_tuning import calm_collector
 
 GOALS = {"job-level": 0.7, "engine": 0.15}
-BACKLOG = 5200
+BACKLOG = 5400
 
 
 def cost(trace: Any, nodes: str, options: dict[str, Any], *, causes: bool) -> tuple[float, str]:

@@ -1,8 +1,38 @@
 """The HTML report in a browser."""
 
+import re
+
+import pytest
+
 from gangsched import compare
 
 NAMES = ["</svg><script>alert(1)</script>", "<img src=x onerror=alert(2)>", "_$x^$ & 队列"]
+
+
+def unfold(page):
+    page.evaluate("document.querySelectorAll('details').forEach(each => each.open = true)")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("policies", [["fifo", "easy"], ["fifo", "easy", "sjf", "fifo+nodes=3x8gpu"]])
+def test_the_answer_is_on_the_first_screen_and_200_queues_are_folded_away(page, tmp_path, policies):
+    jobs = [dict(queue=f"q{at}", submit=1500 * at, duration=700 * (at % 11), gpus=2 ** (at % 4)) for at in range(200)]
+    result = compare(jobs, "1x8gpu", policies=policies, seeds=2, causes=True, quiet=True)
+    result.write_report(tmp_path / "report.html")
+    page.goto((tmp_path / "report.html").as_uri())
+
+    assert page.locator("h1").inner_text().endswith("?")
+    assert "1x8gpu (8 GPUs)" in page.locator("h1 + p").inner_text()
+    assert all(sentence in page.locator(".finding").inner_text() for sentence in result.finding["sentences"])
+    figures = page.locator("table").first.bounding_box()
+    assert figures["y"] + figures["height"] <= page.viewport_size["height"]
+    assert page.evaluate("document.documentElement.scrollHeight") < 2600
+    assert page.locator("svg:visible").count() == 1
+    assert page.locator("svg:visible image").count() == len(policies)
+    queues = page.locator("td:visible").filter(has_text=re.compile(r"^q\d+$"))
+    assert queues.count() == 8
+    page.get_by_text("All 200 rows").click()
+    assert queues.count() == 208
 
 
 def test_the_report_needs_no_network_and_names_stay_text(page, tmp_path):
@@ -13,11 +43,12 @@ def test_the_report_needs_no_network_and_names_stay_text(page, tmp_path):
     page.context.set_offline(True)
     page.on("request", lambda request: requests.append(request.url))
     page.goto(file.as_uri())
+    unfold(page)
 
-    assert requests == [file.as_uri()]
+    assert [url for url in requests if not url.startswith("data:")] == [file.as_uri()]
     assert page.locator("script, img, link, a").count() == 0
     charts = page.locator("svg").all()
-    assert len(charts) == 6
+    assert len(charts) == 7
     for chart in charts:
         assert chart.bounding_box()["height"] > 200
         assert set(NAMES) <= set(chart.locator("text").all_text_contents())

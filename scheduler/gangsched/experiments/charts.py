@@ -87,7 +87,7 @@ def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
         0.8 / len(runs),
     )
     longest = max((row["wait_mean"] or 0 for row in by_size), default=0)
-    unit, seconds = _time_unit(longest)
+    unit, seconds = time_unit(longest)
     for row in by_size:
         number = names.index(row["run"])
         at, height = sizes.index(row["size"]) - 0.4 + (number + 0.5) * width, (row["wait_mean"] or 0) / seconds
@@ -116,7 +116,7 @@ def gpu_time(runs: Sequence[Run]) -> Figure:
         bars = axes.barh(range(len(runs)), shares, 0.7, left, color=colour, label=part)
         axes.bar_label(bars, [f"{share:.0%}" if share >= 0.04 else "" for share in shares], label_type="center")
         left += shares
-    axes.set_yticks(range(len(runs)), [_short(run.name, 32) for run in runs])
+    axes.set_yticks(range(len(runs)), [short(run.name, 32) for run in runs])
     axes.set(xlim=(0, 1), ylim=(len(runs) - 0.5, -0.5), xlabel="share of the GPU time")
     axes.xaxis.set_major_formatter(PercentFormatter(1))
     axes.grid(visible=False)
@@ -126,13 +126,13 @@ def gpu_time(runs: Sequence[Run]) -> Figure:
 
 def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
     figure, (use, backlog) = _figure(runs, rows=2, height=2.3)
-    edges, (unit, seconds) = np.linspace(start, end, POINTS + 1), _time_unit(end)
+    edges, (unit, seconds) = np.linspace(start, end, POINTS + 1), time_unit(end)
     counted = size_unit([run.jobs for run in runs])
     counted = counted if all(_utilisation(run, counted) for run in runs) else "pods"
     for number, run in enumerate(runs):
         waiting = span_means([(job["created"], until, 1) for job, until in run.waits()], edges)
         for axes, means in ((use, usage(run, edges, counted)), (backlog, waiting)):
-            axes.plot(_middles(edges) / seconds, means, color=_colour(number))
+            axes.plot(middles(edges) / seconds, means, color=_colour(number))
     label = "running pods" if counted == "pods" else f"{SIZE_UNITS[counted]} utilisation"
     use.set(ylabel=label, xlim=(start / seconds, end / seconds), ylim=(0, None))
     if counted != "pods":
@@ -148,7 +148,7 @@ def usage(run: Run, edges: Floats, unit: str) -> Floats:
     for pod in run.pods:
         if pod["bound"] is not None:
             amount = pod["gpus"] if unit == "gpus" else cpus.get(pod["job"]) if unit == "cpus" else 1
-            spans.append((pod["bound"], _end_of(pod, run), amount or 0))
+            spans.append((pod["bound"], end_of(pod, run), amount or 0))
     utilisation = _utilisation(run, unit)
     capacity = span_means(spans, np.array([0, run.end]))[0] / utilisation if utilisation else 1
     return span_means(spans, edges) / capacity
@@ -158,7 +158,7 @@ def _utilisation(run: Run, unit: str) -> float | None:
     return {"gpus": run.summary["gpu_utilisation"], "cpus": run.summary["utilisation"].get("cpu")}.get(unit)
 
 
-def _end_of(pod: Row, run: Run) -> float:
+def end_of(pod: Row, run: Run) -> float:
     return float(next(time for time in (pod["finished"], pod["deleted"], run.end) if time is not None))
 
 
@@ -181,7 +181,7 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
     bars = [
         sorted(
             {
-                (rows[pod["job"]], pod["bound"], _end_of(pod, run))
+                (rows[pod["job"]], pod["bound"], end_of(pod, run))
                 for pod in run.pods
                 if pod["job"] in rows and pod["bound"] is not None
             }
@@ -192,8 +192,8 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
     starts = max([jobs[-1]["created"], *(bar[1] for each in bars for bar in each)]) - start
     ends = max([jobs[-1]["created"], *(bar[2] for each in bars for bar in each)]) - start
     length = (ends if ends < 3 * starts or not starts else 3 * starts) or 1  # one long job must not squeeze the others
-    (unit, seconds), counted = _time_unit(length), size_unit([run.jobs for run in runs])
-    labels = [f"{_short(str(job['name']), 16)} ({job[counted] or 0:g} {SIZE_UNITS[counted]})" for job in jobs]
+    (unit, seconds), counted = time_unit(length), size_unit([run.jobs for run in runs])
+    labels = [f"{short(str(job['name']), 16)} ({job[counted] or 0:g} {SIZE_UNITS[counted]})" for job in jobs]
     for number, axes in enumerate(panels[: len(runs)]):
         for spans, colour, width in ((waits[number], "#666666", 0.8), (bars[number], _colour(number), 6)):
             row, left, right = _merged(spans, length / POINTS)
@@ -224,7 +224,7 @@ def _merged(spans: Sequence[tuple[int, float, float]], least: float) -> Floats:
 def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> Figure:
     across = min(len(queues), 2)
     figure, panels = _figure(runs, rows=-(-len(queues) // across), across=across, height=1.7)
-    edges, (unit, seconds) = np.linspace(start, end, POINTS // 3 + 1), _time_unit(end)
+    edges, (unit, seconds) = np.linspace(start, end, POINTS // 3 + 1), time_unit(end)
     for number, run in enumerate(runs):
         times = sorted({row["time"] for row in run.shares})
         following = dict(zip(times, [*times[1:], run.end], strict=False))
@@ -235,10 +235,10 @@ def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, star
         for axes, queue in zip(panels, map(on_one_line, queues), strict=False):
             for column, line in (("allocated", "-"), ("deserved", ":")) if queue in samples else ():
                 spans = [(row["time"], following[row["time"]], row[column]) for row in samples[queue]]
-                axes.plot(_middles(edges) / seconds, span_means(spans, edges), line, color=_colour(number))
+                axes.plot(middles(edges) / seconds, span_means(spans, edges), line, color=_colour(number))
     for axes, queue in zip(panels, queues, strict=False):
         axes.set(xlim=(start / seconds, end / seconds), ylim=(0, None))
-        axes.set_title(_short(queue), loc="left", size=9, weight="bold")
+        axes.set_title(short(queue), loc="left", size=9, weight="bold")
         axes.yaxis.set_major_locator(MaxNLocator(3))
     for axes in panels[len(queues) :]:
         axes.remove()
@@ -261,7 +261,7 @@ def _figure(
     runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7, recorded: bool = False
 ) -> tuple[Figure, list[Any]]:
     """Panels under a legend of the runs. Margins are fixed, because automatic layout draws everything twice."""
-    labels = [_short(run.name) for run in runs] + ["recorded"] * recorded
+    labels = [short(run.name) for run in runs] + ["recorded"] * recorded
     in_a_row = 110 // (max(map(len, labels)) + 10)
     top, bottom = 0.3 + 0.22 * -(-len(labels) // in_a_row), 0.65
     total = rows * height + top + bottom
@@ -275,11 +275,11 @@ def _figure(
     return figure, list(figure.subplots(rows, across, squeeze=False).flat)
 
 
-def _middles(edges: Floats) -> Floats:
+def middles(edges: Floats) -> Floats:
     return (edges[:-1] + edges[1:]) / 2
 
 
-def _time_unit(longest: float) -> tuple[str, int]:
+def time_unit(longest: float) -> tuple[str, int]:
     units = (("days", 86_400), ("hours", 3600), ("minutes", 60))
     return next((unit for unit in units if longest >= 3 * unit[1]), ("seconds", 1))
 
@@ -288,6 +288,6 @@ def _colour(number: int) -> str:
     return _COLOURS[number % len(_COLOURS)]
 
 
-def _short(name: str, most: int = 44) -> str:
+def short(name: str, most: int = 44) -> str:
     text = on_one_line(name)
     return text if len(text) <= most else f"{text[: most // 2 - 2]}…{text[-most // 2 - 1 :]}"

@@ -33,7 +33,7 @@ from gangsched.experiments.metrics import (
     waits_by_size,
 )
 from gangsched.experiments.outcome import Outcome
-from gangsched.experiments.page import MOST_QUEUE_ROWS, check_report, report_page
+from gangsched.experiments.page import Report, check_report, report_page
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.run import Run, read_run
@@ -223,14 +223,30 @@ class Comparison:
     def write_report(self, path: File, command: str = "") -> None:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
         check_report(path)
-        outcome, recorded = self._outcome, [job["wait"] for job in self._recorded_jobs]
-        notes = [*(f"Warning: {text}." for text in self.warnings), *self._matches(), *self._difference()]
-        opening = " ".join([*self.finding["sentences"], *goal_lines(outcome)])
-        cells = metric_cells(outcome, self.recorded, self.by_size, wide=True)
-        by = by_table(outcome, MOST_QUEUE_ROWS) if outcome.values else None
-        page = report_page(self.runs, opening, cells, by, self.by_size, recorded, notes, command)
+        report = Report(
+            runs=self.runs,
+            outcome=self._outcome,
+            finding=self.finding["sentences"],
+            breakdowns=self._breakdowns(),
+            by_size=self.by_size,
+            recorded=self.recorded,
+            recorded_waits=[job["wait"] for job in self._recorded_jobs],
+            warnings=self.warnings,
+            notes=[*self._matches(), *self._difference()],
+            command=command,
+        )
+        page = report_page(report)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
         write_whole(os.fspath(path), page.encode())
+
+    def _breakdowns(self) -> list[Outcome]:
+        """The report has the rows of ``by``, and in any case the queues, if there are several."""
+        asked = [self._outcome] if self._outcome.values else []
+        if self._by == "queue":
+            return asked
+        figures = [Figures.of(run, row, "queue") for run, row in zip(self.runs, self.table, strict=True)]
+        queues = Outcome(self._outcome.names, figures, [()] * len(figures), "queue", ())
+        return [*asked, queues] if len(queues.values) > 1 else asked
 
     def text(self, width: int = 120, *, wide: bool = False) -> str:
         """The finding and a short table, for people. ``wide`` adds every metric and every value of ``by``.

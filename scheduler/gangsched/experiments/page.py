@@ -1,30 +1,38 @@
-"""The HTML report: one file with inline charts, no script and no link."""
+"""The HTML report: one file with inline charts, no script and no link.
+
+It opens with the question and its answer. The queues and the causes follow, and the rest is folded away.
+"""
 
 from __future__ import annotations
 
-import html
 import os
 import shlex
-from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from importlib.util import find_spec
 
+from attrs import frozen
+
 from gangsched.documents.errors import found
-from gangsched.experiments.metrics import DEFINITIONS, shown, size_unit
+from gangsched.experiments.finding import HEADLINE
+from gangsched.experiments.markup import HEAD, box, figure, folded, table, tag
+from gangsched.experiments.metrics import DEFINITIONS, shown
+from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.policies import Options, listed
 from gangsched.experiments.run import Run
-from gangsched.experiments.tables import Best, ByTable, Cells
+from gangsched.experiments.tables import Best, by_table, cause_cells, goal_lines, metric_cells
 from gangsched.extras import missing_extra
+from gangsched.replay.causes.model import MEANINGS
+from gangsched.replay.causes.text import LEGEND, SplitDocument, total_of
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import File
-from gangsched_framework.errors import on_one_line
 
-MOST_QUEUE_ROWS = 1000
-_MARKS = "The figures are those of the unchanged trace. A marked run is clearly the best across the resamples."
+_FEW_ROWS, _FEW_WARNINGS = 8, 2
+_MARKS = " A marked run is clearly the best across the resamples."
 _FLAGS = (
     *("nodes", "policy", "retry", "config", "plugins", "queues", "format", "columns", "pod_per_gpu", "load", "seed"),
     *("lenient", "until", "evicted", "grace", "operator_gangs", "feature_gates", "group_scheduling"),
     *("resample", "restart_cost", "gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
+    "causes",
 )
 _DEFAULTS = {
     "format": "auto",
@@ -35,26 +43,6 @@ _DEFAULTS = {
     "grace": "0s",
     "operator_gangs": "auto",
 }
-_HEAD = """<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-<style>
-body { font: 15px/1.5 system-ui, sans-serif; color: #1c2330; background: #fff; max-width: 60rem; margin: 2rem auto;
-       padding: 0 1rem; overflow-wrap: break-word }
-h1 { font-size: 1.6rem } h2 { font-size: 1.2rem; margin: 2.5rem 0 .3rem } h3 { font-size: 1rem; margin-bottom: 0 }
-p, dd { color: #4a5465 } p { margin: .3rem 0 } dt { font-weight: 600 } dd { margin: 0 0 .5rem }
-div, figure { overflow-x: auto; margin: .5rem 0 }
-svg { width: 100%; min-width: 36rem; height: auto }
-table { border-collapse: collapse; width: 100%; font-size: .9rem; font-variant-numeric: tabular-nums }
-th, td { padding: .2rem .6rem; border-bottom: 1px solid #e2e5ea; text-align: left; vertical-align: top }
-th { border-color: #1c2330 } tr:hover td, pre { background: #f4f6f9 }
-.figures tr > * + * { text-align: right } .waits td:last-child { width: 50% }
-h1 + p { font-size: 1.15rem; color: inherit; margin-bottom: 1.2rem }
-mark { background: #dcf3e4; color: inherit; font-weight: 700; padding: 0 .3rem; margin: 0 -.3rem }
-pre { padding: .7rem; white-space: pre-wrap; font-size: .85rem }
-</style>"""
 
 
 def check_report(path: File) -> None:
@@ -71,132 +59,180 @@ def check_report(path: File) -> None:
         raise missing_extra("--report", "report")
 
 
-def report_page(
-    runs: Sequence[Run],
-    finding: str,
-    cells: Cells,
-    by: ByTable | None,
-    by_size: Sequence[Row],
-    recorded: Sequence[float],
-    notes: Sequence[str],
-    command: str,
-) -> str:
-    """The whole page. ``cells`` is the table, with ``notes`` below it. ``recorded`` holds the trace's own waits."""
+@frozen(kw_only=True)
+class Report:
+    """What the page shows.
+
+    ``breakdowns`` each give a table with a row for every value of their column. ``recorded`` has the metrics of the
+    trace's own start times, and ``recorded_waits`` those waits. ``command`` reproduces the page.
+    """
+
+    runs: Sequence[Run]
+    outcome: Outcome
+    finding: Sequence[str]
+    breakdowns: Sequence[Outcome]
+    by_size: Sequence[Row]
+    recorded: Row | None
+    recorded_waits: Sequence[float]
+    warnings: Sequence[str]
+    notes: Sequence[str]
+    command: str
+
+
+def report_page(report: Report) -> str:
+    from gangsched.experiments.page_details import MOST_ROWS, details  # it imports matplotlib
+
+    runs, outcome = report.runs, report.outcome
+    start, end = _time_shown(runs)
+    every_metric = table(metric_cells(outcome, report.recorded, report.by_size, wide=True))
+    definitions = "".join(tag("dt", term) + tag("dd", text) for term, text in DEFINITIONS.items())
+    parts = [
+        HEAD,
+        *_opening(report),
+        *(part for each in report.breakdowns for part in _breakdown(each, runs, MOST_ROWS)),
+        *_causes(runs, outcome.labels, start, end),
+        tag("h2", "Details"),
+        folded("Every metric", every_metric, tag("pre", *report.notes) if report.notes else ""),
+        *details(runs, report.by_size, report.recorded_waits, start, end),
+        folded("Definitions", f"<dl>{definitions}</dl>"),
+        folded("Reproduce", *_commands(runs, report.command)),
+    ]
+    return "\n".join(filter(None, parts)) + "\n"
+
+
+# --- the first screen -------------------------------------------------------------------------------------------------
+
+
+def _opening(report: Report) -> Iterator[str]:
+    outcome, runs = report.outcome, report.runs
+    question = _question(outcome.labels)
+    yield tag("title", question)
+    yield tag("h1", question)
+    yield tag("p", *_settings(runs, outcome.labels))
+    has_no_winner = len(runs) > 2 and outcome.seed_count > 0 and outcome.best(HEADLINE) is None
+    yield box("finding", [*["None is clearly the best."] * has_no_winner, *report.finding, *goal_lines(outcome)])
+    cells = metric_cells(outcome, report.recorded, report.by_size, wide=False)
+    if any("causes" in run.summary for run in runs):
+        of_runs = (_main_cause(run.summary.get("causes")) for run in runs)
+        cells.append(["main cause of time in line", *of_runs, *["-"] * bool(report.recorded)])
+    yield table(cells)
+    if outcome.seed_count:
+        is_marked = any(isinstance(cell, Best) for row in cells for cell in row)
+        yield tag("p", "The figures are those of the unchanged trace." + _MARKS * is_marked)
+    elif len(runs) > 1:
+        yield tag("p", "One run cannot tell an effect from noise. Compare on a trace with --seeds 8 for an interval.")
+    warnings = [f"Warning: {text}." for text in report.warnings]
+    yield box("warning", warnings[:_FEW_WARNINGS])
+    if more := warnings[_FEW_WARNINGS:]:
+        yield folded(f"More warnings: {len(more):,}", box("warning", more))
+
+
+def _question(labels: Sequence[str]) -> str:
+    if len(labels) == 1:
+        return f"How long are jobs in line under {labels[0]}, and why?"
+    if len(labels) == 2:
+        return f"Do jobs spend less time in line under {labels[1]} than under {labels[0]}?"
+    return f"Under which of these {len(labels):,} settings do jobs spend the least time in line?"
+
+
+def _settings(runs: Sequence[Run], labels: Sequence[str]) -> list[str]:
+    """The trace and the cluster: one line, or one for each that differs."""
+    users: dict[str, list[str]] = {}
+    for run, label in zip(runs, labels, strict=True):
+        users.setdefault(_setting(run), []).append(label)
+    return [text if len(users) == 1 else f"{', '.join(own)}: {text}" for text, own in users.items()]
+
+
+def _setting(run: Run) -> str:
+    options, summary = run.options, run.summary
+    trace, nodes = options.get("trace"), options.get("nodes")
+    source = f" of {os.path.basename(trace)}" if isinstance(trace, str | os.PathLike) else ""
+    changes = [
+        f"{name} {_word(options[name])}"
+        for name in ("load", "seed", "until")
+        if options.get(name) not in (None, _DEFAULTS.get(name))
+    ]
+    jobs = f"The jobs{source}" + (f" ({', '.join(changes)})" if changes else "")
+    parts = nodes if isinstance(nodes, list | tuple) else [nodes]
+    is_named = all(isinstance(each, str | os.PathLike) for each in parts)
+    cluster = " + ".join(os.path.basename(_word(each)) for each in parts) if is_named else ""
+    gpus = summary.get("gpu_seconds", {}).get("capacity", 0) / (run.end or 1)
+    size = f"{round(gpus):,} GPUs{'' if abs(gpus - round(gpus)) < 0.001 else ' on average'}" if gpus else ""
+    where = f"{cluster} ({size})" if cluster and size else cluster or size
+    return f"{jobs}, replayed on {where}." if where else f"{jobs}."
+
+
+def _main_cause(split: SplitDocument | None) -> str:
+    if not split or not (total := total_of(split)):
+        return "-"
+    cause = max(split, key=lambda cause: split[cause]["job_seconds"])
+    return f"{cause}, {split[cause]['job_seconds'] / total:.0%}"
+
+
+# --- queues and causes ------------------------------------------------------------------------------------------------
+
+
+def _breakdown(outcome: Outcome, runs: Sequence[Run], most: int) -> Iterator[str]:
+    """The rows that miss a goal or change most, and folded away all of them."""
+    few, splits = by_table(outcome, _FEW_ROWS), runs[-1].summary.get("causes_by_queue")
+
+    def with_causes(cells: Sequence[Sequence[str]]) -> str:
+        if outcome.by != "queue" or not splits:
+            return table(cells)
+        header, *rows = cells
+        return table([[*header, "MAIN CAUSE"], *([*row, _main_cause(splits.get(row[0]))] for row in rows)])
+
+    yield tag("h2", "Queues" if outcome.by == "queue" else f"By {outcome.by}")
+    text = few.title[0].upper() + few.title[1:].removesuffix(":") + "."
+    if outcome.by == "queue" and splits and len(runs) > 1:
+        text += f" The main cause is that under {outcome.labels[-1]}."
+    if few.footnote:
+        which = "miss a goal or change most" if outcome.goals else "change most" if len(runs) > 1 else "wait longest"
+        text += f" These {_FEW_ROWS} of {len(outcome.values):,} {which}."
+    yield tag("p", text)
+    yield with_causes(few.cells)
+    if few.footnote:
+        every = by_table(outcome, most)
+        yield folded(f"All {len(outcome.values):,} rows", with_causes(every.cells), tag("p", every.footnote))
+
+
+def _time_shown(runs: Sequence[Run]) -> tuple[float, float]:
+    """From the first arrival to shortly after the last start. The long tail of a replay would squeeze the rest."""
+    whole = max(run.end for run in runs) or 1
+    arrivals = [job["created"] for run in runs for job in run.jobs]
+    last = max([*arrivals, *(pod["bound"] or 0 for run in runs for pod in run.pods)], default=0)
+    start = min(arrivals, default=0)
+    return (start, min(whole, start + 1.1 * (last - start))) if last > start and whole > start else (0, whole)
+
+
+def _causes(runs: Sequence[Run], labels: Sequence[str], start: float, end: float) -> Iterator[str]:
+    from gangsched.experiments import charts
+    from gangsched.experiments.cause_chart import causes_over_time
+
+    title, whole = "Why jobs are in line", max(run.end for run in runs)
+    yield tag("h2", title)
+    if cells := cause_cells(labels, [run.summary.get("causes") for run in runs]):
+        header, *rows = cells
+        explained = ([f"{name}: {MEANINGS[name]}" if name in MEANINGS else name, *rest] for name, *rest in rows)
+        yield table([[LEGEND, *header[1:]], *explained])
+    if not all("causes" in run.summary for run in runs):
+        yield tag("p", "Not every run has recorded its causes. Replay it with --causes, or with causes=True.")
+    text = f"Each point is the mean over {shown((end - start) / charts.POINTS, 'seconds')}."
+    text += " In the last row, a paler node is less in use, and nodes that never had a pod are left out."
+    text += f" No job starts after the time shown; the replay ends at {shown(whole, 'seconds')}." if end < whole else ""
+    yield figure(title, text, charts.svg(causes_over_time, runs, labels, start, end))
+
+
+# --- how to reproduce it ----------------------------------------------------------------------------------------------
+
+
+def _commands(runs: Sequence[Run], command: str) -> Iterator[str]:
     from importlib.metadata import version
 
-    from gangsched.experiments import charts
-
-    traces = dict.fromkeys(os.path.basename(_word(run.options.get("trace", ""))) for run in runs)
-    title = " on ".join(filter(None, [", ".join(run.name for run in runs), ", ".join(filter(None, traces))]))
-    whole = max(run.end for run in runs) or 1
-    last_start = max((job["placed"] or job["created"] for run in runs for job in run.jobs), default=0)
-    start = min((job["created"] for run in runs for job in run.jobs), default=0)
-    start, end = (start, min(whole, start + 1.1 * (last_start - start))) if last_start > start else (0, whole)
-    step = shown((end - start) / charts.POINTS, "seconds")
-    tail = f" No job starts after the time shown; the replay ends at {shown(whole, 'seconds')}." if end < whole else ""
-    parts = [
-        _HEAD,
-        _tag("title", title),
-        _tag("h1", title),
-        _tag("p", finding),
-        _table(cells, "figures"),
-        _tag("p", _MARKS) if any(isinstance(cell, Best) for row in cells for cell in row) else "",
-        _tag("p", by.title) + _table(by.cells, "figures") + _tag("p", by.footnote) if by else "",
-        _tag("pre", *notes) if notes else "",
-        _chart(
-            "Waiting time",
-            "Higher is better. A curve that stays below 100 % has jobs that were never placed.",
-            charts.svg(charts.waiting_cdf, runs, recorded),
-        ),
-        _chart(
-            "Waiting by gang size",
-            "A policy that starves large gangs has tall bars on the right. n is the number of jobs.",
-            charts.svg(charts.waiting_by_size, runs, by_size),
-        ),
-        _chart(
-            "Utilisation and backlog",
-            f"Each point is the mean over {step}. Equal curves hide each other.{tail}",
-            charts.svg(charts.over_time, runs, start, end),
-        ),
-        *_gpu_time(runs),
-        *_timeline(runs),
-        *_queues(runs, start, end),
-        *_longest_waits(runs),
-        _tag("h2", "Definitions"),
-        f"<dl>{''.join(_tag('dt', term) + _tag('dd', text) for term, text in DEFINITIONS.items())}</dl>",
-        _tag("h2", "Reproduce"),
-        _tag("pre", command) if command else "",
-        _tag("p", f"Written by gangsched {version('gangsched')}. Each run by itself, with the hash of its decisions:"),
-        *(_tag("pre", f"# {run.name}: {run.summary['decisions_hash']}", replay_command(run.options)) for run in runs),
-    ]
-    return "\n".join(parts) + "\n"
-
-
-def _gpu_time(runs: Sequence[Run]) -> Iterator[str]:
-    from gangsched.experiments import charts
-
-    # The folders of older releases do not have these figures.
-    if measured := [run for run in runs if run.summary.get("gpu_seconds", {}).get("capacity")]:
-        text = "Each bar is a run's capacity from its start to its end. Its useful part is the goodput."
-        yield _chart("Where the GPU time went", text, charts.svg(charts.gpu_time, measured))
-
-
-def _timeline(runs: Sequence[Run]) -> Iterator[str]:
-    from gangsched.experiments import charts
-
-    if jobs := charts.timeline_jobs(runs[0]):
-        text = "A job waits along the thin line and runs along the bar."
-        if len(jobs) < (total := len(runs[0].jobs)):
-            text += f" Of {total:,} jobs, these {len(jobs)} arrived around the longest wait under {runs[0].name}."
-        yield _chart("Timeline of jobs", text, charts.svg(charts.timeline, runs, jobs))
-
-
-def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
-    from gangsched.experiments import charts
-
-    title = "Allocated against deserved"
-    used = {row["resource"] for run in runs for row in run.shares}
-    resource = min(used, key=lambda name: (not name.endswith("/gpu"), "/" not in name, name), default="")
-    if "cpu" in used and size_unit([run.jobs for run in runs]) == "cpus":
-        resource = "cpu"
-    means = [run.summary.get("queues", {}) for run in runs]
-    sizes: Counter[str] = Counter()
-    for queues in means:
-        sizes.update({name: queue["deserved"].get(resource, 0) for name, queue in queues.items()})
-    if not used or not sizes:
-        yield _tag("h2", title) + _tag("p", "These runs did not record the shares of queues.")
-        return
-    names = [name for name, _ in sizes.most_common(MOST_QUEUE_ROWS)]
-    drawn = names[: charts.MOST_QUEUES]
-    text = "Solid: what each queue held. Dotted: what it deserved."
-    text += f" The {len(drawn)} largest of {len(sizes):,} queues are drawn." if len(drawn) < len(sizes) else ""
-    yield _chart(title, text, charts.svg(charts.queue_shares, runs, drawn, resource, start, end))
-
-    def cell(queue: Row | None) -> str:
-        if queue is None:
-            return "-"
-        held, deserved = (queue[column].get(resource, 0) for column in ("allocated", "deserved"))
-        waits = queue["waiting_seconds"]
-        return f"{held:,.1f} / {deserved:,.1f} ({shown(waits['mean'] if waits['count'] else None, 'seconds')})"
-
-    yield _tag("p", "Means over the whole run: allocated / deserved (wait).")
-    rows = ([name, *(cell(queues.get(name)) for queues in means)] for name in names)
-    yield _table([["queue", *(run.name for run in runs)], *rows], "figures")
-
-
-def _longest_waits(runs: Sequence[Run]) -> Iterator[str]:
-    yield _tag("h2", "Longest waits")
-    yield _tag("p", "Causes are sampled, each with one example. Add --why JOB to a command below for exact times.")
-    unit, title = ("cpus", "CPUs") if size_unit([run.jobs for run in runs]) == "cpus" else ("gpus", "GPUs")
+    yield tag("pre", command) if command else ""
+    yield tag("p", f"Written by gangsched {version('gangsched')}. Each run by itself, with the hash of its decisions:")
     for run in runs:
-        rows: list[Sequence[str | list[str]]] = [["job", "queue", "pods", title, "arrived", "waited", "causes"]]
-        for job, until in run.longest_waits():
-            causes = ["{share:.0%} {cause}: {example}".format(**each) for each in run.causes.get(job["job"], ())]
-            causes += [f"never placed: {job['why']}"] if job["placed"] is None else []
-            sizes = ("-" if job[column] is None else f"{job[column]:,}" for column in ("pods", unit))
-            times = (shown(time, "seconds") for time in (job["created"], until - job["created"]))
-            rows.append([job["name"], job["queue"], *sizes, *times, causes or "not recorded"])
-        yield _tag("h3", run.name) + (_table(rows, "waits") if len(rows) > 1 else _tag("p", "No job waited."))
+        yield tag("pre", f"# {run.name}: {run.summary['decisions_hash']}", replay_command(run.options))
 
 
 def replay_command(options: Options) -> str:
@@ -219,20 +255,3 @@ def _word(value: object) -> str:
     if isinstance(value, str | os.PathLike | int | float):
         return str(value).lower() if isinstance(value, bool) else str(value)
     return f"<{(value if isinstance(value, type) else type(value)).__name__}>"
-
-
-def _tag(name: str, *lines: str) -> str:
-    """All text outside the charts passes through here, so a user's name never becomes markup."""
-    texts = (
-        ("<mark>{}</mark>" if isinstance(line, Best) else "{}").format(html.escape(on_one_line(line))) for line in lines
-    )
-    return f"<{name}>{'<br>'.join(texts)}</{name}>"
-
-
-def _table(rows: Iterable[Sequence[str | list[str]]], kind: str) -> str:
-    lines = ("".join(_tag("td" if number else "th", *listed(cell)) for cell in row) for number, row in enumerate(rows))
-    return f'<div><table class="{kind}">' + "".join(f"<tr>{line}</tr>\n" for line in lines) + "</table></div>"
-
-
-def _chart(title: str, text: str, svg: str) -> str:
-    return f'{_tag("h2", title)}{_tag("p", text)}<figure role="img" aria-label="{title}">{svg}</figure>'

@@ -199,4 +199,26 @@ def test_the_report_of_a_replay_has_the_causes_of_why():
     page = Path("new/r.html").read_text(encoding="utf-8")
     assert f"<td>3m 21s</td><td>100% {cause['cause']}" in page
     assert " ".join(line) in page
-    assert page.count("<svg") == 6
+    assert page.count("<svg") == 7
+
+
+def test_the_main_chart_shows_the_causes_and_who_ran_where():
+    from gangsched.experiments.cause_chart import causes_over_time
+
+    jobs = [dict(submit=0, duration=100, gpus=gpus, queue=queue) for gpus, queue in ((8, "a"), (4, "b"), (8, "a"))]
+    runs = compare(jobs, "2x8gpu", policies="fifo", causes=True).runs
+    in_line, idle, where = causes_over_time(runs, ["fifo"], 0, 200).axes
+    heights = [axes.collections[0].get_paths()[0].vertices[:, 1].max() for axes in (in_line, idle)]
+    assert heights == pytest.approx([1, 4])
+    (full, later), (half, empty) = where.images[0].get_array()[:, [0, -1]].tolist()
+    assert (later, empty) == (pytest.approx(full), pytest.approx([1, 1, 1]))
+    assert half == pytest.approx([(1 + part / 255) / 2 for part in (0xAA, 0x44, 0x99)])
+
+
+@pytest.mark.slow
+def test_a_report_on_folders_of_which_one_has_no_causes():
+    for name in ("with", "without"):
+        replay_trace("jobs.csv", "1x8gpu", policy="fifo", causes=name == "with", out=name)
+    assert gangsched("compare", "with", "without", "--report", "r.html").exit_code == 0
+    page = Path("r.html").read_text(encoding="utf-8")
+    assert all(text in page for text in ("Not every run has recorded", ">causes not recorded<", ">capacity</text>"))
