@@ -181,6 +181,17 @@ def test_kueue_holds_a_job_by_quota_or_behind_an_earlier_one(tmp_path, strategy,
     assert causes(native(tmp_path, (0, cluster), *enumerate([job] for job in jobs)), None, policy="kueue") == expected
 
 
+def test_a_job_backs_off_in_kueue_and_then_waits_for_quota(tmp_path):
+    ready = kueue.configuration(waitForPodsReady={"timeout": "10s", "blockAdmission": False})
+    cluster = [ready, kueue.flavor(), kueue.node(), *kueue.queue("lab", 8)]
+    slow, other = (kueue.job(name, "lab", 1, 8, seconds=100) for name in ("slow", "other"))
+    beside_nobody = {"topologyKey": "pool", "labelSelector": {"matchLabels": {"app": "absent"}}}
+    affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [beside_nobody]}}
+    slow["spec"]["template"]["spec"]["affinity"] = affinity
+    found = causes(native(tmp_path, (0, [*cluster, slow]), (10, [other])), None, policy="kueue", until=110)
+    assert found == {"other": 10, "order": 60, "queue": 40}
+
+
 def test_an_admitted_pod_may_use_only_the_nodes_of_its_flavor(tmp_path):
     cluster = [kueue.flavor(), kueue.node("a", 8), kueue.node("b", 8, pool="b"), *kueue.queue("lab", 16)]
     jobs = [kueue.job(name, "lab", 1, 8, seconds=100) for name in "xy"]

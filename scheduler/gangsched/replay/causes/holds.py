@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from functools import lru_cache, partial
+from heapq import heappop, heappush
 
 from attrs import define, field
 
@@ -78,6 +79,8 @@ class Holds:
         self._questions: dict[Hashable, _Question] = {}
         self._open: dict[_Question, None] = {}
         self._question_of: dict[EntityKey, _Question] = {}
+        self._backoffs: list[tuple[int, EntityKey]] = []
+        """A heap of the times at which Kueue queues an evicted job again."""
         self._between_sessions = Hold([0], [Cause.QUEUE])
         """Volcano's timer while a change awaits its session. After that session, only a share can hold a job."""
         self._had_session = False
@@ -95,6 +98,11 @@ class Holds:
         jobs, self._before_session, self._had_session = self._before_session, {}, True
         self._seen_by_session |= jobs
         return jobs
+
+    def backoffs_ended(self, now: int) -> Iterator[EntityKey]:
+        """The jobs that need another hold because of that."""
+        while self._backoffs and self._backoffs[0][0] <= now:
+            yield heappop(self._backoffs)[1]
 
     def end_instant(self, now: int) -> None:
         if (volcano := self._engine.core.volcano) is not None:
@@ -168,8 +176,6 @@ class Holds:
         has_slices = any(each.topology and each.topology.slices for each in workload.pod_sets)  # a Shape has none
 
         def ask() -> Cause:
-            if workload.timer is not None and not workload.admitted_by:
-                return Cause.ORDER
             if (queue := kueue.queues.route(workload)[0]) is None:
                 return Cause.QUEUE
             if kueue.assigner.can_admit(workload, queue):
@@ -182,7 +188,8 @@ class Holds:
         if not workload.is_active:
             return ALWAYS[Cause.OTHER]
         if workload.timer is not None:
-            return self._ask(job, lack, workload, ask)
+            heappush(self._backoffs, (workload.timer, job))
+            return ALWAYS[Cause.ORDER]
         queue = kueue.queues.route(workload)[0]
         if queue is None:
             return ALWAYS[Cause.QUEUE]

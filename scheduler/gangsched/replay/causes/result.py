@@ -51,9 +51,9 @@ class Causes:
     whole: Split = field(factory=lambda: dict.fromkeys(Cause, Share()))
     by_queue: Mapping[str, Split] = {}
     bins: Sequence[Bin] = ()
-    _jobs: Sequence[JobRecord] = ()
-    _until_first_start: NDArray[Any] = field(factory=lambda: np.zeros((len(Cause), 0), int))
-    """Nanoseconds, with a row for each cause and a column for each of ``_jobs``. A job may stand there repeatedly."""
+    jobs: Sequence[JobRecord] = ()
+    until_first_start: NDArray[Any] = field(factory=lambda: np.zeros((len(Cause), 0), int))
+    """Nanoseconds, with a row for each cause and a column for each of ``jobs``. A job may stand there repeatedly."""
 
     def document(self) -> dict[str, Any]:
         return {
@@ -74,7 +74,7 @@ class Causes:
         def is_meant(job: JobRecord) -> bool:
             return job.root == key if job.root else job.key == key and seconds(job.created) == created
 
-        times = self._until_first_start[:, list(map(is_meant, self._jobs))].sum(axis=1).tolist()
+        times = self.until_first_start[:, list(map(is_meant, self.jobs))].sum(axis=1).tolist()
         return [
             {"cause": cause.key, "seconds": seconds(time), "share": time / sum(times), "example": MEANINGS[cause.key]}
             for cause, time in sorted(zip(Cause, times, strict=True), key=lambda pair: -pair[1])
