@@ -37,6 +37,7 @@ nav:
 - examples/README.md
 - Guides:
   - docs/guides/why.md
+  - docs/guides/what-happened.md
   - docs/guides/replay.md
   - docs/guides/history.md
   - docs/guides/judge-a-change.md
@@ -62,6 +63,7 @@ nav:
   - docs/reference/traces.md
   - docs/reference/pools.md
   - docs/reference/comparisons.md
+  - docs/reference/losses.md
   - docs/reference/causes.md
   - docs/reference/volcano.md
   - docs/reference/kueue.md

@@ -20,7 +20,9 @@ MODULES = (
     "gangsched_framework.testing",
     "gangsched_framework.volcano",
 )
-NAMES = {"gangsched.why.model": ["Answer", "Remedy", "Forecast", "Change", "WorkloadEdit", "ConfigEdit"]}
+NAMES = {
+    "gangsched.why.model": ["Answer", "Remedy", "Forecast", "Happened", "Loss", "Change", "WorkloadEdit", "ConfigEdit"]
+}
 """A module's page shows the names in its ``__all__``, or else these, or else every class that it defines."""
 
 MEMBERS = {

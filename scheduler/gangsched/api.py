@@ -598,6 +598,15 @@ class Engine:
 
         return why(self, name, namespace)
 
+    def recent_failures(self, *, namespace: str | None = None) -> list[Answer]:
+        """The answer of ``why`` for each job that has failed, the latest first. Changes nothing.
+
+        Of a dump, these are the failures of its last 24 hours.
+        """
+        from gangsched.why.ask import recent_failures
+
+        return recent_failures(self, namespace)
+
     def shares(self) -> SharesView:
         """What every queue and job deserves, holds and asks for now.
 

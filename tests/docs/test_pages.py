@@ -43,6 +43,7 @@ def test_the_transcripts_of_the_readme(monkeypatch):
         "concepts/policies",
         "guides/kinds",
         "guides/volcano-plugins",
+        "guides/what-happened",
     ],
 )
 def test_the_transcripts_of_a_page(page, tmp_path, monkeypatch):

@@ -98,7 +98,7 @@ STATE = _keys(
         "quotas routing",
         victims=_keys(
             "returning jobs_may_fail count failed leaving gone suspended evictions"
-            " restarted explanations caveats timeouts"
+            " restarted explanations caveats timeouts removals"
         ),
         clock=_keys(
             "enabled resumes restart_cost checkpoint slowdowns due",

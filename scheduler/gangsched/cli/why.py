@@ -10,7 +10,7 @@ import click
 from gangsched.cli.cluster_options import ClusterOptions, cluster_options
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
-from gangsched.cli.views.why_text import waiting_text
+from gangsched.cli.views.why_text import failures_text, waiting_text
 from gangsched.gc_tuning import calm_collector
 from gangsched.why.caveats import Caveats
 from gangsched.why.evidence.obstacles import obstacles_of_pending
@@ -28,7 +28,8 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     """Say why a job waits, and what would start it.
 
     Schedules the manifests as run does. NAME is a pod, a group or a workload, such as pytorchjob/train. Each remedy was
-    tried on a copy of the cluster. Without a name, prints one line for each waiting job.
+    tried on a copy of the cluster. For a job that has failed or lost pods, it says what happened. Without a name,
+    prints one line for each waiting job and each recent failure.
 
     For a dump or a live cluster, the state is the one that the cluster shows.
 
@@ -55,6 +56,10 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
         shown = [rule for rule in rules if rule not in idle]
         text = with_caveats(waiting_text(answers, screen_width(), namespace), shown, screen_width())
         document: dict[str, Any] = {"jobs": [each.document() for each in answers], "notModelled": rules}
+        failures = engine.recent_failures(namespace=namespace)
+        document["failures"] = [each.document() for each in failures]
+        if failures:
+            text += f"\n\n{failures_text(failures, screen_width())}"
     else:
         answer = engine.why(name, namespace=namespace)
         text, document = answer.text(screen_width()), answer.document()

@@ -29,7 +29,7 @@ class Reactions:
         """The key of the workload that decides, and its reaction. It is the highest owner whose rules the input has."""
         for key in owner_chain(pod):
             kind = self._workloads.kinds.of_key(key)
-            if _has_rule(kind) and (manifest := self._workloads.manifest(key)) is not None:
+            if has_rule(kind) and (manifest := self._workloads.manifest(key)) is not None:
                 used = Counter(self.used.get(key, {}))
                 reaction = self._workloads.kinds.of_manifest(manifest).on_lost_pod(
                     LostPod(
@@ -52,9 +52,9 @@ class Reactions:
         chain = owner_chain(pod)
         kinds = {key: self._workloads.kinds.of_key(key) for key in chain}
         # An operator that owns a StatefulSet or a Deployment leaves their pods to them.
-        runs_a_service = any(kind.kind and not _has_rule(kind) for kind in kinds.values())
+        runs_a_service = any(kind.kind and not has_rule(kind) for kind in kinds.values())
         for key in chain[: chain.index(deciding)] if deciding else chain:
-            if _has_rule(kinds[key]):
+            if has_rule(kinds[key]):
                 return {key: _ABSENT}
             if not runs_a_service:
                 return {key: _UNKNOWN}
@@ -66,5 +66,5 @@ def caveat_line(keys: Iterable[str], caveat: str) -> str:
     return f"the input lacks {listed(keys)}, so {caveat}" if caveat == _ABSENT else f"{listed(keys)}: {caveat}"
 
 
-def _has_rule(kind: WorkloadKind) -> bool:
+def has_rule(kind: WorkloadKind) -> bool:
     return type(kind).on_lost_pod is not WorkloadKind.on_lost_pod

@@ -49,6 +49,18 @@ class _Timeout(NamedTuple):
     node_failed: bool
 
 
+class Removal(NamedTuple):
+    """The latest time that the simulation has taken a pod from its node."""
+
+    time: int
+    node: str
+    by: str
+    """The preemptor, ``node/NAME`` for a drain, or a LocalQueue. '' if the pod's node has failed."""
+    is_suspended: bool
+    rule: str = ""
+    reaction: str = ""
+
+
 class Victims:
     """Tracks each victim from the eviction until it has left its node, which a custom ``Host.evict`` may delay."""
 
@@ -65,6 +77,8 @@ class Victims:
         """For the workloads of ``failed`` and ``restarted``, what their rule says."""
         self.caveats: dict[str, str] = {}
         """The workloads that have lost a pod and may really react in another way, each with the reason."""
+        self.removals: dict[str, dict[str, Removal]] = {}
+        """By ``holder_of`` the pod, and then by the pod's key. ``why`` tells from them what happened."""
         self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # by pod key: the victim and its preemptor
         self._gone: dict[str, None] = {}
         self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
@@ -80,6 +94,11 @@ class Victims:
             self._suspended[victim.key] = victim.uid
         self.count += 1
         self._leaving[victim.key] = victim, by
+        self._note_removal(victim, str(by), is_suspended=is_suspended)
+
+    def _note_removal(self, pod: Pod, by: str, *, is_suspended: bool = False) -> None:
+        removal = Removal(self._jobs.core.now, pod.node_name, by, is_suspended)
+        self.removals.setdefault(holder_of(pod), {})[pod.key] = removal
 
     def note_left(self, key: str) -> None:
         """Note that a pod has left its node. It need not be a victim."""
@@ -94,6 +113,7 @@ class Victims:
     def forget_workload(self, key: str) -> None:
         for table in (self._reactions.used, self.failed, self.restarted, self.explanations, self.caveats):
             table.pop(key, None)
+        self.removals.pop(key, None)
 
     def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
         """Yield the victims that have left their nodes, sorted by name, each with its preemptor."""
@@ -120,6 +140,7 @@ class Victims:
     def outcome_of_node_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
         """The outcome when the pod's node fails. Its whole gang stops, and its workload's rules may stop more."""
         self.count += 1  # the count makes the replacements' uids unique
+        self._note_removal(pod, "")
         root = self._jobs.root_of(pod)
         gang = [pod] if root is None else self._jobs.by_job().pods(str(root))
         if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
@@ -135,6 +156,9 @@ class Victims:
     ) -> Outcome:
         """The outcome that the rules of the victim's workload give."""
         key, reaction = self._reactions.ask(victim, node_failed=node_failed, timed_out=timed_out)
+        removals = self.removals.get(holder_of(victim), {})
+        if victim.key in removals and (self.jobs_may_fail or not reaction.fails):
+            removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
         if self.returning == "controlled":  # a trace need not hold the workloads of its pods
             self.caveats.update(self._reactions.unread(victim, key))
         if reaction.caveat and self.jobs_may_fail:
@@ -269,6 +293,7 @@ class Victims:
             "restarted": self.restarted.copy(),
             "explanations": self.explanations.copy(),
             "caveats": self.caveats.copy(),
+            "removals": [(key, pod, *each) for key, pods in self.removals.items() for pod, each in pods.items()],
             "timeouts": {key: tuple(timeout) for key, timeout in self._timeouts.items()},
         }
 
@@ -280,8 +305,16 @@ class Victims:
         counts = state["evictions"].items()
         self._reactions.used = {key: {RETRIES: used} if isinstance(used, int) else used for key, used in counts}
         self._timeouts = {key: _Timeout(*fields) for key, fields in state.get("timeouts", {}).items()}
+        self.removals = {}
+        for key, pod, *fields in state.get("removals", ()):
+            self.removals.setdefault(key, {})[pod] = Removal(*fields)
         self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
         self._suspended, self.jobs_may_fail = dict(state.get("suspended", {})), state.get("jobs_may_fail", True)
+
+
+def holder_of(pod: Pod) -> str:
+    """The key of the pod's highest owner, or its own key ``Pod/namespace/name``."""
+    return top_owner_key(pod) or f"Pod/{pod.key}"
 
 
 def has_controller(pod: Pod) -> bool:

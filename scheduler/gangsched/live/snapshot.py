@@ -12,6 +12,7 @@ from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.profile import DEFAULT_NAME
 from gangsched.live.reflector import Reflector, UnknownVersion
 from gangsched.live.resources import Key, Resource, snapshot_resources
+from gangsched.manifests.losses import tells_of_loss
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.sources import Source
 from gangsched.manifests.workloads.built_in import BUILT_IN
@@ -119,9 +120,11 @@ def _list(client: Client, resource: Resource, namespace: str, unread: list[Unrea
 def _is_about_scheduling(event: Manifest) -> bool:
     """Whether to keep an event.
 
-    The kubelet's pod events are dropped, as they can quote the output of probes and hooks.
+    The kubelet's pod events are dropped unless they tell of a loss, as they can quote the output of probes and hooks.
     """
     kind = (event.get("involvedObject") or {}).get("kind")
+    if tells_of_loss(str(kind), str(event.get("reason")), str(event.get("message"))):
+        return True
     if kind == "Pod":
         return event.get("reason") in ("FailedScheduling", "Unschedulable", "NotTriggerScaleUp", "TriggeredScaleUp")
     return kind in ("PodGroup", "Workload") or event.get("type") == "Warning"

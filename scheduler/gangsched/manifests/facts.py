@@ -83,7 +83,7 @@ class Facts:
 
     def forget(self, key: str) -> None:
         """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
-        for table in ("caveats", "conditions", "signs", "refused", key.partition("/")[0]):
+        for table in ("caveats", "conditions", "signs", "refused", "failures", "stopped pods", key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
 
     # --- manifests, in one table for each kind ----------------------------------------------------------------------

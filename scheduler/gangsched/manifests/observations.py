@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
+from gangsched.manifests import losses
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
 from gangsched.manifests.fields import Raw
@@ -44,6 +45,7 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         _event(context, manifest)
     elif kind == "Node":
         _note_time(context, last_seen(manifest))
+        losses.note_node(context.facts, manifest)
     elif api.startswith(KUEUE_API) and kind == "Workload":
         _keep_kueues_workload(facts, manifest)
     elif _is_kept(api, kind, manifest) or not context.kinds.of_manifest(manifest).is_expanded:
@@ -56,6 +58,7 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         _condition(facts, key, manifest)
         if workload and not (context.kinds.of_key(key).is_revision and dig(manifest, "metadata", "ownerReferences")):
             facts.keep(_trimmed(manifest))
+            losses.note_workload(context.facts, key, manifest)
     if workload and context.kinds.of_key(key).creates_in_order(manifest):
         context.holds.ordered[key] = None
     elif workload:
@@ -169,7 +172,8 @@ def _condition(facts: Facts, key: str, manifest: Raw) -> None:
 
 def _event(context: Context, event: Raw) -> None:
     """Record an event. Core v1 has ``involvedObject`` and ``message``; events.k8s.io has ``regarding`` and ``note``."""
-    time = _note_time(context, last_seen(event))
+    seen = last_seen(event)
+    time = _note_time(context, seen)
     subject, message = event.get("involvedObject") or event.get("regarding"), event.get("message") or event.get("note")
     if not isinstance(message, str):
         return
@@ -178,6 +182,7 @@ def _event(context: Context, event: Raw) -> None:
     key = key_of(
         kind_name(text_at(subject, "apiVersion"), text_at(subject, "kind")), namespace, text_at(subject, "name")
     )
+    losses.note_event(context.facts, event, key, uid, reason, message, seen)
     if reason in (*_EVENT_REASONS, *_SCALING_REASONS):
         facts.note_event(key, time, uid, f"{reason}: {message}", of_autoscaler=reason in _SCALING_REASONS)
     elif preemptor := _PREEMPTED_BY.match(message):

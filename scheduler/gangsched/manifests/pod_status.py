@@ -7,6 +7,7 @@ from typing import Any
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, each, one_of, part
+from gangsched.manifests.losses import note_pod
 from gangsched.manifests.observations import note_pod_signs
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Condition, PodStatus
@@ -31,6 +32,7 @@ def read_status(
         one_of(raw, "phase", PHASES)
         if context.from_server and context.manifest is not None and context.manifest.get("kind") == "Pod":
             note_pod_signs(context, context.manifest)
+            note_pod(context.facts, context.manifest, raw)
         start = raw.get("startTime")
         started = context.engine_time(start) if start else None
         if started is None and current is not None:

@@ -5,16 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from attrs import evolve
+
 from gangsched.host.names import means
 from gangsched.manifests.facts import dig, keys_of
-from gangsched.why.answers import in_cluster, in_model, podless
+from gangsched.why.answers import aftermath, in_cluster, in_model, podless
 from gangsched.why.answers.case import Case, Question
 from gangsched.why.answers.completion import completed
 from gangsched.why.causes.kueue import owners_of_workload
 from gangsched.why.causes.not_started import stuck_pods
+from gangsched.why.happened.recent import failed_keys, is_recent
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import name_of_key
+from gangsched.why.state.jobs import Job, name_of_key
 from gangsched_framework.errors import GangschedError
 
 
@@ -34,7 +37,9 @@ ANSWERS = (
     Step(Case.is_podless, podless.not_expanded),
     Step(Case.is_podless, podless.suspended),
     Step(Case.is_podless, podless.with_ended_pods),
+    Step(Case.is_podless, aftermath.gone_pod),
     # No scheduler has anything left to do.
+    Step(Case.has_pods, aftermath.failed_with_pods),
     Step(Case.is_bound_in_cluster, in_cluster.not_started),
     Step(Case.is_bound_in_cluster, in_cluster.running),
     Step(Case.has_ended, in_cluster.ended),
@@ -56,7 +61,7 @@ ANSWERS = (
 def answer_to(case: Case) -> Answer | None:
     answers = (step.answer(case) for step in ANSWERS if step.applies(case))
     answer = next(filter(None, answers), None)
-    return None if answer is None else completed(case, answer)
+    return None if answer is None else aftermath.with_happened(case, completed(case, answer))
 
 
 def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | list[Answer]:
@@ -90,14 +95,35 @@ def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:
 
 
 def _named_without_pods(given: Cluster, text: str, namespace: str | None) -> Answer | None:
-    question, keys = Question(given), dict.fromkeys((*podless.workload_keys(given), *given.facts.ended))
+    question, removals = Question(given), given.engine.lifecycle.victims.removals
+    gone = (*question.dumped.gone_pods(), *(f"Pod/{pod}" for pods in removals.values() for pod in pods))
+    keys = dict.fromkeys((*podless.workload_keys(given), *given.facts.ended, *gone))
     named = (key for key in keys if means(text, name_of_key(key), namespace))
     return next(filter(None, (answer_to(Case.of_workload(question, key, is_named=True)) for key in named)), None)
 
 
 def _every_job(question: Question) -> list[Answer]:
-    with_pods = filter(None, map(answer_to, _stuck_jobs(question)))
+    with_pods = (each for each in map(answer_to, _stuck_jobs(question)) if each and each.state != "finished")
     return sorted((*with_pods, *waiting_without_pods(question.as_read, question.namespace)), key=lambda each: each.job)
+
+
+def recent_failures(engine: Simulator, namespace: str | None) -> list[Answer]:
+    """An answer for each workload or bare pod that has failed in the input's last day, the latest first."""
+    engine.core.require_closed("recent_failures")
+    question = Question(given := Cluster(engine), namespace=namespace)
+    keys = [key for key in failed_keys(given, question.dumped) if namespace in (None, name_of_key(key).namespace)]
+    left: dict[str, list[Job]] = {}
+    for job in given.jobs.by_name.values() if keys else ():
+        if job.pods:
+            left.setdefault(given.failed_workload_of(job.pods[0]), []).append(job)
+    failures = []
+    for key in sorted(keys):
+        case = Case.of_workload(question, key, is_named=False)
+        if key in left:
+            case = evolve(Case.of_name(question, name_of_key(key), left[key]), is_named=False)
+        if (answer := answer_to(case)) and answer.happened and is_recent(given, answer.happened.time):
+            failures.append((answer.happened.time or "", answer))
+    return [answer for _, answer in sorted(failures, key=lambda pair: pair[0], reverse=True)]
 
 
 def _stuck_jobs(question: Question) -> Iterator[Case]:

@@ -28,6 +28,8 @@ def never_ends(cluster: Cluster, pod: Pod) -> bool:
     """Whether the pod never frees its room, as a service's pod does. A pod with a duration annotation ends."""
     if pod.deleting:
         return cluster.is_stuck_terminating(pod)
+    if cluster.failed_workload_of(pod):  # its controller has left it behind
+        return True
     if estimate_of(pod) != FOREVER:
         return False
     kind = pod.workload[0].rpartition("/")[2] if pod.workload else ""
@@ -93,6 +95,8 @@ class _Ends:
         if pod.deletion_timestamp is not None:
             is_stuck = self._is_dumped(pod) and self._given.is_stuck_terminating(pod)
             return FOREVER if is_stuck else pod.deletion_timestamp + (self._shift if self._is_dumped(pod) else 0)
+        if self._given.failed_workload_of(pod):
+            return FOREVER
         start = self.start_of(pod)
         deadline, repeats = self._workload(pod)
         if repeats:

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any, Literal, Protocol, Self, TypeVar
 
-from attrs import field, fields, frozen
+from attrs import asdict, field, fields, frozen
 
 from gangsched.config import SchedulerConfig
 from gangsched.documents.columns import duration
@@ -40,6 +40,21 @@ Cause = Literal[
     "not-started",
     "unknown",
 ]
+LossCause = Literal[
+    "preemption",
+    "volcano",
+    "kueue",
+    "drain",
+    "eviction",
+    "autoscaler",
+    "kubelet",
+    "taint",
+    "lost-node",
+    "oom-kill",
+    "exit",
+    "deadline",
+]
+_MOST_LOSSES = 3
 _NOT_IN_LINE = ("pod-too-large", "constraint")
 MAX_LINES = 22
 """The height of an answer. With the command line and the next prompt, it fills a screen of 24 lines."""
@@ -258,6 +273,77 @@ class Forecast:
 
 
 @frozen
+class Loss:
+    """One time that a pod of the job was stopped, or the whole job if ``pod`` is empty.
+
+    ``by`` names the job that took the room, or the program that acted. ``time`` is in RFC 3339, or None if the input
+    does not give it. ``certain`` is False if only the state of the pod's node suggests the cause. ``simulated`` is True
+    if the engine has done it, and not a cluster.
+    """
+
+    cause: LossCause
+    text: str
+    pod: str = ""
+    node: str = ""
+    by: str = ""
+    time: str | None = None
+    certain: bool = True
+    simulated: bool = False
+
+    def document(self) -> dict[str, Any]:
+        """For JSON and YAML."""
+        return {name: None if value == "" else value for name, value in asdict(self).items()}
+
+
+@frozen(kw_only=True)
+class Happened:
+    """What happened to a job that has failed, restarted or lost pods.
+
+    ``outcome`` is ``failed``, ``aborted`` or ``terminated``, at ``time``; for any other job, it is the answer's state.
+    ``losses`` are in order of time. ``cause`` is that of the loss which explains the outcome, and ``after`` names that
+    loss in a few words. If none does, ``cause`` is None and ``unknown`` says why the input cannot tell. ``rule`` is the
+    rule of the job's kind that then acted, and ``reaction`` says what it did.
+    """
+
+    outcome: str
+    time: str | None = None
+    cause: LossCause | None = None
+    after: str = ""
+    losses: tuple[Loss, ...] = ()
+    rule: str = ""
+    reaction: str = ""
+    prevention: tuple[str, ...] = ()
+    unknown: str = ""
+
+    def lines(self) -> list[str]:
+        """The chain for people. Losses of one cause share a line, and the leading cause is always shown."""
+        alike: dict[tuple[str, str], list[Loss]] = {}
+        for loss in self.losses:
+            alike.setdefault((loss.cause, loss.by), []).append(loss)
+        latest = sorted(alike, key=lambda key: key[0] == self.cause)[-_MOST_LOSSES:]
+        lines = []
+        for *earlier, loss in (losses for key, losses in alike.items() if key in latest):
+            when = "In the simulation: " if loss.simulated else f"{loss.time}: " if loss.time else ""
+            lines.append(f"{when}{loss.text}{f' ({len(earlier):,} more like it)' if earlier else ''}")
+        if hidden := sum(len(losses) for key, losses in alike.items() if key not in latest):
+            lines.append(f"Other losses: {hidden:,}; -o json lists them.")
+        lines.append(self.unknown)
+        if self.reaction:
+            lines.append(f"Then{f' ({self.rule})' if self.rule else ''}: {self.reaction}")
+        if self.prevention:
+            lines.append(f"To prevent it: {' '.join(self.prevention)}")
+        return list(filter(None, lines))
+
+    def document(self) -> dict[str, Any]:
+        """For JSON and YAML."""
+        texts = {
+            name: getattr(self, name) or None for name in ("time", "cause", "after", "rule", "reaction", "unknown")
+        }
+        losses = [loss.document() for loss in self.losses]
+        return {"outcome": self.outcome, **texts, "losses": losses, "prevention": list(self.prevention)}
+
+
+@frozen
 class Answer:
     """A job's state after the scheduler has placed all it can, and why the job waits.
 
@@ -269,6 +355,8 @@ class Answer:
 
     ``not_modelled`` lists the rules that affect the job and were not evaluated. ``text`` omits the rules that cannot
     change the answer, and calls each generated group by its workload's name.
+
+    ``happened`` is None unless the job has failed, restarted or lost pods. The state of a failed job is ``finished``.
     """
 
     job: str
@@ -289,6 +377,7 @@ class Answer:
     forecast: Forecast | None = None
     beside_the_point: tuple[str, ...] = ()
     titles: Mapping[str, str] = field(factory=dict, eq=False, repr=False)
+    happened: Happened | None = None
 
     def titled(self, text: str) -> str:
         """The text with the names of generated groups replaced by the names of their workloads."""
@@ -300,12 +389,15 @@ class Answer:
 
     def text(self, width: int = 120) -> str:
         """The answer for people, in ``width`` columns. Details are shortened to fit one screen; caveats are not."""
-        head = f"{self.job} is {self.state} ({self.bound}/{self.pods} pods bound)"
+        has_failed = self.state == "finished" and self.happened is not None and self.happened.outcome == "failed"
+        head = f"{self.job} {'has failed' if has_failed else f'is {self.state}'} ({self.bound}/{self.pods} pods bound)"
         lines = [f"{head}: {self.cause}" if self.cause else head]
         lines += [f"  {line}" for line in (self.summary, *self.details, self.preemption) if line]
         lines += [f"  The cluster says of {text}" for text in self.reported[:3]]
         if outlook := self._outlook():
             lines.append(f"  {outlook}")
+        if self.happened and self.state != "evicted":  # the summary of an evicted job has said it
+            lines += ["What happened:", *(f"  {line}" for line in self.happened.lines())]
         shortened = len(lines)
         if rules := [rule for rule in self.not_modelled if rule not in self.beside_the_point]:
             lines.append(not_modelled_text(rules))
@@ -356,4 +448,5 @@ class Answer:
             "reported": list(self.reported),
             "notModelled": list(self.not_modelled),
             "forecast": self.forecast.document() if self.forecast else None,
+            "happened": self.happened.document() if self.happened else None,
         }

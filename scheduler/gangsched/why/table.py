@@ -47,7 +47,7 @@ from gangsched.why.remedies.kueue import delete_jobs_ahead, raise_borrowing_limi
 from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_level, uncordon_in_domain, wait_for_room
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.rollout import raise_max_unavailable
-from gangsched.why.remedies.wait import delete_quota_holders, delete_stuck, wait_for
+from gangsched.why.remedies.wait import delete_failed, delete_quota_holders, delete_stuck, wait_for
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
 
@@ -71,7 +71,15 @@ class Row:
 _WHERE = (details.tree, details.rules)
 _OF_ROOM = (details.session, details.terminating, details.requests, details.queue_limit)
 _FOR_EVICTIONS = (change_config, raise_deserved, allow_reclaim, raise_weight, raise_priority)
-_FOR_RESOURCES = (raise_max_unavailable, raise_quota, add_nodes, *_FOR_EVICTIONS, wait_for, lower_minimum)
+_FOR_RESOURCES = (
+    raise_max_unavailable,
+    delete_failed,
+    raise_quota,
+    add_nodes,
+    *_FOR_EVICTIONS,
+    wait_for,
+    lower_minimum,
+)
 """``raise_quota`` is here as the first step of a pair: a quota may hold some pods while the others lack room."""
 _FOR_RULES = (create_claims, add_volumes, uncordon, relax_node_rules, relax_pod_rules, allow_node_group)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)

@@ -8,6 +8,8 @@ from gangsched.documents.columns import duration, fitted_columns
 from gangsched.replay.waits import Wait
 from gangsched.why.model import Answer
 
+_MOST_FAILURES = 20
+
 
 def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = None) -> str:
     """One line for each job."""
@@ -15,6 +17,17 @@ def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = 
         return f"No job waits in namespace {namespace}." if namespace else "No job waits."
     rows = [(answer.titled(answer.job), f"{answer.bound}/{answer.pods}", answer.brief) for answer in answers]
     return fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False)
+
+
+def failures_text(answers: Sequence[Answer], width: int) -> str:
+    """One line for each of the latest failures."""
+    rows = [
+        (answer.job, each.time or "unknown", each.after or "a cause that the input does not show")
+        for answer in answers[:_MOST_FAILURES]
+        if (each := answer.happened) is not None
+    ]
+    more = f"\nand {len(answers) - len(rows):,} more; -o json lists all" if len(answers) > len(rows) else ""
+    return fitted_columns([("FAILED", "AT", "AFTER"), *rows], width, wrap=False) + more
 
 
 def wait_text(wait: Wait, width: int) -> str:

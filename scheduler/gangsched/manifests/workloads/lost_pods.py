@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from gangsched.manifests.facts import dig
 from gangsched.manifests.fields import Raw
@@ -27,11 +27,15 @@ class LostPod:
     """How often the earlier reactions of this workload have named each counter in ``Reaction.uses``."""
     exit_code: int | None = SIGTERM_EXIT
     """The exit code of the pod's containers. None if its node has failed, so that nobody reports one."""
+    is_disrupted: bool = True
+    """Whether the pod has the condition DisruptionTarget. False if its own container has ended it."""
+    is_deleted: bool = True
+    """False if the pod has failed and stays in the API server, as after an eviction by the kubelet."""
     timed_out: bool = False
     """True if the ``timeout`` of the first reaction has passed, and the replacement still has no node."""
     find: Callable[[str], Raw | None]
     """Returns the manifest of another workload, ``Kind/namespace/name``, or None if the input lacks it."""
-    _pods: Callable[[], Sequence[Pod]]
+    _pods: Callable[[], Sequence[Pod]] = field(alias="pods")
 
     def pods(self, *same_labels: str) -> list[Pod]:
         """The workload's pods, with the lost one. With ``same_labels``, those that share its values of these labels."""
@@ -61,6 +65,8 @@ class Reaction:
     """If the replacement has no node after this many nanoseconds, the kind is asked again, with ``timed_out``."""
     caveat: str = ""
     """What may happen instead, if the rule is a race or is not simulated. Answers show it after the workload's name."""
+    prevention: str = field(default="", eq=False)
+    """With ``fails``: a sentence on an edit that lets the workload survive such a loss, other than a higher limit."""
 
 
 def for_either_signal(rule: Callable[[LostPod], Reaction], loss: LostPod) -> Reaction:

@@ -15,6 +15,7 @@ from gangsched.manifests.server import wants_pods
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
 from gangsched.why.evidence.assumptions import assuming, assumptions, unknown_coschedulers
 from gangsched.why.evidence.observed import is_observed
+from gangsched.why.happened.dumped import Dumped
 from gangsched.why.model import Answer, Assumption
 from gangsched.why.remedies.proof import settled
 from gangsched.why.state.cluster import Cluster
@@ -51,6 +52,11 @@ class Question:
             engine = engine.fork()
             engine.reconfigure(evolve(engine.config, volcano=DEFAULT_VOLCANO))
         return Cluster(settled(engine))
+
+    @cached_property
+    def dumped(self) -> Dumped:
+        """What the input says of lost pods."""
+        return Dumped(self.as_read)
 
     @cached_property
     def coschedulers(self) -> list[str]:
@@ -127,6 +133,9 @@ class Case:
 
     def is_podless(self) -> bool:
         return bool(self.workload)
+
+    def has_pods(self) -> bool:
+        return bool(self.pods)
 
     def is_bound_in_cluster(self) -> bool:
         given = self.given

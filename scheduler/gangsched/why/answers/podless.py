@@ -7,7 +7,7 @@ from typing import Any
 from gangsched.manifests.facts import dig
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import NO_KUEUE_QUEUES
-from gangsched.manifests.server import final_status, runs_elsewhere, wants_pods
+from gangsched.manifests.server import failure_of, final_status, runs_elsewhere, wants_pods
 from gangsched.why.answers.case import Case
 from gangsched.why.causes.kueue_topology import summary_of
 from gangsched.why.causes.not_started import is_unhandled
@@ -33,6 +33,8 @@ def workload_keys(given: Cluster) -> dict[str, None]:
 def ended_text(manifest: Raw) -> str:
     """The summary for a workload that is finished, being deleted or scaled to zero."""
     word, message = final_status(manifest)
+    if not word and (failure := failure_of(manifest)):  # its controller still waits for its pods to stop
+        word, message = failure.word, failure.message
     if not word:
         return "It is being deleted." if dig(manifest, "metadata", "deletionTimestamp") else "It is scaled to zero."
     text = f"Its status is {word}{f' ({message})' if message else ''}."
@@ -44,7 +46,9 @@ def _answer(case: Case, state: str, cause: Cause | None, summary: str, **more: A
 
 
 def finished(case: Case) -> Answer | None:
-    return None if wants_pods(case.manifest) else _answer(case, "finished", None, ended_text(case.manifest))
+    if wants_pods(case.manifest) and case.workload not in case.given.losses.failures:
+        return None
+    return _answer(case, "finished", None, ended_text(case.manifest))
 
 
 def failed_by_eviction(case: Case) -> Answer | None:

@@ -80,6 +80,20 @@ def delete_quota_holders(cluster: Cluster, finding: Finding, prover: Prover) -> 
     yield prover.smallest(remedy, 1, len(jobs))
 
 
+def delete_failed(cluster: Cluster, _: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Delete failed jobs whose controllers have left pods on the nodes."""
+    everyone = cluster.jobs.by_name.values() if cluster.losses.failures else ()
+    jobs = [job for job in everyone if job.pods and all(map(cluster.failed_workload_of, job.pods))]
+    jobs.sort(key=lambda job: size_of(job.pods), reverse=True)
+
+    def remedy(count: int) -> Remedy:
+        text = f"delete {_owners(cluster, jobs[:count])} (has failed, but its pods still hold their nodes)"
+        return evolve(_ended(jobs[:count]), kind="delete-jobs", text=text)
+
+    if jobs:
+        yield prover.smallest(remedy, 1, len(jobs))
+
+
 def _owners(cluster: Cluster, jobs: Sequence[Job]) -> str:
     """The names of the objects to delete for these jobs.
 

@@ -10,8 +10,9 @@ from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.tasks import is_preemptable
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.owners import belongs_to_node, owner_chain
 from gangsched.manifests.facts import Facts, has_server_uid
+from gangsched.manifests.losses import LossRecords
 from gangsched.why.caveats import Caveats
 from gangsched.why.model import Cause, Simulator
 from gangsched.why.state.attempt import Attempt, of_cycle, of_session
@@ -78,6 +79,7 @@ class Cluster:
         self.engine, self.core = engine, engine.core
         self.view = Inspector(engine.core)
         self.facts = Facts(engine.decoder.context.facts)
+        self.losses = LossRecords(engine.decoder.context.facts)
         self.kinds, self.holds = engine.decoder.context.kinds, engine.decoder.context.holds
         self.held, self.rules = engine.api_server.admission.held, engine.api_server.admission.rules()
         self.jobs = Jobs(engine.lifecycle.jobs)
@@ -106,6 +108,11 @@ class Cluster:
         """The manifest of the applied or dumped workload ``Kind/namespace/name``. Copy it before you edit it."""
         manifest = self.engine.lifecycle.workloads.manifest(workload)
         return None if manifest is None else dict(manifest)
+
+    def failed_workload_of(self, pod: Pod) -> str:
+        """The key of the pod's highest workload in the dump, if that has failed; else ''."""
+        key = next(filter(self.facts.has_manifest, owner_chain(pod)), "") if self.losses.failures else ""
+        return key if key in self.losses.failures else ""
 
     @cached_property
     def titles(self) -> dict[str, str]:

@@ -15,6 +15,7 @@ DEFAULT_BACKOFF_LIMIT = 6
 _NO_LIMIT = 2**31 - 1
 _INDEX_FAILURES = "batch.kubernetes.io/job-index-failure-count"
 _FAILED_INDEXES = "failed indexes"
+_IGNORE_DISRUPTIONS = "If its podFailurePolicy begins with Ignore for DisruptionTarget, such a loss does not count."
 _INTERVAL = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
 
 
@@ -42,6 +43,8 @@ def _reaction(loss: LostPod) -> Reaction:
     verdict = verdict_of_job(loss, spec, dig(loss.manifest, "status"))
     others_go_on = verdict.fails_index and not verdict.reason
     may_succeed = others_go_on and dig(spec, "successPolicy")
+    # The API server accepts a podFailurePolicy only with restartPolicy Never.
+    can_ignore = loss.is_disrupted and dig(spec, "template", "spec", "restartPolicy") == "Never"
     return Reaction(
         rule=verdict.rule,
         text=verdict.text,
@@ -49,6 +52,7 @@ def _reaction(loss: LostPod) -> Reaction:
         keeps_pods=others_go_on,
         uses=verdict.uses,
         caveat="its successPolicy is not read, and may let it succeed without the failed index" if may_succeed else "",
+        prevention=_IGNORE_DISRUPTIONS if can_ignore else "",
     )
 
 
@@ -117,7 +121,7 @@ def _first_match(loss: LostPod, rules: list[Raw]) -> tuple[str, str]:
             return action, f"Container {container} for pod {loss.pod.key} failed with {exit_code} {matching}"
         # Both schedulers, the Eviction API and the controllers that clear a failed node set this condition.
         patterns = ((each.get("type"), text_at(each, "status") or "True") for each in items_at(rule, "onPodConditions"))
-        if ("DisruptionTarget", "True") in patterns:
+        if loss.is_disrupted and ("DisruptionTarget", "True") in patterns:
             return action, f"Pod {loss.pod.key} has condition DisruptionTarget {matching}"
     return "Count", ""
 

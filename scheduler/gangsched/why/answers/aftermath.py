@@ -1,0 +1,106 @@
+"""Answers for jobs that have failed, and what happened to any job."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.host.owners import owner_chain
+from gangsched.host.victims import holder_of
+from gangsched.manifests.facts import has_server_uid, workload_key
+from gangsched.why.answers.case import Case
+from gangsched.why.answers.podless import ended_text
+from gangsched.why.evidence.observed import is_observed
+from gangsched.why.happened.simulated import happened_in_model
+from gangsched.why.model import Answer, Forecast, Happened
+from gangsched.why.state.jobs import name_of_key
+from gangsched.why.wording import listed
+from gangsched_framework.objects import POD
+
+
+def failed_with_pods(case: Case) -> Answer | None:
+    """Its workload has failed, and its controller has left pods behind. A bound pod that the user names still runs."""
+    given, pods = case.given, case.pods
+    if not given.losses.failures or (_names_a_pod(case) and pods[0].node_name):
+        return None
+    own = _subjects(case)[0]
+    keys = [own] if own in given.losses.failures else [given.failed_workload_of(pod) for pod in pods]
+    if not all(keys):
+        return None
+    summary = ended_text(given.manifest(keys[0]) or {})
+    if _names_a_pod(case):
+        summary = f"It belongs to {name_of_key(keys[0])}. {summary}"
+    return Answer(case.name, "finished", sum(map(given.jobs.is_bound, pods)), len(pods), summary=summary)
+
+
+def gone_pod(case: Case) -> Answer | None:
+    """A pod of which only its events are left, or only the simulation's record."""
+    if not case.workload.startswith("Pod/"):
+        return None
+    forecast, observed = Forecast(reason="it does not wait"), case.given.facts.is_dump
+    return Answer(case.name, "finished", 0, 0, summary="It is gone.", observed=observed, forecast=forecast)
+
+
+def with_happened(case: Case, answer: Answer) -> Answer:
+    """The answer with what happened. The summary of a job that has ended names the cause."""
+    if (happened := _in_dump(case) or _in_model(case)) is None:
+        return answer
+    state, summary, details = answer.state, answer.summary, answer.details
+    if happened.outcome == "failed" and state.endswith("running") and not answer.cause and not _names_a_pod(case):
+        state, summary = "finished", "It has failed."  # in the simulation, by a rule that keeps its other pods
+    if state == "finished":
+        is_gone = case.workload.startswith("Pod/") and not answer.pods
+        if happened.after and (happened.outcome or is_gone) and case.workload not in _failed_in_model(case):
+            summary += f" That came after {happened.after}."
+        if left := [pod.name for pod in case.pods if pod.node_name and not pod.deleting and _remains(case, pod.key)]:
+            details = (f"These pods of it still hold their nodes: {listed(left)}.", *details)
+    happened = evolve(happened, outcome=happened.outcome or state)
+    return evolve(answer, state=state, summary=summary, details=details, happened=happened)
+
+
+def _failed_in_model(case: Case) -> dict[str, str]:
+    return case.given.engine.lifecycle.victims.failed
+
+
+def _remains(case: Case, pod: str) -> bool:
+    return is_observed(case.given, case.goal.job) or pod in case.after_run.pods
+
+
+def _names_a_pod(case: Case) -> bool:
+    return case.part is not None and case.part.kind == POD
+
+
+def _subjects(case: Case) -> list[str]:
+    """The key of the workload or pod that the case is about. A group of pods without a controller has several."""
+    if case.workload:
+        return [case.workload]
+    if not case.pods:
+        return [*filter(None, map(workload_key, case.goal.job.groups))][:1]
+    first = case.pods[0]
+    if _names_a_pod(case) or not first.workload:
+        return [f"Pod/{pod.key}" for pod in case.pods]
+    chain = owner_chain(first)
+    return [next((key for key in chain if str(name_of_key(key)) == case.name), chain[0])]
+
+
+def _in_dump(case: Case) -> Happened | None:
+    if not (case.given.facts.is_dump or case.given.losses.has_events):
+        return None
+    dumped, pods = case.question.dumped, [pod for pod in case.pods if has_server_uid(pod)]
+    return next(filter(None, (dumped.happened(key, pods) for key in _subjects(case))), None)
+
+
+def _in_model(case: Case) -> Happened | None:
+    """The state of a dump's job is the cluster's, so what the scheduler would do to it next has not happened."""
+    is_run = bool(case.pods) and not is_observed(case.given, case.goal.job)
+    cluster = case.after_run if is_run else case.given
+    removals = cluster.engine.lifecycle.victims.removals
+    if not removals:
+        return None
+    if case.workload.startswith("Pod/") or _names_a_pod(case):
+        pod = case.name.partition("/")[2]
+        holder = next((key for key, pods in removals.items() if pod in pods), "")
+        # A user may have created a new pod under the name of a lost one.
+        is_new = bool(case.pods) and not case.pods[0].workload and pod not in cluster.engine.evicted
+        return None if is_new else happened_in_model(cluster, holder, pod)
+    holders = dict.fromkeys(map(holder_of, case.pods)) or _subjects(case)
+    return next(filter(None, (happened_in_model(cluster, key) for key in holders)), None)

@@ -1,0 +1,264 @@
+"""What ``why`` says of a job that has failed or lost pods. The records are worded as their projects write them."""
+
+import json
+from copy import deepcopy
+
+import pytest
+from click.testing import CliRunner
+
+from gangsched import Engine
+from gangsched.cli.why import why
+from gangsched.live.redact import redacted
+from gangsched.live.snapshot import _is_about_scheduling
+from tests.scheduler.why.manifests import (
+    as_list,
+    dumped,
+    job,
+    loaded,
+    node,
+    obj,
+    owned_by,
+    pod,
+    priority_class,
+    template,
+    vcjob,
+)
+
+LOST = "train-x7k2p"
+CORDON = "node.kubernetes.io/unschedulable"
+
+
+def at(clock):
+    return f"2026-03-02T{clock}Z"
+
+
+def event(reason, message, clock="10:50:00", name=LOST, kind="Pod", uid=None, **more):
+    subject = {"kind": kind, "name": name, "namespace": "default", "uid": name if uid is None else uid}
+    fields = {"involvedObject": subject, "reason": reason, "message": message, "lastTimestamp": at(clock), **more}
+    return dumped(obj("v1", "Event", f"{name}.{reason}.{clock}", **fields))
+
+
+def condition(kind, reason, message="", clock="10:50:01", status="True"):
+    return {"type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": at(clock)}
+
+
+def train(name="train", **spec):
+    return job(name, 1, **{"scheduling": None, "backoffLimit": 0, **spec})
+
+
+def failed(reason="BackoffLimitExceeded", clock="10:50:01", **spec):
+    return dumped(train(**spec), failed=1, conditions=[condition("Failed", reason, clock=clock)])
+
+
+def member(name=LOST, of="train", clock="10:00:00", on="n", gpus=0, **status):
+    meta = {**owned_by("batch/v1", "Job", of), "creationTimestamp": at(clock)}
+    return dumped(pod(name, gpus, meta=meta, nodeName=on, priority=0), **{"phase": "Running", **status})
+
+
+def ended(reason="Error", code=137, state="state", **more):
+    terminated = {"exitCode": code, "reason": reason, "finishedAt": at("10:50:00"), "message": "a line of the log"}
+    return [{"name": "main", state: {"terminated": terminated}, **more}]
+
+
+def disrupted(reason, message=""):
+    return member(phase="Failed", conditions=[condition("DisruptionTarget", reason, message, "10:50:00")])
+
+
+def cordoned(clock="10:49:58"):
+    return dumped(
+        node("m", unschedulable=True, taints=[{"key": CORDON, "effect": "NoSchedule", "timeAdded": at(clock)}])
+    )
+
+
+URGENT = dumped(
+    pod("urgent-b", 0, meta=owned_by("batch/v1", "Job", "urgent"), nodeName="n", priority=9), phase="Running"
+)
+PREEMPTED = event("Preempted", "Preempted by pod urgent-b on node n")
+PLACED = event("Scheduled", f"Successfully assigned default/{LOST} to m", "10:00:00")
+STOPPED = event("Killing", "Stopping container main", source={"component": "kubelet", "host": "m"})
+MARKED = event("TaintManagerEviction", f"Marking for deletion Pod default/{LOST}", uid="")
+UNREACHABLE = dumped(node("m", taints=[{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]))
+LOW = "The node was low on resource: memory."
+
+CAUSES = {
+    "preemption": ([PREEMPTED], "preemption", "on n for job/default/urgent"),
+    "preemptor is gone": (
+        [event("Preempted", "Preempted by podgroup 1 on node cluster", related={"kind": "PodGroup", "name": "g"})],
+        "preemption",
+        f"pod/{LOST} for podgroup/g",
+    ),
+    "condition only": ([disrupted("PreemptionByScheduler")], "preemption", "does not say for which job"),
+    "volcano": ([event("Evict", "Pod is evicted, because of reclaim")], "volcano", "reclaim action"),
+    "cluster-autoscaler": (
+        [event("ScaleDown", "deleting pod for node scale down")],
+        "autoscaler",
+        "cluster-autoscaler",
+    ),
+    "karpenter": ([event("Evicted", "Evicted pod: Underutilized", "10:50:02")], "autoscaler", "Karpenter"),
+    "kubelet": ([member(phase="Failed", reason="Evicted", message=LOW)], "kubelet", LOW),
+    "kubelet's event": ([event("Evicted", LOW)], "kubelet", LOW),
+    "refusal": ([member(phase="Failed", reason="OutOfcpu")], "kubelet", "refused"),
+    "eviction": ([disrupted("EvictionByEvictionAPI")], "eviction", "Eviction API"),
+    "drain": ([cordoned(), PLACED], "drain", "probably"),
+    "drain of an old pod": ([cordoned(), STOPPED], "drain", "probably"),
+    "unreachable": ([UNREACHABLE, PLACED, MARKED], "lost-node", "on m, because the node was not ready"),
+    "taint": ([MARKED], "taint", "no longer shows"),
+    "deleted node": (
+        [PLACED, event("RemovingNode", "Removing Node m from Controller", "10:49:10", "m", "Node")],
+        "lost-node",
+        "m was deleted",
+    ),
+    "orphan": ([disrupted("DeletionByPodGC")], "lost-node", "n was lost"),
+    "oom": ([member(phase="Failed", containerStatuses=ended("OOMKilled"))], "oom-kill", "no limit"),
+    "exit": ([member(phase="Failed", containerStatuses=ended(code=3))], "exit", "code 3"),
+    "pod's deadline": ([member(phase="Failed", reason="DeadlineExceeded")], "deadline", "activeDeadlineSeconds"),
+}
+
+
+def cluster(*manifests):
+    return loaded(dumped(node("n")), URGENT, *manifests)
+
+
+def as_snapshot(manifests):
+    kept = (each for each in deepcopy(manifests) if each["kind"] != "Event" or _is_about_scheduling(each))
+    return [redacted(each) for each in kept]
+
+
+@pytest.mark.parametrize("route", [list, as_snapshot])
+@pytest.mark.parametrize(("records", "cause", "words"), CAUSES.values(), ids=CAUSES)
+def test_each_remover_is_named_with_the_rule_that_followed(records, cause, words, route):
+    answer = cluster(*route([failed(), *records])).why("job/train")
+    happened = answer.document()["happened"]
+    assert (answer.state, happened["outcome"], happened["cause"]) == ("finished", "failed", cause)
+    assert (happened["rule"], happened["unknown"]) == ("backoffLimit", None)
+    [loss] = happened["losses"]
+    assert (loss["pod"], words in loss["text"]) == (f"default/{LOST}", True), loss
+    assert happened["after"] in answer.summary
+
+
+def test_a_snapshot_keeps_no_output_of_a_container():
+    records = [member(phase="Failed", containerStatuses=ended()), event("Killing", "FailedPostStartHook: secret")]
+    text = json.dumps(as_snapshot(records))
+    assert ("exitCode" in text, "the log" in text, "secret" in text) == (True, False, False)
+
+
+def test_prevention_is_offered_only_where_its_rule_holds():
+    preempted = cluster(failed(), PREEMPTED).why("train").happened.prevention
+    assert [
+        word in text for word, text in zip(("9 or more", "Ignore", "backoffLimit of 2"), preempted, strict=True)
+    ] == [True] * 3
+    killed = cluster(failed(), *CAUSES["oom"][0]).why("train").happened.prevention
+    assert killed == ("A backoffLimit of 2 would have been enough.",)
+
+
+def test_a_policy_for_disruptions_does_not_match_an_oom_kill():
+    policy = {"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]}
+    assert cluster(failed(podFailurePolicy=policy), *CAUSES["oom"][0]).why("train").happened.rule == "backoffLimit"
+
+
+@pytest.mark.parametrize(
+    ("records", "words"),
+    [
+        ([], "holds no events"),
+        ([event("Pulled", "Pulled image", "13:00:00", "other")], "probably expired"),
+        ([event("Pulled", "Pulled image", "10:55:00", "other")], "leave no event"),
+        ([cordoned("10:52:00"), PLACED], "leave no event"),  # the cordon came after the failure
+        ([cordoned("08:00:00"), STOPPED], "leave no event"),
+        ([event("Preempted", "Preempted by pod urgent-b on node n", "10:05:00")], "leave no event"),
+        ([event("Preempted", "Preempted by pod urgent-b on node n", name="train-debug")], "leave no event"),
+        ([PREEMPTED, event("SuccessfulCreate", f"Created pod: {LOST}", "10:00:00", "x", "Job")], "leave no event"),
+    ],
+)
+def test_no_cause_is_guessed(records, words):
+    happened = cluster(failed(), *records).why("job/train").happened
+    assert (happened.cause, words in happened.unknown) == (None, True), happened
+
+
+def test_an_eviction_that_was_refused_is_no_loss():
+    records = [dumped(train(), active=1), member(), *CAUSES["cluster-autoscaler"][0]]
+    assert cluster(*records).why("train").happened is None
+
+
+def test_a_pod_that_left_in_the_normal_course_is_no_loss():
+    scaled = event("SuccessfulDelete", f"Deleted pod: {LOST}", name="train", kind="Job")
+    records = [dumped(train(), active=1), member("train-bbbbb", clock="10:50:10"), cordoned(), PLACED]
+    assert cluster(*records).why("train").happened.cause == "drain"
+    assert cluster(*records, scaled).why("train").happened is None
+
+
+def test_a_job_that_runs_again_says_what_the_loss_has_cost():
+    records = [dumped(train(backoffLimit=1), active=1, failed=1), member("train-bbbbb", clock="10:50:10"), PREEMPTED]
+    happened = cluster(*records).why("train").happened
+    assert (happened.outcome, happened.reaction) == ("running", "The pod counts against a backoffLimit of 1.")
+
+
+def test_a_container_that_restarts_in_place():
+    statuses = ended("OOMKilled", state="lastState", restartCount=4)
+    happened = cluster(dumped(train(), active=1), member(containerStatuses=statuses)).why("train").happened
+    assert (happened.cause, happened.rule, "4 times" in happened.losses[0].text) == ("oom-kill", "", True)
+
+
+def test_a_deadline_outranks_an_earlier_loss():
+    happened = cluster(failed("DeadlineExceeded"), PREEMPTED).why("train").happened
+    assert (happened.cause, happened.rule, happened.prevention) == ("deadline", "DeadlineExceeded", ())
+
+
+def test_a_volcano_job_without_pods_is_found_by_their_names():
+    manifest = vcjob("v", policies=[{"event": "PodEvicted", "action": "RestartJob"}], maxRetry=2)
+    state = {"phase": "Failed", "lastTransitionTime": at("10:50:03")}
+    evicted = event("Evict", "Pod is evicted, because of preempt", name="v-worker-1")
+    happened = cluster(dumped(manifest, state=state, retryCount=2), evicted).why("vcjob/v").happened
+    assert (happened.cause, happened.rule) == ("volcano", "maxRetry")
+
+
+@pytest.mark.parametrize(("status", "prefix", "time"), [("True", "", at("10:50:01")), ("False", "Previously: ", None)])
+def test_kueue_names_the_preemptor(status, prefix, time):
+    def workload(name, *conditions):
+        meta, spec = owned_by("batch/v1", "Job", name), {"queueName": "q", "podSets": []}
+        return dumped(obj("kueue.x-k8s.io/v1beta2", "Workload", f"of-{name}", meta, spec=spec), conditions=conditions)
+
+    message = (
+        f"{prefix}Preempted to accommodate a workload (UID: of-big, JobUID: big) due to a reason; preemptor path: /"
+    )
+    evicted = workload("train", condition("Evicted", "Preempted", message, status=status))
+    [loss] = cluster(dumped(train(suspend=True), ready=0), evicted, workload("big")).why("train").happened.losses
+    assert (loss.text, loss.time) == ("Kueue preempted it for job/default/big, due to a reason.", time)
+
+
+def test_nobody_waits_for_a_failed_job():
+    waiting = dumped(pod("next", priority=0), phase="Pending")
+    engine = cluster(failed(activeDeadlineSeconds=86400), member(gpus=8), waiting)
+    answer, other = engine.why("train"), engine.why("next")
+    assert (answer.state, answer.bound, LOST in answer.details[0]) == ("finished", 1, True)
+    assert str(answer).startswith("job/default/train has failed")
+    assert [each.kind for each in other.remedies] == ["delete-jobs", "add-nodes", "raise-priority"]
+    assert other.forecast.starts_in_seconds is None
+
+
+def test_the_list_has_recent_failures_under_their_own_key(tmp_path):
+    old = dumped(
+        train("old"), conditions=[{"type": "Failed", "status": "True", "lastTransitionTime": "2026-02-01T00:00:00Z"}]
+    )
+    left = member("train-bbbbb", on="", phase="Pending")
+    (tmp_path / "in.json").write_text(as_list([dumped(node("n")), URGENT, failed(), PREEMPTED, old, left]))
+    document = json.loads(CliRunner().invoke(why, ["-f", str(tmp_path / "in.json"), "-o", "json"]).stdout)
+    assert (document["jobs"], [each["job"] for each in document["failures"]]) == ([], ["job/default/train"])
+    assert "a preemption by job/default/urgent" in CliRunner().invoke(why, ["-f", str(tmp_path / "in.json")]).stdout
+
+
+def test_a_pod_that_is_gone_is_known_by_its_events():
+    assert cluster(PREEMPTED).why(f"pod/{LOST}").happened.losses[0].by == "job/default/urgent"
+
+
+@pytest.mark.parametrize(("limit", "outcome"), [(0, "failed"), (1, "waiting")])
+def test_an_eviction_in_the_simulation_is_told_after_a_fork_and_a_checkpoint(limit, outcome, tmp_path):
+    engine = loaded(node("n"), priority_class("high", 9), train(backoffLimit=limit))
+    engine.run()
+    engine.apply(train("urgent", each=template(priorityClassName="high")))
+    engine.run()
+    engine.save(tmp_path / "saved")
+    for each in (engine, engine.fork(), Engine.load(tmp_path / "saved")):
+        happened = each.why("job/train").happened
+        assert (happened.outcome, happened.cause, happened.rule) == (outcome, "preemption", "backoffLimit")
+        assert [(loss.node, loss.simulated) for loss in happened.losses] == [("n", True)]
+        assert len(each.recent_failures()) == (outcome == "failed")
