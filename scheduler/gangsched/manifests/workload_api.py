@@ -121,6 +121,15 @@ class KnownWorkloads:
         if key not in self._get(_MADE):
             self._set(_WAITING, key, reference)
 
+    def entry_of(self, namespace: str, group: str) -> tuple[str, int] | None:
+        """For a gang of 1.35: the name of its Workload, and its index in ``podGroups``. None for any other group."""
+        if not (text := self._get(_MADE).get(f"{namespace}/{group}")):
+            return None
+        reference = WorkloadRef(*json.loads(text))
+        workload = json.loads(self._get(_WORKLOADS)[f"{namespace}/{reference.workload}"])
+        names = [entry.get("name") for entry in items_at(workload, "spec", "podGroups")]
+        return (reference.workload, names.index(reference.pod_group)) if reference.pod_group in names else None
+
     def take_new_groups(self) -> list[dict[str, Any]]:
         """The manifests of the gangs whose Workload and first pod are both known now. Each is returned only once."""
         waiting = self._get(_WAITING)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 
 from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
 from gangsched.engine.inspection import Inspector
@@ -32,6 +33,7 @@ _POOLS = (
 _BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
 """The causes that do not depend on the nodes' free resources."""
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
+_CLAIM_NOT_FOUND = re.compile(r'persistentvolumeclaim "([^"]+)" not found')
 _FOR_ALL = ("Kustomization", "Table")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
@@ -117,7 +119,21 @@ class Caveats:
         if self._facts.is_snapshot or were_listed:
             return []
         mounting = (pod for pod in pods if not pod.node_name and (pod.spec.claims or pod.spec.claim_templates))
-        return [_not_dumped(_VOLUME_RESOURCES)] if any(map(self._facts.is_observed, mounting)) else []
+        unread = (pod for pod in mounting if pod.spec.claim_templates or self.missing_claims(pod) != pod.spec.claims)
+        return [_not_dumped(_VOLUME_RESOURCES)] if any(map(self._facts.is_observed, unread)) else []
+
+    def missing_claims(self, pod: Pod) -> tuple[str, ...]:
+        """The pod's claims that the cluster lacks too, as its scheduler says."""
+        return tuple(name for name in pod.spec.claims if (pod.namespace, name) in self._claims_not_found)
+
+    @cached_property
+    def _claims_not_found(self) -> set[tuple[str, str]]:
+        if self._engine.core.has_run:  # the model writes the same message
+            return set()
+        refused = (pod for pod in self._view.pods.values() if pod.spec.claims and not pod.node_name)
+        conditions = ((pod, pod.condition("PodScheduled")) for pod in refused if has_server_uid(pod))
+        messages = ((pod.namespace, each.message) for pod, each in conditions if each is not None)
+        return {(namespace, name) for namespace, message in messages for name in _CLAIM_NOT_FOUND.findall(message)}
 
     def _of_objects(self, objects: Sequence[Pod | Group], samples: Sequence[Pod]) -> Iterator[str]:
         """The reader's warnings about these objects, their workloads and queues, and the kinds that they use."""

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from attrs import asdict
 
-from gangsched.why.wording import BINARY_UNITS, in_bytes
+from gangsched.why.wording import BINARY_UNITS, in_bytes, quota_amount
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
@@ -14,6 +15,8 @@ from gangsched_framework.resources import CPU, MEMORY, PODS, REQUESTED, Resource
 
 NEW_CLAIM_SIZE = "1Gi"
 LOCAL_DISKS = "/mnt/disks"
+LOWER_REQUESTS = "lowerRequests"
+"""An extra key in the patch of a pod's spec: container -> resource -> the most that it may request."""
 
 
 def amounts_of(resources: Resources) -> dict[str, int]:
@@ -38,6 +41,27 @@ def reference(obj: ClusterObject) -> dict[str, str]:
     found = {"kind": type(obj).__name__, "namespace": getattr(obj, "namespace", ""), "name": obj.name}
     found["workload"] = "/".join(getattr(obj, "workload", None) or ())
     return {key: value for key, value in found.items() if value}
+
+
+def patch_entry(obj: ClusterObject, patch: Mapping[str, Any]) -> dict[str, Any]:
+    """An entry of ``patch`` in JSON. A merge patch cannot edit one container, so that takes a JSON patch."""
+    if isinstance(obj, Pod) and (operations := request_operations(obj, patch)):
+        return {**reference(obj), "patch": {}, "jsonPatch": operations}
+    return {**reference(obj), "patch": patch}
+
+
+def request_operations(edited: Pod, patch: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The JSON patch for the ``LOWER_REQUESTS`` of a pod's patch. Empty if it has none."""
+    lowered = patch.get("spec", {}).get(LOWER_REQUESTS, ())
+    return [
+        {
+            "op": "add",
+            "path": f"/spec/containers/{at}/resources/requests",
+            "value": {name: quantity(*quota_amount(name, value)) for name, value in container.requests.items()},
+        }
+        for at, container in enumerate(edited.spec.containers)
+        if container.name in lowered
+    ]
 
 
 def manifest_of(obj: ClusterObject) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.manifests import Decoder
-from gangsched.why.documents import manifest_of, reference
+from gangsched.why.documents import manifest_of, patch_entry, reference
 from gangsched.why.wording import fitted, listed, not_modelled_text
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.durations import SECOND
@@ -150,7 +150,7 @@ class Change:
         """For JSON and YAML."""
         return {
             "add": [manifest_of(obj) for obj in self.add],
-            "patch": [{**reference(obj), "patch": patch} for obj, patch in self.patch if patch],
+            "patch": [patch_entry(obj, patch) for obj, patch in self.patch if patch],
             "delete": [reference(obj) for obj in self.delete],
             "workloads": [edit.document() for edit in self.workloads],
             "config": [dict(edit.difference) for edit in self.configs],

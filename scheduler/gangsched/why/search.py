@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from itertools import chain, islice
+from itertools import chain
 
 from attrs import evolve, frozen
 
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Remedy
-from gangsched.why.remedies.commands import commands_of, disruption, needs_administrator
+from gangsched.why.remedies.commands import REMOVALS, commands_of, disruption, frozen_minimum, needs_administrator
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
-from gangsched.why.table import row_of
+from gangsched.why.table import ADDING_NODES, row_of
 from gangsched.why.wording import counted, listed
-from gangsched_framework.objects import EntityKey
+from gangsched_framework.objects import EntityKey, Pod
 
 MAX_REMEDIES = 4
 _MAX_CHANGES = 4
-_LAST_RESORTS = ("lower-minimum", "wait-for-jobs")
+_SHRINKING = ("lower-minimum", "lower-replicas")
+_LAST_RESORTS = (*_SHRINKING, "wait-for-jobs")
 """No pair of remedies begins with one of these kinds, because their size depends on the other change."""
+_NEW_NODES = ("add-nodes", "add-larger-nodes")
 
 
 def search_remedies(
@@ -30,33 +32,43 @@ def search_remedies(
 
     For each kind of remedy that suits the cause, the first candidate that works is kept.
     """
-    remedies = list(islice(_search(cluster, finding, prover), MAX_REMEDIES))
+    remedies = list(_search(cluster, finding, prover))
     lines: list[str] = []
     # Look for a pair too, since few jobs can run at a smaller size.
-    if all(remedy.kind == "lower-minimum" for remedy in remedies):
+    if all(remedy.kind in _SHRINKING for remedy in remedies):
         pair, lines = _find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
         remedies = [*pair, *remedies]
     remedies = [_for_user(prover, remedy) for remedy in remedies]
     return sorted(remedies, key=_rank), lines
 
 
-def _rank(remedy: Remedy) -> tuple[bool, bool]:
-    """A sort key: the owner's edits, then an administrator's. Shrinking the job and waiting come last."""
-    is_last_resort = remedy.kind in _LAST_RESORTS
-    return is_last_resort, remedy.who != "owner"
+def _rank(remedy: Remedy) -> tuple[bool, bool, bool]:
+    """A sort key: the owner's edits, an administrator's, new nodes and removals, then waiting and shrinking."""
+    is_last_resort = remedy.kind in (*_LAST_RESORTS, "wait-for-backoff")
+    return is_last_resort, any(map(_is_costly, remedy.parts)), remedy.who != "owner"
+
+
+def _is_costly(step: Remedy) -> bool:
+    """Whether it needs new nodes, or stops running pods of other jobs."""
+    stops_pods = step.kind in REMOVALS and any(isinstance(obj, Pod) and obj.node_name for obj in step.change.delete)
+    return stops_pods or step.kind in _NEW_NODES
 
 
 def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy]:
+    """Up to ``MAX_REMEDIES`` remedies. One place, and its trials, are kept for new nodes."""
     # The scheduler tries no pod of this job, so no remedy of these causes applies.
     if not finding.needed and not finding.row and finding.cause in ("queue", "constraint"):
         return
-    for candidates in row_of(finding).remedies:
+    functions, found = row_of(finding).remedies, 0
+    for at, candidates in enumerate(functions):
+        kept = any(later in ADDING_NODES for later in functions[at:])
+        if candidates not in ADDING_NODES and (found + kept >= MAX_REMEDIES or prover.exhausted):
+            continue
         for remedy in candidates(cluster, finding, prover):
             if remedy:
+                found += 1
                 yield remedy
-            if prover.exhausted:
-                return
-            if remedy:
+            if remedy or prover.exhausted:
                 break
 
 
@@ -101,7 +113,7 @@ class _Sequel:
 
     def completed(self, known: Collection[str]) -> Remedy | None:
         seconds = _search(self.cluster, self.finding, self.inner)
-        return self._joined(next((each for each in seconds if each.kind not in known), None))
+        return self._joined(next((each for each in seconds if each.kind not in (*known, "lower-replicas")), None))
 
     def _joined(self, second: Remedy | None) -> Remedy | None:
         if second is None:
@@ -130,9 +142,12 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     """Complete the remedy with its costs, its commands, and who can run them."""
     text = remedy.text
     in_cluster = any(map(prover.given.facts.is_observed, prover.goal.job.pods[:1]))
-    if in_cluster and (deletion := disruption(prover.given, remedy.change)):
+    if frozen := frozen_minimum(prover.given, remedy.change):
+        text += f" ({frozen})"
+    elif in_cluster and (deletion := disruption(prover.given, remedy.change)):
         text += f" ({deletion})"
-    if remedy.change.workloads and any(map(is_of_cron_job, prover.goal.job.pods[:1])):
+    edits_job = remedy.change.workloads and remedy.kind not in REMOVALS
+    if edits_job and any(map(is_of_cron_job, prover.goal.job.pods[:1])):
         text += "; edit the CronJob too, for its next Jobs"
     if remedy.evicts:
         text += f"; this evicts {counted(len(remedy.evicts), 'pod')}: {listed(remedy.evicts, 4)}"

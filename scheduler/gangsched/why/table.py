@@ -43,10 +43,20 @@ from gangsched.why.remedies.edit_queue import (
     raise_weight,
 )
 from gangsched.why.remedies.edit_quota import raise_quota
-from gangsched.why.remedies.kueue import delete_jobs_ahead, raise_borrowing_limit, raise_nominal_quota, wait_for_quota
+from gangsched.why.remedies.kueue import (
+    clear_stop_policy,
+    delete_jobs_ahead,
+    raise_borrowing_limit,
+    raise_nominal_quota,
+    reactivate,
+    wait_for_backoff,
+    wait_for_quota,
+)
 from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_level, uncordon_in_domain, wait_for_room
+from gangsched.why.remedies.lower_requests import lower_requests
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.rollout import raise_max_unavailable
+from gangsched.why.remedies.scale_down import lower_replicas
 from gangsched.why.remedies.wait import delete_failed, delete_quota_holders, delete_stuck, wait_for
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
@@ -75,6 +85,7 @@ _FOR_RESOURCES = (
     raise_max_unavailable,
     delete_failed,
     raise_quota,
+    lower_requests,
     add_nodes,
     *_FOR_EVICTIONS,
     wait_for,
@@ -83,10 +94,11 @@ _FOR_RESOURCES = (
 """``raise_quota`` is here as the first step of a pair: a quota may hold some pods while the others lack room."""
 _FOR_RULES = (create_claims, add_volumes, uncordon, relax_node_rules, relax_pod_rules, allow_node_group)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
+_FOR_KUEUE = (clear_stop_policy, reactivate, raise_borrowing_limit, raise_nominal_quota)
 
 TABLE: Mapping[str, Row] = {
     "kueue": Row(
-        held_by_kueue, remedies=(raise_borrowing_limit, raise_nominal_quota, wait_for_quota, delete_jobs_ahead)
+        held_by_kueue, remedies=(*_FOR_KUEUE, wait_for_quota, delete_jobs_ahead, wait_for_backoff, lower_replicas)
     ),
     "kueue-topology": Row(
         remedies=(prefer_level, uncordon_in_domain, relax_node_rules, add_nodes_to_domain, wait_for_room)
@@ -108,7 +120,7 @@ TABLE: Mapping[str, Row] = {
     "eviction-loop": Row(in_eviction_loop, remedies=_FOR_RESOURCES),
     "pod-too-large": Row(
         details=(details.tree, details.session, details.requests, details.queue_limit),
-        remedies=(raise_quota, add_nodes, relax_node_rules, lower_minimum),
+        remedies=(raise_quota, lower_requests, add_nodes, relax_node_rules, lower_minimum),
     ),
     "queue": Row(
         details=(*_WHERE, details.shares, details.session),
@@ -122,6 +134,8 @@ TABLE: Mapping[str, Row] = {
     ),
 }
 """``find`` is called in this order. A key is a cause, or the ``row`` of a finding that has remedies of its own."""
+ADDING_NODES = (add_nodes, add_nodes_to_domain)
+"""The remedies that the search tries even when it has found enough others."""
 
 
 def row_of(finding: Finding) -> Row:

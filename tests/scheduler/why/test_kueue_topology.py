@@ -120,7 +120,7 @@ def test_a_workload_without_its_job_gets_the_cause():
 
 def test_a_dump_without_nodes_does_not_blame_them():
     answer = loaded(*objects({}), *waiting_in_dump()).why("job/j")
-    assert (answer.cause, "the room in its Topology is unknown" in " ".join(answer.details)) == ("queue", True)
+    assert (answer.cause, "the room in its Topology is unknown" in answer.summary) == ("queue", True)
 
 
 @pytest.mark.parametrize("from_cluster", [False, True])

@@ -254,4 +254,4 @@ def test_the_workloads_that_hold_the_quota_are_named():
     lender = {**kueue(cohort="c")[0], "metadata": {"name": "lender"}}
     workloads = workload("j"), workload("h", "QuotaReserved"), workload("old", "QuotaReserved", "Finished")
     answer = loaded(node("n"), *kueue(cohort="c"), lender, dumped(queued(suspend=True)), *workloads).why("j")
-    assert answer.details[0].endswith("its quota is held by job/default/h.")
+    assert answer.summary.endswith("its quota is held by job/default/h.")

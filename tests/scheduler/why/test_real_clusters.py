@@ -304,7 +304,7 @@ def test_a_strict_queue_names_its_head():
     engine = loaded(node("n"), *queues(8, queueingStrategy="StrictFIFO"), *jobs)
     answer = engine.why("workload/w-a")
     assert (answer.job, answer.forecast.position, answer.forecast.waiting) == ("job/default/a", 2, 2)
-    assert "behind job/default/b" in answer.details[0]
+    assert "behind job/default/b" in answer.summary
     assert "StrictFIFO" not in engine.why("b").text()
 
 
@@ -364,7 +364,7 @@ def test_gangpreempt_may_be_allowed_to_take_a_whole_gang():
     config["configurations"] = [{"name": "gangpreempt", "arguments": {"allowWholeBundle": False}}]
     high = priority_class("high", 5), vcjob("j", 1, priorityClassName="high")
     remedies = loaded(node("n"), running(schedulerName="volcano"), *high, config=config).why("j").remedies
-    assert remedies[1].text.endswith("set allowWholeBundle: true for gangpreempt; this evicts 1 pod: default/old")
+    assert remedies[0].text.endswith("set allowWholeBundle: true for gangpreempt; this evicts 1 pod: default/old")
 
 
 def test_an_edited_copy_of_a_dumped_workload_draws_a_warning():

@@ -110,7 +110,8 @@ def test_the_workload_tells_why_a_job_is_still_suspended():
         return loaded(*map(dumped, kueue()), *more).why("j").summary
 
     workload = obj(KUEUE, "Workload", "w", owned_by("batch/v1", "Job", "j"))
-    assert "holds no Workload" in summary()
+    assert "more than the whole quota" in summary()
+    assert "holds no Workload" in loaded(*map(dumped, kueue())).why("j").details[0]
     assert "has admitted it" in summary(dumped(workload, conditions=[{"type": "Admitted", "status": "True"}]))
     assert "deactivated" in summary(dumped({**workload, "spec": {"active": False}}))
 

@@ -98,12 +98,25 @@ class Kueue(Gate):
 
     def _add_dumped(self, key: str, manifest: Raw) -> None:
         if (workload := self.members.add_dumped(key, manifest)) is None:
+            self._follow_dumped(key, manifest)
             return
         dumps.resume_timeouts(workload, manifest, self._context, self.config, self._core.now)
         self._readiness.resume(workload)
         if unseen := self.elsewhere.get(workload.admitted_by):  # its ClusterQueue came in an earlier read
             self.elsewhere[workload.admitted_by] = dict(Counter(unseen) - Counter(workload.usage))
             self._is_stale = True
+
+    def _follow_dumped(self, key: str, manifest: Raw) -> None:
+        """Follow an edit of ``spec.active`` or of the backoff, if the cluster keeps the Workload waiting."""
+        workload = self.members.dumped(key)
+        edited = dumps.read_workload(self._context, key, manifest, 0)
+        if workload is None or not workload.is_dumped or workload.admitted_by or edited is None or edited.admitted_by:
+            return
+        before = workload.is_active, workload.timer
+        workload.is_active = edited.is_active
+        dumps.resume_timeouts(workload, manifest, self._context, self.config, self._core.now)
+        self._readiness.resume(workload)
+        self._is_stale |= before != (workload.is_active, workload.timer)
 
     def _delete_dumped(self, workload: Workload) -> None:
         """A dumped Workload was deleted. If its job still exists, Kueue stops the job and creates a new Workload."""
@@ -241,7 +254,9 @@ class Kueue(Gate):
         if key in self.members.of_pod:
             workload = self.members.of_pod[key][0]
             workload.unready.pop(key, None)
-            if workload in self._readiness.starting:
+            # While a dump is read, the pending pods are not counted yet. `reconcile` judges the whole Workload.
+            is_being_read = workload.is_dumped and workload in self.members.changed
+            if workload in self._readiness.starting and not is_being_read:
                 self._readiness.watch(workload)
 
     def workload_deleted(self, key: str) -> None:
@@ -334,6 +349,11 @@ class Kueue(Gate):
         self._catch_up()
         if workload.is_dumped:
             self.queues.wake_line_of(workload)  # it was parked, but the cluster had not tried it
+
+    @property
+    def not_ready(self) -> tuple[Workload, ...]:
+        """The admitted Workloads whose pods are not ready."""
+        return tuple(self._readiness.starting)
 
     def _catch_up(self) -> None:
         members = self.members

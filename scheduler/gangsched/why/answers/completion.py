@@ -55,7 +55,7 @@ def _in_cluster(case: Case, answer: Answer) -> tuple[str, int, int]:
 def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: bool) -> Iterator[str]:
     given, after_run, job = case.given, case.after_run, case.goal.job
     yield bypassed_gang(given, job)
-    yield from hindrances
+    yield from (line for line in hindrances if line[1:].removesuffix(".") not in answer.summary)
     yield too_few_bound(given, after_run, job)
     yield from pool_lines(given, after_run, case.pods)
     yield from answer.details

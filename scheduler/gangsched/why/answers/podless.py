@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import Any
 
 from gangsched.manifests.facts import dig
@@ -60,15 +61,14 @@ def held_by_kueue(case: Case) -> Answer | None:
     queued = Queued(case.given, [case.workload])
     if not is_held(queued.workload):
         return None
-    reasons = () if queued.unplaced else (*filter(None, [queued.obstacle()]), *queued.wait_lines())
     return _answer(
         case,
         "waiting",
         "topology" if queued.unplaced else "queue",
-        summary_of(queued) if queued.unplaced else queued.suspension_text(),
-        details=(*reasons, *queued.quota_lines()),
+        summary_of(queued) if queued.unplaced else queued.held_text("suspended"),
+        details=(*queued.doubts(), *queued.quota_lines()),
         observed=True,
-        reported=tuple(queued.conditions()),
+        reported=tuple(chain(*queued.conditions())),
         not_modelled=tuple(queued.not_modelled() if queued.simulated else [NO_KUEUE_QUEUES]),
         forecast=queued.place() if case.is_named else None,  # the place in line is too slow for a list
     )
@@ -79,7 +79,7 @@ def in_other_cluster(case: Case) -> Answer | None:
         return None
     summary = "MultiKueue runs it in another cluster (managedBy), so ask there."
     return _answer(
-        case, "unknown", "unknown", summary, reported=tuple(Queued(case.given, [case.workload]).conditions())
+        case, "unknown", "unknown", summary, reported=tuple(chain(*Queued(case.given, [case.workload]).conditions()))
     )
 
 

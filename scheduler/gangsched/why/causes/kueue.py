@@ -4,52 +4,79 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from gangsched.host.controller import Obstacle
 from gangsched.host.names import Name, means
 from gangsched.manifests.facts import text_at
-from gangsched.manifests.observations import KUEUE_API
 from gangsched.why.causes.creation import holding
 from gangsched.why.causes.kueue_topology import without_place
-from gangsched.why.evidence.kueue import Queued
+from gangsched.why.causes.shortage import Shortage
+from gangsched.why.evidence.kueue import Queued, gates_of_kueue
+from gangsched.why.state.attempt import Attempt
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal, name_of_key
 from gangsched.why.wording import listed
+from gangsched_framework.pod_spec import Toleration
 
 
 def held_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
-    finding = _suspended(cluster, goal) or _gated(cluster, goal)
-    return None if finding is None else evolve(finding, row=finding.row or "kueue")
-
-
-def _suspended(cluster: Cluster, goal: Goal) -> Finding | None:
     obstacle = holding(cluster, goal)
-    if obstacle is None or obstacle.kind not in ("suspended", "kueue"):
+    gates = sorted({gate for pod in goal.pending if pod.scheduling_gates for gate in gates_of_kueue(pod)})
+    if obstacle is not None and obstacle.kind not in ("suspended", "kueue"):
+        obstacle = None
+    if obstacle is None and not gates:
         return None
     queued = Queued.of(cluster, goal.job)
-    if not queued.local:
+    if not queued.local and not gates:
         return None
-    if queued.unplaced:
+    if queued.unplaced and not queued.is_admitted:
         return without_place(cluster, goal, queued)
+    finding = _suspended(goal, queued, obstacle) if obstacle and queued.local else _gated(queued, listed(gates))
+    return _with_lasting_cause(cluster, goal, queued, finding)
+
+
+def _suspended(goal: Goal, queued: Queued, obstacle: Obstacle) -> Finding:
     details = queued.quota_lines()
     if obstacle.kind == "suspended":
-        summary, details = queued.suspension_text(), [*queued.wait_lines(), *details]
+        summary, details = queued.held_text("suspended"), [*queued.doubts(), *details]
     else:
         summary = f"{obstacle.text}: {queued.wait.text}." if queued.wait else f"{obstacle.text}."
     can_end = queued.wait is not None and not queued.wait.is_final
-    return Finding("queue", summary, details, needed=goal.pending if can_end else [])
+    return Finding("queue", summary, details, needed=goal.pending if can_end else [], row="kueue")
 
 
-def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
-    gates = sorted({gate for pod in goal.pending for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)})
-    if not gates:
-        return None
-    queued, summary = Queued.of(cluster, goal.job), f"Kueue holds it with the scheduling gate {listed(gates)}"
+def _gated(queued: Queued, gates: str) -> Finding:
+    holds = f"Kueue holds it with the scheduling gate {gates}"
     if queued.is_admitted:
-        return Finding("gated", f"{summary}, although it has admitted the job. See the log of Kueue's controller.")
-    if queued.unplaced:
-        return without_place(cluster, goal, queued)
-    return Finding(
-        "gated", f"{summary}, and removes that when it admits the job.", [*queued.wait_lines(), *queued.quota_lines()]
-    )
+        summary = f"{holds}, although it has admitted the job. See the log of Kueue's controller."
+        return Finding("gated", summary, row="kueue")
+    until = f"{holds}, and removes that when it admits the job."
+    if queued.workload is None and queued.wait is None:
+        return Finding("gated", until, [*queued.doubts(), *queued.quota_lines()], row="kueue")
+    return Finding("gated", queued.held_text("gated"), [until, *queued.doubts(), *queued.quota_lines()], row="kueue")
+
+
+def _with_lasting_cause(cluster: Cluster, goal: Goal, queued: Queued, finding: Finding) -> Finding:
+    """Add what would keep a dumped job from running even on empty nodes. Kueue counts only quota, and admits it.
+
+    That is the main cause once the job has timed out. Before that, an autoscaler may still bring suitable nodes.
+    One that has its quota waits for an admission check, which may be asking for those nodes.
+    """
+    if queued.workload is None or queued.has_quota or cluster.is_partial or not cluster.view.nodes:
+        return finding
+    # A flavor may add tolerations, so no taint counts.
+    specs = dict.fromkeys(pod.spec for pod in goal.pending)
+    tolerant = {spec: evolve(spec, tolerations=(Toleration(operator="Exists"),)) for spec in specs}
+    pods = [evolve(pod, spec=tolerant[pod.spec]) for pod in goal.pending]
+    verdict = Shortage(cluster, Goal(goal.job, None, pods), Attempt()).impossible()
+    if verdict is None or verdict[0] == "unknown":
+        return finding
+    cause, summary = verdict
+    if not queued.has_timed_out:
+        return evolve(
+            finding, details=[f"On the present nodes, the next cause is {cause}: {summary}", *finding.details]
+        )
+    of_kueue = f"{finding.summary[0].upper()}{finding.summary[1:]}"
+    return Finding(cause, summary, [of_kueue, *finding.details], row="kueue")
 
 
 def owners_of_workload(given: Cluster, text: str, namespace: str | None) -> tuple[Name, list[Name]] | None:

@@ -68,7 +68,7 @@ class Shortage:
         topology = self._topology()
         self.domain_text = topology[1] if topology else ""
         cause, summary = (
-            self._impossible() or self._queue() or self._resources() or self._excluded() or topology or self._refused()
+            self.impossible() or self._queue() or self._resources() or self._excluded() or topology or self._refused()
         )
         self.summary = summary
         if cause == "unknown":
@@ -86,7 +86,7 @@ class Shortage:
 
     # --- the causes, in the order they are looked for ---------------------------------------------------------------
 
-    def _impossible(self) -> Verdict | None:
+    def impossible(self) -> Verdict | None:
         """Causes that would remain if every other job ended."""
         nodes = self.nodes
         if not nodes.infos:

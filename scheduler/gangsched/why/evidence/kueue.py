@@ -12,9 +12,11 @@ from attrs import evolve
 from gangsched.manifests.facts import dig, items_at, key_of, keys_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_QUEUE
+from gangsched.manifests.observations import KUEUE_API
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.jobs import Job
+from gangsched.why.state.jobs import Job, name_of_key
+from gangsched.why.wording import counted
 from gangsched_framework.objects import Pod
 
 if TYPE_CHECKING:
@@ -26,6 +28,10 @@ if TYPE_CHECKING:
 
 _WAITS: WeakKeyDictionary[Cluster, Waits] = WeakKeyDictionary()
 """One ``Waits`` for each ``Cluster``, shared by its jobs."""
+_EXPLAINING = {("DeactivationTarget", "True"), ("QuotaReserved", "False"), ("Evicted", "True")}
+"""The (type, status) of the conditions that say why a Workload is not admitted."""
+_BLOCKED = "waiting for all admitted workloads to be in PodsReady condition"
+"""What Kueue's scheduler writes under blockAdmission."""
 
 
 class Queued:
@@ -53,26 +59,54 @@ class Queued:
 
     @classmethod
     def of(cls, cluster: Cluster, job: Job) -> Queued:
+        # Each replica of a Deployment has a Workload of its own, so speak of one that Kueue holds.
+        gated = next((pod for pod in job.pods if pod.scheduling_gates and gates_of_kueue(pod)), None)
+        if gated is not None and cluster.facts.has_manifest(f"Workload/Pod/{gated.key}"):
+            return cls(cluster, keys_of(gated), [gated])
         return cls(cluster, keys_of(job.pods[0]) if job.pods else (), job.pods)
 
     @property
     def is_admitted(self) -> bool:
         return _holds(self.workload, "Admitted")
 
+    @property
+    def has_quota(self) -> bool:
+        return _holds(self.workload, "QuotaReserved")
+
     def _read_local(self, namespace: str, name: str) -> Raw | None:
         return self._cluster.facts.manifest(key_of("LocalQueue", namespace, name))
 
-    def conditions(self) -> Iterator[str]:
-        """The Workload's conditions, its admission checks that have not passed, and why its queue is inactive."""
+    def conditions(self) -> tuple[list[str], list[str]]:
+        """What Kueue has written: first what explains a wait, and then the routine conditions."""
         name = f"workload/{text_at(self.workload, 'metadata', 'name')}"
+        explaining = [f"{name}: {text}" for text in self._open_checks()]
+        routine, said = [], set()
         for each in items_at(self.workload, "status", "conditions"):
-            yield f"{name}: {_condition_text(each)}"
+            message = text_at(each, "message")
+            explains = (text_at(each, "type"), text_at(each, "status")) in _EXPLAINING and message not in said
+            if explains:
+                said.add(message)
+                explaining.append(f"{name}: {_condition_text(each)}")
+            else:
+                routine.append(f"{name}: {_condition_text(each)}")
+        if inactive := _condition(self._queue, "Active", "False"):
+            explaining.append(f"clusterqueue/{self._name}: {_condition_text(inactive)}")
+        return explaining, routine
+
+    def _open_checks(self) -> list[str]:
+        """A clause on each admission check that has not passed. They begin only once the Workload has its quota."""
+        clauses = []
         for each in items_at(self.workload, "status", "admissionChecks"):
-            if (state := text_at(each, "state")) != "Ready":
-                yield f"{name}: admission check {text_at(each, 'name')} is {state}: {text_at(each, 'message')}"
-        for each in items_at(self._queue, "status", "conditions"):
-            if (each.get("type"), each.get("status")) == ("Active", "False"):
-                yield f"clusterqueue/{self._name}: {_condition_text(each)}"
+            state, message = text_at(each, "state"), text_at(each, "message")
+            if state != "Ready" and (self.has_quota or state != "Pending"):
+                clauses.append(f"admission check {text_at(each, 'name')} is {state}{f': {message}' if message else ''}")
+        return clauses
+
+    @property
+    def has_timed_out(self) -> bool:
+        """Whether Kueue has last evicted the job because its pods were not ready in time."""
+        reason = text_at(_condition(self.workload, "Evicted", "True"), "reason")
+        return reason == "PodsReadyTimeout" or reason.endswith("RequeuingLimitExceeded")
 
     @cached_property
     def wait(self) -> Wait | None:
@@ -113,28 +147,47 @@ class Queued:
     def not_modelled(self) -> list[str]:
         return self._kueue.not_modelled(self.simulated) if self._kueue and self.simulated else []
 
-    def wait_lines(self) -> list[str]:
-        """Lines on why Kueue has not admitted a dumped job. A permanent reason is left to ``obstacle``."""
+    def held_text(self, how: str) -> str:
+        """Why a job of a cluster is still suspended or gated, which ``how`` says. It begins with the cause."""
+        if self.workload is None and self.wait is None:
+            return (
+                f"it is {how} for Kueue's queue {self.local}, and the input holds no Workload of it. If the cluster"
+                " has none either, Kueue is not running or does not manage this kind or namespace."
+            )
+        evicted = text_at(_condition(self.workload, "Evicted", "True"), "message").rstrip(".")
+        if dig(self.workload, "spec", "active") is False:
+            return f"its Workload is deactivated (spec.active: false){f': {evicted}' if evicted else ''}."
+        if evicted and self.has_quota:
+            return f"Kueue is evicting it: {evicted}."
+        if self.is_admitted:
+            return f"Kueue has admitted it, but it is still {how}. See the log of Kueue's controller."
+        if self.has_quota:
+            checks = "; ".join(self._open_checks()) or "its admission checks have not passed"
+            return f"Kueue has reserved its quota, but {checks.rstrip('.')}."
+        if reason := self._why_pending():
+            return f"Kueue keeps it {how}: {reason.rstrip('.')}."
+        return f"Kueue keeps it {how} in queue {self.local}, and has written no reason."
+
+    def _why_pending(self) -> str:
+        """A clause on why the Workload has no quota. The model's reason names more than Kueue's own message."""
         if self.wait is not None:
-            return [] if self.wait.is_final else [_sentence(self.wait.text)]
+            timeouts = self.simulated.timeouts if self.simulated and self.simulated.timer is not None else 0
+            return f"{self.wait.text} ({counted(timeouts, 'timeout')} so far)" if timeouts else self.wait.text
+        message = text_at(_condition(self.workload, "QuotaReserved", "False"), "message")
+        if message != _BLOCKED:
+            return message
+        from gangsched.why.evidence.kueue_quota import blocked_text  # most inputs have no Kueue
+
+        return blocked_text(_not_ready(self._cluster))
+
+    def doubts(self) -> list[str]:
+        """Lines on where the input does not bear out ``held_text``."""
+        if self.wait is not None:
+            absent = "The input holds no Workload of it. If the cluster has none either, Kueue does not manage it."
+            return [absent] if self.workload is None else []
         workload = self.simulated
         is_pending = workload is not None and workload.count and not workload.admitted_by and self.cluster_queue()
         return ["By the quotas in the input, Kueue could admit it now."] if is_pending else []
-
-    def suspension_text(self) -> str:
-        """Why the job is still suspended, as far as its Workload shows."""
-        if self.workload is None:
-            return (
-                f"it is suspended for Kueue's queue {self.local}, and the input holds no Workload of it. If the cluster"
-                " has none either, Kueue is not running or does not manage this kind or namespace."
-            )
-        if dig(self.workload, "spec", "active") is False:
-            return "its Workload is deactivated (spec.active: false), so Kueue does not admit it."
-        if self.is_admitted:
-            return "Kueue has admitted it, but it is still suspended. See the log of Kueue's controller."
-        if _holds(self.workload, "QuotaReserved"):
-            return "Kueue has reserved its quota, and keeps it suspended until its admission checks pass."
-        return f"Kueue keeps it suspended in queue {self.local}, so it has no pods yet."
 
     def obstacle(self) -> str:
         """A sentence on why Kueue would not admit a dumped job even if all other jobs ended; '' if it would.
@@ -172,6 +225,10 @@ def labels_of_flavors(cluster: Cluster, pod: Pod) -> set[str]:
     return set(pod.spec.node_selector or ()).difference(submitted.node_selector or ())
 
 
+def gates_of_kueue(pod: Pod) -> list[str]:
+    return [gate for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)]
+
+
 def _sentence(clause: str) -> str:
     return f"{clause[:1].upper()}{clause[1:]}."
 
@@ -181,8 +238,20 @@ def is_held(workload: Raw | None) -> bool:
 
 
 def _holds(workload: Raw | None, condition: str) -> bool:
-    conditions = items_at(workload, "status", "conditions")
-    return any((each.get("type"), each.get("status")) == (condition, "True") for each in conditions)
+    return _condition(workload, condition, "True") is not None
+
+
+def _condition(manifest: Raw | None, name: str, status: str) -> Raw | None:
+    conditions = items_at(manifest, "status", "conditions")
+    return next((each for each in conditions if (each.get("type"), each.get("status")) == (name, status)), None)
+
+
+def _not_ready(cluster: Cluster) -> Iterator[str]:
+    """The jobs that Kueue has admitted, and of which it says that their pods are not ready."""
+    for key in cluster.facts.keys("Workload"):
+        workload = cluster.facts.manifest(key)
+        if _holds(workload, "Admitted") and not (_holds(workload, "PodsReady") or _holds(workload, "Finished")):
+            yield str(name_of_key(key.removeprefix("Workload/")))
 
 
 def _condition_text(condition: Raw) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -35,6 +35,8 @@ class Wait:
     holders: tuple[Workload, ...] = ()
     unplaced: Unplaced | None = None
     """Set if the Workload lacks a place in a Topology. ``holders`` then hold the room."""
+    is_blocked: bool = False
+    """True if all admissions wait until the pods of the ``holders`` are ready."""
 
 
 class Waits:
@@ -78,7 +80,11 @@ class Waits:
         if not kueue.assigner.can_admit(workload, queue):
             return self._for_room(workload, queue)
         if kueue.is_blocked:
-            return Wait("waitForPodsReady.blockAdmission holds it until the pods of the admitted jobs are ready")
+            return Wait(blocked_text(each.name for each in kueue.not_ready), holders=kueue.not_ready, is_blocked=True)
+        return self._behind_other_queues(queue)
+
+    def _behind_other_queues(self, queue: Queue) -> Wait | None:
+        kueue = self._kueue
         roots = kueue.queues.placing if queue.root in kueue.queues.placing else [queue.root]
         strict = (each for root in roots for each in root.queues() if each.spec.is_strict and each is not queue)
         if heads := tuple(filter(None, (each.line.head() for each in strict))):
@@ -115,6 +121,11 @@ class Waits:
     @cached_property
     def _emptied(self) -> Ledger:
         return self._kueue.queues.ledger.emptied()
+
+
+def blocked_text(blockers: Iterable[str]) -> str:
+    whose = listed(blockers) or "all admitted jobs"
+    return f"admission is blocked until the pods of {whose} are ready (waitForPodsReady.blockAdmission)"
 
 
 def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Sequence
+from functools import cache
 
 from attrs import evolve
 
@@ -40,13 +41,13 @@ def is_starting(pod: Pod) -> bool:
 def without_unread_volumes(engine: S) -> S:
     """Remove the volume claims from the dump's pending pods, in place, and return the engine.
 
-    Claims that are missing from a dump would otherwise hide every other cause.
+    Claims that are missing from a dump would otherwise hide every other cause. Those that the cluster lacks too stay.
     """
     given = Cluster(engine)
     pending = given.jobs.pending(given.pods.values())
     pods = [pod for pod in pending if volume_claims(pod) and given.facts.is_observed(pod)]
-    bare = {spec: evolve(spec, claims=(), claim_templates=()) for spec in dict.fromkeys(pod.spec for pod in pods)}
-    engine.apply(*(evolve(pod, spec=bare[pod.spec]) for pod in pods))
+    bare = cache(lambda spec, kept: evolve(spec, claims=kept, claim_templates=()))  # equal pods share their spec
+    engine.apply(*(evolve(pod, spec=bare(pod.spec, given.caveats.missing_claims(pod))) for pod in pods))
     return engine
 
 

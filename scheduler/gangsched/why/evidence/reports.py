@@ -42,7 +42,8 @@ def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[s
     whole = [each for message, each in found.items() if not any(message in other for other in found.keys() - {message})]
     whole.sort(key=lambda each: _rank(each[1]))
     quoted = [f"{key.partition('/')[0].lower()}/{key.rpartition('/')[2]}: {text}" for key, text in whole]
-    return (*Queued.of(given, goal.job).conditions(), *quoted[:MAX_REPORTS])
+    explaining, routine = Queued.of(given, goal.job).conditions()
+    return (*explaining, *quoted[:MAX_REPORTS], *routine)
 
 
 def refusal_to_create(given: Cluster, goal: Goal) -> str:

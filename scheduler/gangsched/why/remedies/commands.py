@@ -3,29 +3,34 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched.manifests.facts import dig, has_server_uid, key_of_manifest, keys_of, text_at, workload_key
+from gangsched.manifests.workload_api import KnownWorkloads
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
-from gangsched.why.documents import manifest_of
+from gangsched.why.documents import manifest_of, request_operations
 from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
-from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, Group, Node, Pod, Queue
+from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, CompositePodGroup, Group, Node, Pod, Queue
 
 _MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
 """The fields that can be edited in place in a pod or a group without a workload."""
-_API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.sh"}
+_API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.sh", "Workload": "kueue.x-k8s.io"}
+REMOVALS = ("delete-jobs", "scale-down")
+"""The kinds of remedy that stop other jobs."""
 
 
 def needs_administrator(remedy: Remedy) -> bool:
     """Whether the remedy needs an administrator. A job's owner can only change the job and its claims, or wait."""
     change = remedy.change
-    if change.configs or any(step.kind == "delete-jobs" for step in remedy.parts):
+    if change.configs or any(step.kind in REMOVALS for step in remedy.parts):
         return True
-    return not all(isinstance(obj, Pod | Group | PersistentVolumeClaim) for obj in change.put)
+    edited = (*change.add, *(obj for obj, patch in change.patch if patch))
+    return not all(isinstance(obj, Pod | Group | PersistentVolumeClaim) for obj in edited)
 
 
 def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[Command, ...]:
@@ -35,16 +40,18 @@ def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[Command, ...]
     """
     change = remedy.change
     commands = [command for obj in change.add for command in _create(obj)]
-    for step in remedy.parts:
-        if step.kind == "delete-jobs":
-            commands += _delete(given, step.change.delete)
+    removals = [step.change for step in remedy.parts if step.kind in (*REMOVALS, "lower-replicas")]
+    for removal in removals:
+        commands += _delete(given, removal.delete)
+    scaled = [edit for removal in removals for edit in removal.workloads]  # `_delete` has their commands
+    edits = [edit for edit in change.workloads if edit not in scaled]
     for objects, patch in _by_patch(change):
         if (patching := _patch(given, objects, patch)) is None:
             return ()
         commands += patching
-    for edit in _merged(change.workloads):
+    for edit in _merged(edits):
         commands += _edit_workload(given, edit)
-    if not change.workloads and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
+    if not edits and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
         commands += _retry_now(given, job)
     return tuple(commands)
 
@@ -135,16 +142,27 @@ def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command]:
     """Commands that delete the objects.
 
     A controller would recreate a deleted pod or group. So if all pods of a workload are deleted, the command deletes
-    the workload.
+    the workload. One whose replicas Kueue admits one by one is scaled down.
     """
     going = {obj.key for obj in objects if isinstance(obj, Pod)}
-    staying = {workload_key(pod) for pod in given.pods.values() if pod.key not in going}
-    targets = []
+    staying = Counter(workload_key(pod) for pod in given.pods.values() if pod.key not in going and not pod.deleting)
+    commands: list[Command] = []
     for obj in objects:
         key = workload_key(obj) if isinstance(obj, Pod | Group) else ""
-        manifest = given.manifest(key) if key and key not in staying else None
-        targets.append(_target_of(obj) if manifest is None else _target_of_manifest(manifest))
-    return [("kubectl", "delete", *target) for target in dict.fromkeys(targets)]
+        if key and (kind := given.kinds.of_key(key)).kueue_quota == "pod by pod" and _is_queued(given, obj):
+            _, namespace, name = key.split("/", 2)
+            target = _target(kind.kind, kind.group, namespace, name)
+            commands.append(("kubectl", "scale", *target, f"--replicas={staying[key]}"))
+        elif key and not staying[key] and (manifest := given.manifest(key)) is not None:
+            commands.append(("kubectl", "delete", *_target_of_manifest(manifest)))
+        elif _entry_of_1_35(given, obj) is None:
+            commands.append(("kubectl", "delete", *_target_of(obj)))
+    return list(dict.fromkeys(commands))
+
+
+def _is_queued(given: Cluster, obj: ClusterObject) -> bool:
+    kueue = given.engine.api_server.kueue
+    return kueue is not None and isinstance(obj, Pod) and kueue.manages(obj)
 
 
 def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
@@ -153,6 +171,8 @@ def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
     After a quota has refused its pods, a controller backs off for up to 16 minutes. Any edit ends the backoff.
     """
     refused = next((pod for pod in job.pods if pod.key in given.held), None)
+    if refused is not None and (obstacle := given.rules.obstacle(refused)) and obstacle.kind in ("suspended", "kueue"):
+        return  # its controller has not tried yet
     manifest = given.manifest(edited_key(refused)) if refused is not None else None
     version = text_at(manifest, "metadata", "resourceVersion")
     if manifest is not None and version and given.kinds.of_manifest(manifest).is_of_kubernetes:
@@ -171,8 +191,9 @@ def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str
     """
     found: dict[tuple[str, str], tuple[list[ClusterObject], Mapping[str, Any]]] = {}
     for obj, patch in change.patch:
-        if not (isinstance(obj, Pod | Group) and obj.workload):
-            objects, _ = found.setdefault((getattr(obj, "namespace", ""), _json(patch)), ([], patch))
+        if patch and not (isinstance(obj, Pod | Group) and obj.workload):
+            written = request_operations(obj, patch) if isinstance(obj, Pod) else []
+            objects, _ = found.setdefault((getattr(obj, "namespace", ""), _json(written or patch)), ([], patch))
             objects.append(obj)
     return found.values()
 
@@ -194,14 +215,62 @@ def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str,
         added = patch["spec"]["tolerations"][len(set(present)) :]
         operations = [{"op": "add", "path": "/spec/tolerations/-", "value": each} for each in added]
         return [("kubectl", "patch", *_targets(objects), "--type=json", "-p", _json(operations))]
+    if isinstance(first, Pod) and (operations := request_operations(first, patch)):
+        return _replace(("kubectl", "patch", *_targets(objects), "--type=json", "-p", _json(operations)))
+    if any(_freezes_minimum(obj, patch) for obj in objects):
+        return _replace_workload_of_1_35(given, objects)
     if not (isinstance(first, Pod | Group) and _is_immutable(patch)):
         return [("kubectl", "patch", *_targets(objects), "--type=merge", "-p", _json(patch))]
-    # A finalizer keeps a native PodGroup until its pods are gone, so the pods are replaced together with the group.
+    return _replace_with_members(given, objects, patch)
+
+
+def _replace_with_members(
+    given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str, Any]
+) -> list[Command] | None:
+    """A finalizer keeps a native PodGroup until its pods are gone, so the pods are replaced together with the group."""
     protected = (obj for obj in objects if isinstance(obj, Group) and obj.api_group == KUBE_GROUP_API)
     members = [pod for group in protected for pod in given.jobs.below(group.key)]
     if any(pod.workload for pod in members):
         return None
     return _replace(("kubectl", "patch", *_targets([*objects, *members]), "--type=merge", "-p", _json(patch)))
+
+
+def _freezes_minimum(obj: ClusterObject, patch: Mapping[str, Any]) -> bool:
+    """Whether the patch edits a minimum that the API server keeps immutable. Only a PodGroup of 1.37 may change it."""
+    is_frozen = isinstance(obj, CompositePodGroup) or (isinstance(obj, Group) and obj.before_1_37)
+    return is_frozen and "schedulingPolicy" in patch.get("spec", ())
+
+
+def frozen_minimum(given: Cluster, change: Change) -> str:
+    """A clause on how to change a minimum that is immutable; '' if the change has none."""
+    for obj, patch in change.patch:
+        if isinstance(obj, Group) and not obj.workload and _freezes_minimum(obj, patch):
+            if entry := _entry_of_1_35(given, obj):
+                return f"Kubernetes 1.35 cannot change it: delete Workload {entry[0]} and create it again"
+            release = "1.36" if obj.before_1_37 else "1.37"
+            return f"Kubernetes {release} cannot change it: delete the group and its pods, and create them again"
+    return ""
+
+
+def _entry_of_1_35(given: Cluster, obj: ClusterObject) -> tuple[str, int] | None:
+    """The Workload and the index in its ``podGroups`` that the group stands for. 1.35 has no PodGroup objects."""
+    if not (isinstance(obj, Group) and obj.before_1_37):
+        return None
+    return KnownWorkloads(given.engine.decoder.context).entry_of(obj.namespace, obj.name)
+
+
+def _replace_workload_of_1_35(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command] | None:
+    """Commands that give a gang of 1.35 its new minimum. Its pods stay, and wait for the new Workload.
+
+    None for a group of a later release. It goes only together with its pods, which cannot take the same patch.
+    """
+    group, *others = objects
+    if others or not isinstance(group, Group) or (entry := _entry_of_1_35(given, group)) is None:
+        return None
+    name, index = entry
+    operation = {"op": "replace", "path": f"/spec/podGroups/{index}/policy/gang/minCount", "value": group.minimum}
+    target = _target("Workload", KUBE_GROUP_API, group.namespace, name)
+    return _replace(("kubectl", "patch", *target, "--type=json", "-p", _json([operation])))
 
 
 def _replace(patch: Command, cascade: str = "foreground") -> list[Command]:

@@ -67,7 +67,10 @@ def _missing_resources(container: Container, required: set[str]) -> dict[str, di
 
 
 def create_claims(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Create missing claims in the default StorageClass. A pod with claim templates is left to its controller."""
+    """Create missing claims in the default StorageClass, or else in one with a provisioner.
+
+    A pod with claim templates is left to its controller.
+    """
     lister = cluster.view.store.lister
     missing = {
         (pod.namespace, name): None
@@ -75,12 +78,15 @@ def create_claims(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterat
         for name in pod.spec.claims
         if not pod.spec.claim_templates and lister(PersistentVolumeClaim).get(f"{pod.namespace}/{name}") is None
     }
-    default = next((each for each in lister(StorageClass).all() if each.is_default), None) if missing else None
-    if default is None:
+    classes = [each for each in lister(StorageClass).all() if each.is_default or each.provisioner] if missing else []
+    if not classes:
         return
+    chosen = min(classes, key=lambda each: not each.is_default)
     decoder = prover.engine.fork().decoder
-    claims = tuple(claim for key in missing for claim in decoder.decode(claim_manifest(*key, default.name)))
-    text = f"create the claim {listed(name for _, name in missing)} (empty, {NEW_CLAIM_SIZE}; put in the size it needs)"
+    claims = tuple(claim for key in missing for claim in decoder.decode(claim_manifest(*key, chosen.name)))
+    where = "" if chosen.is_default else f" in StorageClass {chosen.name}"
+    text = f"create the claim {listed(name for _, name in missing)}{where}"
+    text += f" (empty, {NEW_CLAIM_SIZE}; put in the size it needs)"
     if len(prover.goal.job.pods) > 1:
         text += "; pods on several nodes need it to be ReadWriteMany"
     yield prover.proved(Remedy("create-claim", text, Change(add=claims)))

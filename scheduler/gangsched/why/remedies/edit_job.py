@@ -211,7 +211,9 @@ def raise_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
         pods = _recreated(prover, job.pods, spec, preemption_policy=chosen.preemption_policy, **fields)
         if _exceeds_quota(cluster, job.pods, [obj for obj in pods.put if isinstance(obj, Pod)]):
             continue
-        groups = (evolve(_group_as_given(prover, each.key), uid=f"{each.uid}+", **fields) for each in job.groups)
+        # Before 1.37 a group has no priority, unless an alpha gate is on. The priorities of its pods count then.
+        ranked = (each for each in job.groups if not each.before_1_37 or each.priority is not None)
+        groups = (evolve(_group_as_given(prover, each.key), uid=f"{each.uid}+", **fields) for each in ranked)
         change = Change(patch=tuple((group, {"spec": spec}) for group in groups)).then(pods)
         text = f"raise its priority to {chosen.value} with priorityClassName {chosen.name}"
         if chosen.name not in cluster.view.priority_classes and chosen.name == f"priority-{chosen.value}":

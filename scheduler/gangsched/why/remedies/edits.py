@@ -6,10 +6,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.facts import dig
-from gangsched.manifests.workloads.editing import Manifest, templates_in
+from gangsched.manifests.facts import dig, text_at
+from gangsched.manifests.workloads.editing import Manifest, put, templates_in
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.why.documents import LOWER_REQUESTS
 from gangsched_framework.objects import Pod
+from gangsched_framework.quantity import parse_quantity
 
 CONTAINER_RESOURCES = "containerResources"
 """An extra key in a pod's patch, whose value maps a container's name to a merge patch of its resources.
@@ -24,13 +26,23 @@ def edit_templates(kind: WorkloadKind, manifest: Manifest, patch: Mapping[str, A
     patch = {**patch, "priority": None} if patch.get("priorityClassName") else dict(patch)
     added = patch.pop("tolerations", [])[len(set(pod.spec.tolerations)) :]
     resources = patch.pop(CONTAINER_RESOURCES, {})
+    lowered = patch.pop(LOWER_REQUESTS, {})
     for holder, field in list(kind.pod_specs(manifest)):
         spec = holder[field] = apply_merge_patch(holder[field], _effective(patch, holder[field]))
         for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
             if more := resources.get(container.get("name")):
                 container["resources"] = apply_merge_patch(container.get("resources") or {}, more)
+            _lower_requests(container, lowered.get(container.get("name"), {}))
         if new := [each for each in added if each not in (spec.get("tolerations") or ())]:
             spec["tolerations"] = [*(spec.get("tolerations") or ()), *new]
+
+
+def _lower_requests(container: Manifest, most: Mapping[str, str]) -> None:
+    """Lower what the container requests above ``most``. Another role may have a smaller container of that name."""
+    for name, value in most.items():
+        asked = text_at(container, "resources", "requests", name) or text_at(container, "resources", "limits", name)
+        if asked and parse_quantity(asked).nano > parse_quantity(value).nano:
+            put(container, ("resources", "requests", name), value)
 
 
 def edit_annotations(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> None:

@@ -1,4 +1,4 @@
-"""Remedies for a job that waits for Kueue: end or delete other jobs, or raise a quota or a borrowing limit."""
+"""Remedies for a job that waits for Kueue: remove other jobs or wait for them, or edit an object of Kueue."""
 
 from __future__ import annotations
 
@@ -7,12 +7,16 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
+from gangsched.manifests.facts import dig, key_of, text_at
 from gangsched.manifests.marks import KUEUE_OBJECTS
 from gangsched.why.documents import quantity
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.forecast import never_ends
 from gangsched.why.model import Change, Remedy
+from gangsched.why.remedies import kueue_objects
+from gangsched.why.remedies.kueue_objects import ClusterQueue, Cohort, KueueObject, LocalQueue
 from gangsched.why.remedies.proof import Prover
+from gangsched.why.remedies.scale_down import is_replica, scaled_down
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Pod
@@ -27,29 +31,45 @@ if TYPE_CHECKING:
 
 
 def wait_for_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Wait for the jobs that hold the quota to end. If one runs for ever or cannot start, delete them instead."""
-    wait = Queued.of(cluster, prover.goal.job).wait
-    holders = [each for each in wait.holders if _pods(cluster, [each])] if wait else []
-    held = "room" if wait and wait.unplaced else "quota"
+    """Wait for the jobs that hold the quota to end. If one runs for ever or cannot start, remove them instead."""
+    if (wait := Queued.of(cluster, prover.goal.job).wait) is None:
+        return
+    holders = _of_others(cluster, prover, wait.holders)
+    purpose = (
+        "to unblock admission" if wait.is_blocked else "to free the room" if wait.unplaced else "to free the quota"
+    )
 
     def remedy(count: int) -> Remedy:
         pods, names = _pods(cluster, holders[:count]), listed(each.name for each in holders[:count])
         if all(pod.node_name and not never_ends(cluster, pod) for pod in pods):
             return Remedy("wait-for-jobs", f"wait for {names} to end", Change(delete=pods))
-        return Remedy("delete-jobs", f"delete {names} to free the {held}", Change(delete=pods))
+        return _removal(cluster, holders[:count], purpose)
 
     yield prover.smallest(remedy, 1, len(holders))
 
 
 def delete_jobs_ahead(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     wait = Queued.of(cluster, prover.goal.job).wait
-    ahead = wait.ahead if wait else ()
+    ahead = _of_others(cluster, prover, wait.ahead if wait else ())
+    purpose = "(ahead of it in a StrictFIFO queue)"
+    yield prover.smallest(lambda count: _removal(cluster, ahead[:count], purpose), 1, len(ahead))
 
-    def remedy(count: int) -> Remedy:
-        text = f"delete {listed(each.name for each in ahead[:count])} (ahead of it in a StrictFIFO queue)"
-        return Remedy("delete-jobs", text, Change(delete=_pods(cluster, ahead[:count])))
 
-    yield prover.smallest(remedy, 1, len(ahead))
+def _of_others(cluster: Cluster, prover: Prover, workloads: Sequence[Workload]) -> list[Workload]:
+    """The Workloads with pods in the input. The job's own replicas are left out, since it gains nothing by them."""
+    own = {pod.key for pod in prover.goal.job.pods}
+    return [each for each in workloads if _pods(cluster, [each]) and own.isdisjoint(each.pod_keys())]
+
+
+def _removal(cluster: Cluster, workloads: Sequence[Workload], purpose: str) -> Remedy:
+    """Delete the jobs. A Deployment is scaled down instead, since the replacement of its pod may win the quota back."""
+    jobs = [each for each in workloads if not is_replica(cluster, _pods(cluster, [each])[0])]
+    texts = [f"delete {listed(each.name for each in jobs)}"] if jobs else []
+    change = Change(delete=_pods(cluster, jobs))
+    for text, scaling in scaled_down(cluster, _pods(cluster, [each for each in workloads if each not in jobs])):
+        texts.append(text)
+        change = change.then(scaling)
+    return Remedy("delete-jobs" if jobs else "scale-down", f"{' and '.join(texts)} {purpose}", change)
 
 
 def _pods(cluster: Cluster, workloads: Sequence[Workload]) -> tuple[Pod, ...]:
@@ -59,23 +79,49 @@ def _pods(cluster: Cluster, workloads: Sequence[Workload]) -> tuple[Pod, ...]:
 # --- edits of Kueue's objects -----------------------------------------------------------------------------------------
 
 
-class _Manifest(dict[str, Any]):
-    """An edited manifest of a Kueue object. A ``Change`` holds it as a manifest, as the scheduler has no such type.
+def clear_stop_policy(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Let the job's LocalQueue and ClusterQueue admit again."""
+    queued = Queued.of(cluster, prover.goal.job)
+    if queued.simulated is None or (queue := queued.cluster_queue()) is None:
+        return
+    queues = (
+        _stored(cluster, LocalQueue, queued.simulated.namespace, queued.local),
+        _stored(cluster, ClusterQueue, "default", queue.name),
+    )
+    stopped = [each for each in queues if each and text_at(each, "spec", "stopPolicy") not in ("", "None")]
+    if stopped:
+        patch = {"spec": {"stopPolicy": "None"}}
+        names = " and ".join(f"{type(each).__name__} {each.name}" for each in stopped)
+        change = Change(patch=tuple((each.patched(patch), patch) for each in stopped))
+        yield prover.proved(Remedy("clear-stop-policy", f"set the stopPolicy of {names} to None", change))
 
-    The subclasses exist because commands and JSON take an object's kind from the name of its class.
-    """
 
-    @property
-    def name(self) -> str:
-        return str(self["metadata"]["name"])
-
-
-class ClusterQueue(_Manifest):
-    pass
+def reactivate(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    workload = _dumped_workload(cluster, prover)
+    if workload is not None and dig(workload, "spec", "active") is False:
+        patch = {"spec": {"active": True}}
+        change = Change(patch=((workload.patched(patch), patch),))
+        yield prover.proved(Remedy("reactivate-workload", f"set active to true in Workload {workload.name}", change))
 
 
-class Cohort(_Manifest):
-    pass
+def wait_for_backoff(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Kueue ends the backoff itself, so the user has no patch to make."""
+    workload, simulated = _dumped_workload(cluster, prover), Queued.of(cluster, prover.goal.job).simulated
+    if workload is not None and simulated is not None and simulated.timer is not None and not simulated.admitted_by:
+        requeued = workload.patched({"status": {"requeueState": {"requeueAt": None}}})
+        yield prover.proved(
+            Remedy("wait-for-backoff", "wait for Kueue's backoff to end", Change(patch=((requeued, {}),)))
+        )
+
+
+def _dumped_workload(cluster: Cluster, prover: Prover) -> KueueObject | None:
+    meta = dig(Queued.of(cluster, prover.goal.job).workload, "metadata")
+    return _stored(cluster, kueue_objects.Workload, text_at(meta, "namespace"), text_at(meta, "name"))
+
+
+def _stored(cluster: Cluster, kind: type[KueueObject], namespace: str, name: str) -> KueueObject | None:
+    text = cluster.engine.decoder.context.facts.get(KUEUE_OBJECTS, {}).get(key_of(kind.__name__, namespace, name))
+    return kind(json.loads(text)) if text else None
 
 
 def raise_borrowing_limit(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -154,7 +200,7 @@ def _needs(kueue: Kueue, queue: Queue, workloads: Sequence[Workload]) -> Usage:
     return needs
 
 
-def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) -> tuple[_Manifest, str]:
+def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) -> tuple[KueueObject, str]:
     """The manifest with the new values, and a description of the edit."""
     kind = Cohort if node.children else ClusterQueue
     manifest = kind(json.loads(table[f"{kind.__name__}/default/{node.name}"]))
@@ -167,6 +213,6 @@ def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) 
     return manifest, f"the {field} of {kind.__name__} {node.name} to {', '.join(texts)}"
 
 
-def _patch_of(manifest: _Manifest) -> dict[str, Any]:
+def _patch_of(manifest: KueueObject) -> dict[str, Any]:
     """A merge patch with all the resource groups, since a merge patch replaces a list whole."""
     return {"spec": {"resourceGroups": manifest["spec"]["resourceGroups"]}}

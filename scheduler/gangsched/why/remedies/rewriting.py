@@ -16,6 +16,7 @@ from attrs import evolve, fields
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import expand_apart
 from gangsched.manifests.workloads.editing import Manifest
+from gangsched.why.documents import LOWER_REQUESTS
 from gangsched.why.model import Change, WorkloadEdit
 from gangsched.why.remedies.commands import edited_key, restarts_job
 from gangsched.why.remedies.edits import CONTAINER_RESOURCES, edit_annotations, edit_templates, json_patch
@@ -63,14 +64,19 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
         before = [obj for obj in before if not isinstance(obj, Pod)]
         after = [obj for obj in after if not isinstance(obj, Pod)]
 
-    # Leave out the patches of container resources. Only the workload's edit can express those.
-    patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch.get("spec", ())}
+    patch_of_kind = _merge_patches(patches)
     made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(given, _replaceable(given, key), before, after)]
     others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]
     written = evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))
     if restarts_job(given, written):
         return evolve(written, add=(*written.add, *_returning(given, key, after)))
     return written
+
+
+def _merge_patches(patches: Sequence[tuple[ClusterObject, Mapping[str, Any]]]) -> dict[type, Mapping[str, Any]]:
+    """The patch of each kind. Those of containers are left out, since only the workload's edit can express them."""
+    of_containers = {CONTAINER_RESOURCES, LOWER_REQUESTS}
+    return {type(obj): patch for obj, patch in patches if of_containers.isdisjoint(patch.get("spec", ()))}
 
 
 def _returning(given: Cluster, key: str, expanded: Sequence[ClusterObject]) -> list[Pod]:
