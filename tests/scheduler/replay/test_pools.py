@@ -32,6 +32,24 @@ def test_a_fixed_cluster_has_node_hours_too(full_engine):
     assert (found["node_seconds"], "pools" in found) == (3 * (10**7 + 200), False)
 
 
+@pytest.mark.parametrize(
+    "pool, want",
+    [("0..4x8gpu", {"capacity": 30, "boot": 60}), ("1..4x8gpu", {"capacity": 30, "boot": 60}), ("0..0x8gpu", {})],
+)
+def test_waiting_for_a_node_to_boot_is_a_cause(pool, want):
+    causes = summary(TWO[:1], pool=pool, policy="fifo", causes=True, **TIMES)["causes"]
+    assert {cause: share["job_seconds"] for cause, share in causes.items() if share["job_seconds"]} == want
+
+
+def test_a_node_that_boots_is_no_cause_for_a_gang_that_needs_more():
+    causes = summary(TWO[:1], pool="0..1x8gpu", causes=True, **TIMES)["causes"]
+    assert ("boot" in causes, causes["capacity"]["job_seconds"]) == (False, 90)
+
+
+def test_without_any_node_the_cause_is_capacity():
+    assert summary(pool="0..4x8gpu", policy="volcano", causes=True)["causes"]["capacity"]["job_seconds"] >= 10**7
+
+
 def test_fixed_nodes_stay_beside_a_pool():
     found = summary(nodes="1x8gpu", pool="0..4x8gpu", policy="fifo", **TIMES)
     assert (found["pools"][0]["added"], found["gangs"]["finished"]) == (1, 2)

@@ -25,7 +25,7 @@ def account_for(history: History) -> Causes:
     if not waits:
         return Causes()
     space = FreeSpace(history)
-    clocks = Clocks(space, waits)
+    clocks = Clocks(space, waits, FreeSpace(history.without_boot()) if history.orders else None)
     idle_of_periods, idle_over_time = _blame(space, clocks)
     in_line, idle = clocks.split(clocks.length), clocks.split(idle_of_periods)
     after_eviction = in_line * np.array([wait.after_eviction for wait in waits])

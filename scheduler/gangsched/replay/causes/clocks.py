@@ -29,7 +29,9 @@ class Clocks:
     ``shape`` is a position in ``shapes``. A period runs from the instant ``first`` to before the instant ``end``.
     """
 
-    def __init__(self, space: FreeSpace, waits: Sequence[Wait]) -> None:
+    def __init__(self, space: FreeSpace, waits: Sequence[Wait], booted: FreeSpace | None = None) -> None:
+        """``booted`` is ``space`` with the nodes that still boot. It has the same instants."""
+        self._booted = booted
         self._space, self._width = space, len(space.times) + _SHORT_GAP + 1
         numbers: dict[tuple[Shape, Hold], int] = {}
         offsets = np.array([numbers.setdefault((each.shape, each.hold), len(numbers)) for each in waits]) * self._width
@@ -63,6 +65,9 @@ class Clocks:
             number, first = divmod(start, self._width)
             shape, hold = clocks[number]
             codes = causes_on_nodes(self._space, shape, first, first + end - start)
+            if self._booted is not None:
+                fits_later = causes_on_nodes(self._booted, shape, first, first + end - start) == FITS
+                codes[fits_later & (codes != FITS)] = Cause.BOOT
             if len(fitting := np.flatnonzero(codes == FITS)):
                 since, held_by = timeline(hold)
                 codes[fitting] = held_by[np.searchsorted(since, first + fitting, side="right") - 1]

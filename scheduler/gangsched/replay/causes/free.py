@@ -153,14 +153,14 @@ class FreeSpace:
 
 
 def _node_names(history: History) -> set[str]:
-    return {change.name for change in history.node_changes} | {stay.node for stay in history.stays}
+    return {change.name for change in (*history.node_changes, *history.orders)} | {stay.node for stay in history.stays}
 
 
 def _moments(history: History) -> Iterable[int]:
     """Each time at which a cause may change."""
     return chain(
         (0, history.end),
-        [change.time for change in history.node_changes],
+        [change.time for change in (*history.node_changes, *history.orders)],
         *([each.start for each in spans] for spans in (history.stays, history.waits)),
         *([each.end for each in spans] for spans in (history.stays, history.waits)),
         *(hold.times for hold in {wait.hold for wait in history.waits}),

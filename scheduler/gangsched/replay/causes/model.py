@@ -6,7 +6,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
-from attrs import define, frozen
+from attrs import define, evolve, frozen
 
 from gangsched.replay.records import JobRecord
 from gangsched_framework.backfill import Need, Request
@@ -14,7 +14,7 @@ from gangsched_framework.objects import Node
 
 
 class Cause(IntEnum):
-    """Why a job is in line. The first three are read from the nodes, and the others are a ``Hold``."""
+    """Why a job is in line. The first three and ``BOOT`` are read from the nodes, and the others are a ``Hold``."""
 
     CAPACITY = 0
     FRAGMENTATION = 1
@@ -22,6 +22,7 @@ class Cause(IntEnum):
     QUEUE = 3
     ORDER = 4
     OTHER = 5
+    BOOT = 6
 
     @property
     def key(self) -> str:
@@ -35,8 +36,9 @@ MEANINGS = {
     Cause.QUEUE.key: "a quota or a share refuses the job",
     Cause.ORDER.key: "a reservation, an earlier job or a timer holds it",
     Cause.OTHER.key: "another filter refuses it, or it is suspended or incomplete",
+    Cause.BOOT.key: "the pods fit once the ordered nodes have booted",
 }
-BLAME_ORDER = (Cause.QUEUE, Cause.ORDER, Cause.TOPOLOGY, Cause.FRAGMENTATION, Cause.CAPACITY, Cause.OTHER)
+BLAME_ORDER = (Cause.QUEUE, Cause.ORDER, Cause.BOOT, Cause.TOPOLOGY, Cause.FRAGMENTATION, Cause.CAPACITY, Cause.OTHER)
 """An idle GPU goes to the first of these causes whose jobs want it."""
 
 
@@ -125,3 +127,9 @@ class History:
     """For each of ``nodes``, whether the pods' own rules allow it."""
     domains: Callable[[Hashable], Sequence[Sequence[str]]] = lambda _: ()
     """The names of the nodes in each domain that a ``Shape.domain`` allows."""
+    orders: Sequence[NodeChange] = ()
+    """When a pool ordered each of its nodes. The node joins later, in ``node_changes``."""
+
+    def without_boot(self) -> History:
+        """The same history if every node had joined when it was ordered."""
+        return evolve(self, node_changes=[*self.node_changes, *self.orders])

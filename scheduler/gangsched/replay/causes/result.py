@@ -86,6 +86,7 @@ def _document(split: Split) -> dict[str, dict[str, float]]:
     return {
         cause.key: dict(zip(SHARE_KEYS, (seconds(in_line), _rounded(idle), seconds(after_eviction)), strict=True))
         for cause, (in_line, idle, after_eviction) in split.items()
+        if in_line or cause is not Cause.BOOT  # only a cluster with a pool has that cause
     }
 
 

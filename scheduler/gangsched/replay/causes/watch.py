@@ -45,6 +45,7 @@ class CauseWatch(Observer):
         self._notes: dict[str, list[_Note]] = {}
         self._versions: dict[int, tuple[int, Node]] = {}  # by identity, so a repaired node is no new version
         self._node_changes: list[NodeChange] = []
+        self._orders: list[NodeChange] = []
         self._hypernodes: dict[str, HyperNode] = {}
         api = engine.api_server
         api.watch(self)
@@ -66,6 +67,9 @@ class CauseWatch(Observer):
 
     def deleted(self, obj: ClusterObject) -> None:
         self.applied(obj)
+
+    def node_ordered(self, node: Node) -> None:
+        self._orders.append(NodeChange(self._ledger.now, node.name, self._number_of(node)))
 
     def replaced(self, old: Pod, new: Pod) -> None:
         self._touch(new)
@@ -121,7 +125,10 @@ class CauseWatch(Observer):
 
     def _version_of(self, name: str) -> int:
         node = self._ledger.nodes.get(name)
-        return ABSENT if node is None else self._versions.setdefault(id(node), (len(self._versions), node))[0]
+        return ABSENT if node is None else self._number_of(node)
+
+    def _number_of(self, node: Node) -> int:
+        return self._versions.setdefault(id(node), (len(self._versions), node))[0]
 
     def _look_at(self, job: EntityKey, now: int) -> None:
         lack = self._lacking.of(job)
@@ -161,6 +168,7 @@ class CauseWatch(Observer):
             waits=list(self._waits(records)),
             accepts=accepts,
             domains=domains,
+            orders=self._orders,
         )
 
     def _stays(self, end: int) -> Iterator[Stay]:
