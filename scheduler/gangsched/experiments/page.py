@@ -32,6 +32,7 @@ _FLAGS = (
     *("nodes", "policy", "retry", "config", "plugins", "queues", "format", "columns", "pod_per_gpu", "load", "seed"),
     *("lenient", "until", "evicted", "grace", "operator_gangs", "feature_gates", "group_scheduling"),
     *("resample", "restart_cost", "gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
+    *("pool", "boot", "scale_down_after"),
     "causes",
 )
 _DEFAULTS = {

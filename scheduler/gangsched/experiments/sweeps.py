@@ -46,6 +46,7 @@ TABLE_COLUMNS = (*AXES, "metric", "n", "mean", "ci_low", "ci_high")
 _HEADLINES = {
     "queued_mean": "MEAN IN LINE",
     "queued_p90": "P90 IN LINE",
+    "node_hours": "NODE HOURS",
     "slowdown_mean": "SLOWDOWN",
     "gpu_utilisation_until_last_arrival": "GPU USE",
     "cpu_utilisation_until_last_arrival": "CPU USE",
@@ -114,7 +115,7 @@ class Sweep:
         for setting, run in {_setting(run): run for run in self.runs}.items():
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
             figures = (_with_interval(cells.get((setting, name))) for name in headlines)
-            lines.append([*(str(run[axis]) for axis in axes), str(count), *figures])
+            lines.append([*("-" if run[axis] is None else str(run[axis]) for axis in axes), str(count), *figures])
         parts = [columns(lines, right=range(len(axes), len(lines[0])))]
         if len(lines) > 2:
             parts.append(self._finding(axes))

@@ -26,10 +26,7 @@ _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTem
 _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
 _VOLUME_RESOURCES = "pvc,pv,storageclasses"
 _DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
-_POOLS = (
-    "pools: this answer is for the nodes that they have once they have settled. It leaves out the time to boot, and no "
-    "remedy raises a pool's maximum"
-)
+_POOLS = "the pools are shown once they have settled; no remedy raises a maximum"
 _BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
 """The causes that do not depend on the nodes' free resources."""
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")

@@ -110,6 +110,7 @@ TABLE: Mapping[str, Row] = {
     "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
     "invalid": Row(broken_group, remedies=(align_priority, set_resources)),
     "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),
+    "pool": Row(),
     "controller": Row(),  # only its author knows what a user's controller waits for
     "gated": Row(gated, remedies=(remove_gates,)),
     "topology": Row(

@@ -288,7 +288,21 @@ def test_a_deadlock_is_named(objects, config, kind):
 def test_why_says_that_a_job_starts_on_nodes_that_do_not_exist_yet():
     answer = engine_with(pool(), job("a", 2)).why("job/a")
     assert "It waits until a pool has added and booted 2 nodes for it." in answer.details
-    assert any(rule.startswith("pools:") for rule in answer.not_modelled)
+    assert any(rule.startswith("the pools") for rule in answer.not_modelled)
+
+
+@pytest.mark.parametrize(
+    "work, cause, said",
+    [
+        (volcano_job(2), "capacity", "Deadlock with a pool"),
+        (job("a", priority=-11), "capacity", "sees only Unschedulable pods"),
+        (job("a", 5), "capacity", "at their maximum"),
+        (job("a", gpus=16), "pod-too-large", ""),
+    ],
+)
+def test_why_does_not_call_a_pod_too_large_if_a_pool_has_nodes_for_it(work, cause, said):
+    answer = engine_with(pool(), kueue.node(gpus=0), work).why("job/a")
+    assert (answer.cause, said in " ".join(answer.details)) == (cause, True)
 
 
 # --- input ------------------------------------------------------------------------------------------------------------

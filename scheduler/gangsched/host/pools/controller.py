@@ -6,7 +6,7 @@ It looks at the cluster at multiples of ten seconds, and only after a change or 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
@@ -49,6 +49,7 @@ class Autoscaler(Controller):
     def __init__(self, api: Requests, daemon_sets: DaemonSets) -> None:
         self._api, self._daemon_sets = api, daemon_sets
         self._core, self._world = api.jobs.core, api.jobs.core.world
+        self.pools: Mapping[str, Pool] = self._world.pools
         self.waiting = WaitingPods(api.jobs)
         self.requests = ProvisioningRequests(self._look_soon)
         self.added: Counter[str] = Counter()
@@ -78,7 +79,7 @@ class Autoscaler(Controller):
         """What has happened to each pool, for JSON. A deleted pool is listed if it has changed the cluster."""
         return [
             {"name": name, "added": self.added[name], "removed": self.removed[name], "evicted": self.evicted[name]}
-            for name in dict.fromkeys((*self._world.pools, *self.added, *self.removed))
+            for name in dict.fromkeys((*self.pools, *self.added, *self.removed))
             if name
         ]
 
@@ -95,7 +96,7 @@ class Autoscaler(Controller):
 
     def _join(self, node: Node) -> None:
         self._leave(node.name)
-        if pool := pool_of(node, self._world.pools):
+        if pool := pool_of(node, self.pools):
             self._pool_of[node.name] = pool
             self._sizes[pool] += 1
 
@@ -166,7 +167,7 @@ class Autoscaler(Controller):
 
     def _can_act(self) -> bool:
         """False if no pool may grow or shrink, as when each is fixed at one size."""
-        pools = self._world.pools.values()
+        pools = self.pools.values()
         return bool(self._unneeded) or any(not pool.max <= self._sizes[pool.name] <= pool.min for pool in pools)
 
     def _look_at(self, time: int) -> None:
@@ -247,7 +248,7 @@ class Autoscaler(Controller):
 
     def options(self, simulation: Simulation, pods: Sequence[Pod]) -> Iterator[scale_up.Option]:
         """What each pool would add for the pods."""
-        for pool in self._world.pools.values():
+        for pool in self.pools.values():
             if room := min(self.room_in(pool), scale_up.MOST_AT_ONCE):
                 yield scale_up.estimate(simulation, pool, islice(self.supply(pool), room), pods)
 
@@ -305,7 +306,7 @@ class Autoscaler(Controller):
     def _find_unneeded(self, simulation: Simulation) -> dict[str, bool]:
         """Update the timers and taints of the unneeded nodes. Returns those nodes, each with whether it has pods."""
         now, earlier = self._core.now, self._unneeded
-        above_minimum = {name for name in self._world.pools if self._surplus_of(name) > 0}
+        above_minimum = {name for name in self.pools if self._surplus_of(name) > 0}
         planner = Planner(simulation, self._world, now)
         if above_minimum:
             planner.search(
@@ -321,13 +322,13 @@ class Autoscaler(Controller):
 
     def _surplus_of(self, pool: str) -> int:
         leaving = sum(self._pool_of.get(name) == pool for name in self._draining)
-        return self._sizes[pool] - leaving - self._world.pools[pool].min
+        return self._sizes[pool] - leaving - self.pools[pool].min
 
     def _shrink(self, unneeded: dict[str, bool]) -> None:
         """Remove the nodes whose time is up. Only one node at a time may have pods to evict."""
         now, may_remove, may_drain = self._core.now, MOST_REMOVED_AT_ONCE - len(self._draining), not self._draining
         for name, has_pods in unneeded.items():
-            pool = self._world.pools[self._pool_of[name]]
+            pool = self.pools[self._pool_of[name]]
             due = max(self._unneeded[name], self._grown_at or 0) + pool.scale_down_after
             if due > now:
                 self._look_at(due)

@@ -11,6 +11,7 @@ from gangsched.documents.columns import listed
 from gangsched.documents.errors import printable
 from gangsched.host.pools.controller import Autoscaler
 from gangsched.host.pools.scale_up import estimate
+from gangsched.host.pools.simulation import Simulation
 from gangsched.host.pools.waiting import reason_of
 from gangsched.host.requests import Requests
 from gangsched_framework.objects import Pod, Pool
@@ -67,7 +68,7 @@ def deadlocks(autoscaler: Autoscaler | None, api: Requests) -> list[Deadlock]:
 
 class _Judge:
     def __init__(self, autoscaler: Autoscaler, api: Requests) -> None:
-        self._autoscaler, self._api, self._world = autoscaler, api, api.jobs.core.world
+        self._autoscaler, self._api = autoscaler, api
         self._simulation, rest = autoscaler.simulate()
         self._requested = {pod.key for request in autoscaler.requests.pending.values() for pod in request.pods}
         self._without_room = {pod.key for pod in rest}
@@ -99,7 +100,11 @@ class _Judge:
         return obstacle is not None and obstacle.kind == "enqueue"
 
     def _pools_for(self, pod: Pod) -> Iterator[Pool]:
-        """The pools whose size may change, and whose new nodes would take the pod."""
-        for pool in self._world.pools.values():
-            if pool.min < pool.max and estimate(self._simulation, pool, self._autoscaler.supply(pool), [pod]).nodes:
-                yield pool
+        return pools_for(self._autoscaler, self._simulation, pod)
+
+
+def pools_for(autoscaler: Autoscaler, simulation: Simulation, pod: Pod) -> Iterator[Pool]:
+    """The pools whose size may change, and whose new nodes would take the pod."""
+    for pool in autoscaler.pools.values():
+        if pool.min < pool.max and estimate(simulation, pool, autoscaler.supply(pool), [pod]).nodes:
+            yield pool

@@ -18,6 +18,7 @@ from gangsched.why.model import Cause, Simulator
 from gangsched.why.state.attempt import Attempt, of_cycle, of_session
 from gangsched.why.state.jobs import Goal, Job, Jobs
 from gangsched.why.state.nodes import Exclusion, Nodes
+from gangsched.why.state.pools import Pools
 from gangsched_framework.accounting.shares import QueueShare
 from gangsched_framework.durations import SECOND
 from gangsched_framework.job_rules import queue_of
@@ -89,6 +90,12 @@ class Cluster:
     @cached_property
     def nodes(self) -> Nodes:
         return Nodes(self.core)
+
+    @cached_property
+    def pools(self) -> Pools | None:
+        """None if the input has no Pool."""
+        api = self.engine.api_server
+        return None if api.autoscaler is None else Pools(api.autoscaler, api)
 
     @cached_property
     def caveats(self) -> Caveats:

@@ -37,6 +37,7 @@ _SHARED_KINDS = (
     "Slice",
     "Quota",
     "Range",
+    "Pool",
     "Flavor",
     "Topology",
     "Cohort",
