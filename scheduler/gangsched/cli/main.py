@@ -176,6 +176,6 @@ def _give_up_stdout() -> None:
 @click.version_option(package_name="gangsched")
 @click.pass_context
 def main(context: click.Context) -> None:
-    """Simulate and explain gang scheduling, as kube-scheduler and Volcano do it."""
+    """Simulate and explain gang scheduling, as kube-scheduler, Volcano and Kueue do it."""
     if context.invoked_subcommand is None:
         click.echo(context.get_help())

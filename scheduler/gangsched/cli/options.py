@@ -46,7 +46,10 @@ def one_or_all(_context: click.Context, _option: click.Parameter, values: tuple[
 
 def config_option(command: Command) -> Command:
     """``-c FILE``, once for each scheduler, as a value for ``Engine(config=…)``: None, a name, or a tuple of names."""
-    text = "KubeSchedulerConfiguration or volcano-scheduler.conf, plain or in a ConfigMap. May be given once for each."
+    text = (
+        "KubeSchedulerConfiguration, volcano-scheduler.conf or Kueue's Configuration, plain or in a ConfigMap. "
+        "May be given once for each."
+    )
     return click.option("-c", "--config", metavar="FILE", multiple=True, callback=one_or_all, help=text)(command)
 
 
