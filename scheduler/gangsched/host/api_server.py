@@ -7,37 +7,32 @@ readers -> requests -> ApiServer -> Lifecycle -> the core -> the host
 
 from __future__ import annotations
 
-import os
-from collections import Counter
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import cache
-from itertools import groupby, islice
+from itertools import groupby
 from typing import TYPE_CHECKING, Any
 
-from attrs import Factory, define, evolve
+from attrs import evolve
 
-from gangsched.documents.errors import invalid
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.decisions import Evict
+from gangsched.host.batches import Batch, planning
 from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
-from gangsched.host.lookup import Found, find, find_of_kueue, suggestion, with_dependents
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions
 from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.host.provisioning import ProvisioningRequests
-from gangsched.host.rollout import Plan
 from gangsched.host.sources import Source as Source
 from gangsched.host.sources import flat, form_of, read_sources
 from gangsched.host.suspensions import Suspensions
+from gangsched.host.targets import Deletion, Targets
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.manifests import Decoder
-from gangsched.manifests.expansion import Earlier, Expansion, Expansions, identity_of
+from gangsched.manifests.expansion import Expansion, identity_of
 from gangsched.manifests.facts import Facts, has_server_uid, key_of_manifest, workload_key
-from gangsched.manifests.kueue import store as kueue_store
-from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, note_kueue
+from gangsched.manifests.marks import has_kueue, note_kueue
 from gangsched.manifests.observations import observe
 from gangsched.manifests.pools import check_pool
 from gangsched.manifests.server import is_from_server
@@ -50,27 +45,6 @@ from gangsched_framework.saved_state import State
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.pools.controller import Autoscaler
-
-
-@define
-class Batch:
-    """Objects to apply together. Each has a flag: True replaces the known object whole, False updates it."""
-
-    entries: list[tuple[ClusterObject, bool]] = Factory(list)
-
-    def add(self, objects: Iterable[ClusterObject], *, replace: bool = False) -> None:
-        self.entries += ((obj, replace) for obj in objects)
-
-
-@define
-class Deletion:
-    """The objects and the workloads that a request to delete names."""
-
-    objects: list[ClusterObject] = Factory(list)
-    workloads: list[str] = Factory(list)
-    """Their keys."""
-    finds_any: bool = False
-    """Whether the cluster has any of what the request names."""
 
 
 class ApiServer:
@@ -88,6 +62,7 @@ class ApiServer:
             self.lifecycle.workloads,
             self.lifecycle.jobs,
         )
+        self.targets = Targets(self._core, decoder, self.workloads, self.admission)
         self.lifecycle.start_next_completions = self._end_request
         self.daemon_sets = DaemonSets(self)
         self.lifecycle.add_controller(self.daemon_sets)
@@ -267,31 +242,10 @@ class ApiServer:
         With ``resubmit``, a workload that exists is deleted and created again. If one update is rejected, none is made.
         An object whose identity is in ``spared`` is not deleted, and stays without its workload.
         """
-        workloads, batch, plan = self.workloads, Batch(), Plan(spared=spared)
-        adopted, context = cache(workloads.adopted), self._decoder.context
-
-        def known(key: str) -> Expansion | None:
-            return workloads.applied.get(key) or (
-                adopted().get(key) if context.has_cluster_pods or Facts(context.facts).is_dump else None
-            )
-
-        def earlier(key: str) -> Earlier:
-            return workloads.earlier(old) if not resubmit and (old := known(key)) else Earlier()
-
-        with self._decoder.reverting_classes():
-            with self._collecting(Expansions(earlier)) as read:
-                yield batch
-            for key, new in read.latest.items():
-                plan.records[key] = new
-                if (old := known(key)) and resubmit:
-                    plan.deleted += workloads.existing(old.objects)
-                elif old:
-                    with read.locating(new.objects):
-                        workloads.plan(old, new, plan)
-                plan.warnings += islice(workloads.clashes(new, plan), 1)
-            entries = _without_superseded(batch.entries, read)
-            self._check_updates(entries, plan, read)
-        plan.warnings += _also_dumped(entries, read)
+        workloads = self.workloads
+        with planning(self._core, self._decoder, workloads, resubmit=resubmit, spared=spared) as batch:
+            yield batch
+        entries, plan, read = batch.entries, batch.plan, batch.read
         self._remove([obj for obj in plan.deleted if identity_of(obj) not in spared])
         for key in read.latest if resubmit else ():
             self._forget_workload(key)
@@ -302,7 +256,7 @@ class ApiServer:
                 observer.workload_applied(key)
         workloads.note_dump(read.dumped, (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)))
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
-            if not _is_kept(obj, plan):
+            if not batch.is_kept(obj):
                 self._put(obj, replace=replace)
             elif (wanted := plan.kept[identity_of(obj)]) and (pod := self.admission.pod(wanted.key)):
                 self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
@@ -355,17 +309,6 @@ class ApiServer:
             for observer in self.lifecycle.observers:
                 observer.workload_applied(key)
 
-    def _check_updates(self, entries: Sequence[tuple[ClusterObject, bool]], plan: Plan, read: Expansions) -> None:
-        latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))
-        for obj, replace in () if all(replace for _, replace in entries) else entries:
-            if not _is_kept(obj, plan):
-                known = None if replace else latest.get(identity_of(obj), self._core.known(obj))
-                new = obj
-                if known is not None:
-                    with read.locating([obj]):
-                        new = merged(known, obj)
-                latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
-
     def catch_up_pods(self) -> None:
         """Give the waiting plain pods the conditions that their skipped retries would have written."""
         if self._idle and (late := self._core.retries.catch_up_pods()):
@@ -405,7 +348,7 @@ class ApiServer:
             self.lifecycle.delete(*self._read("delete", sources))
             self._end_request()
             return
-        self.carry_out(self.deletion_of(sources), spared=spared)
+        self.carry_out(self.targets.deletion_of(sources), spared=spared)
 
     def carry_out(self, deletion: Deletion, *, spared: Container[object] = ()) -> None:
         objects, keys = [obj for obj in deletion.objects if identity_of(obj) not in spared], deletion.workloads
@@ -427,55 +370,16 @@ class ApiServer:
         for observer in self.lifecycle.observers:
             observer.workload_deleted(key)
 
-    def deletion_of(self, sources: Iterable[Source | Iterable[Source]], namespace: str | None = "default") -> Deletion:
-        """Resolve ``sources``. Reading a manifest makes the decoder forget it, so ``carry_out`` must follow.
-
-        ``namespace`` applies to a name without one. None means ``default``, or else any other.
-        """
-        deletion, facts = Deletion(), self._decoder.context.facts
-        of_kueue = len(facts.get(KUEUE_OBJECTS, ()))
-        with self._decoder.reverting_classes():
-            for source in flat(sources):
-                if isinstance(source, ClusterObject):
-                    deletion.objects += self._read("delete", [source])
-                elif isinstance(source, str) and source != "-" and not os.path.exists(source):
-                    self._add_named(deletion, source, namespace)
-                else:
-                    self._add_manifests(deletion, source)
-        deletion.finds_any |= len(facts.get(KUEUE_OBJECTS, ())) < of_kueue
-        deletion.finds_any |= any(map(self.admission.known, deletion.objects))
-        return deletion
-
-    def _add_named(self, deletion: Deletion, name: str, namespace: str | None) -> None:
-        context = self._decoder.context
-        if key := find_of_kueue(context.facts.get(KUEUE_OBJECTS, ()), name, namespace):
-            kueue_store.forget_key(context.facts, key)
-            context.forget_object(key)
-            return
-        found = self._find(name, "cannot be read: no such file or directory, and no object has this name", namespace)
-        deletion.objects += self._with_dependents(found)
-        deletion.workloads += [found.key] if isinstance(found, Expansion) else []
-        deletion.finds_any = True
-
-    def _add_manifests(self, deletion: Deletion, source: Source) -> None:
-        with self._collecting(Expansions(names_only=True)) as read:
-            deletion.objects += self._read("delete", [source])
-        adopted = {} if read.latest.keys() <= self.workloads.applied.keys() else self.workloads.adopted()
-        for key in read.latest:
-            if workload := self.workloads.applied.get(key) or adopted.get(key):
-                deletion.objects += self._with_dependents(workload)
-                deletion.finds_any = True
-        deletion.workloads += read.latest
-
     def finish(self, target: str | Pod | Group) -> None:
         if not isinstance(target, str | Pod | Group):
             raise GangschedError(f"finish takes a pod, a group or a name, not a {type(target).__name__}")
         name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
         # If ``name`` is a pod's ``namespace/name``, as in ``Engine.bindings``, it means that pod and never a job.
-        found = self.admission.pod(name) or self._find(name, "no pod or job has this name, or it has already ended")
+        problem = "no pod or job has this name, or it has already ended"
+        found = self.admission.pod(name) or self.targets.find(name, problem)
         if not isinstance(found, Pod | Group | Expansion):
             raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can finish")
-        for obj in self._with_dependents(found):
+        for obj in self.targets.with_dependents(found):
             if isinstance(obj, Pod):
                 self._put(obj.with_status(evolve(obj.status, phase="Succeeded")), replace=True)
                 self._settle()
@@ -519,62 +423,12 @@ class ApiServer:
             except InputError as error:  # for example, the Job's PriorityClass has been deleted
                 self._decoder.tell(f"{key}: its next pod cannot be created: {error}")
 
-    def _find(self, name: str, problem: str, namespace: str | None = "default") -> Found:
-        found = find(self._core, self.workloads, self.admission.held, name, namespace)
-        if found is None:
-            raise invalid(problem + suggestion(self._core, self.workloads, name), where=name)
-        return found
-
-    def _with_dependents(self, found: Found) -> list[ClusterObject]:
-        return with_dependents(self._core, self.workloads, self.admission.held, found)
-
     def _remove(self, objects: Sequence[ClusterObject]) -> None:
         for obj in sorted(objects, key=lambda obj: not isinstance(obj, Pod)):
             if isinstance(obj, Pod):
                 self.lifecycle.victims.forget(obj.key)  # its workload no longer wants it
             self.lifecycle.delete(obj)
 
-    @contextmanager
-    def _collecting(self, expansions: Expansions) -> Iterator[Expansions]:
-        self._decoder.expansions = expansions
-        try:
-            yield expansions
-        finally:
-            self._decoder.expansions = None
-
     def _read(self, call: str, sources: Sequence[Any], batch: Batch | None = None) -> Sequence[ClusterObject]:
         beside = (obj for obj, _ in batch.entries) if batch else ()
         return read_sources(self._decoder, self._core, call, sources, beside)
-
-
-def _is_kept(obj: ClusterObject, plan: Plan) -> bool:
-    """Whether the plan leaves this expanded object unapplied.
-
-    A pod or group with its own manifest is always applied.
-    """
-    return bool(plan.kept) and getattr(obj, "workload", None) is not None and identity_of(obj) in plan.kept
-
-
-def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) -> list[str]:
-    """Warn about workloads whose dumped pods are in the same batch. Such a workload does not adopt those pods."""
-    pods = (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)) if read.latest else ()
-    keys = dict.fromkeys(key for pod in pods if not pod.terminal for key in owner_keys(pod) if key in read.latest)
-    return [
-        f"{key}: its pods in the dump stay beside the new ones; apply it afterwards, or use whatif --add"
-        for key in keys
-    ]
-
-
-def _without_superseded(
-    entries: list[tuple[ClusterObject, bool]], read: Expansions
-) -> list[tuple[ClusterObject, bool]]:
-    """``entries`` without the objects of workloads that occur again later in the same batch."""
-    surplus = Counter(identity_of(obj) for each in read.superseded for obj in each.objects)
-    if not surplus:
-        return entries
-    left = []
-    for entry in entries:
-        surplus[identity_of(entry[0])] -= 1
-        if surplus[identity_of(entry[0])] < 0:
-            left.append(entry)
-    return left

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence, ValuesView
+from contextlib import contextmanager
 from types import GeneratorType
 from typing import Any, get_args
 
@@ -14,6 +15,7 @@ from gangsched.engine.model.group_gate import refuse_group
 from gangsched.engine.scheduler import Scheduler
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
+from gangsched.manifests.expansion import Expansions
 from gangsched.manifests.json_documents import Piece
 from gangsched.manifests.present import Present
 from gangsched.manifests.server import is_from_server
@@ -29,6 +31,16 @@ Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 _MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
 _READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
 """If a call passes one dict of such a kind, its references are not checked: an earlier call may have added them."""
+
+
+@contextmanager
+def collecting(decoder: Decoder, expansions: Expansions) -> Iterator[Expansions]:
+    """Note in ``expansions`` each workload that the decoder reads inside the block."""
+    decoder.expansions = expansions
+    try:
+        yield expansions
+    finally:
+        decoder.expansions = None
 
 
 def read_sources(

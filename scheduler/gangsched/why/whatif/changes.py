@@ -92,7 +92,7 @@ def drain(engine: Simulator, name: str) -> dict[str, str]:
 def delete(engine: Simulator, text: str, namespace: str | None) -> dict[str, str]:
     """Delete what ``Engine.delete`` takes. A node is drained first. Returns the evicted pods, as ``drain`` does."""
     api = engine.api_server
-    deletion = api.deletion_of([text], namespace)
+    deletion = api.targets.deletion_of([text], namespace)
     if not deletion.finds_any:
         raise GangschedError(f"--delete: none of the objects in {text} is in the cluster; name one as KIND/NAME")
     nodes = [node for obj in deletion.objects if isinstance(obj, Node) and (node := engine.core.node(obj.name))]
