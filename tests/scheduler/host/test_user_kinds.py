@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from gangsched import ConfigurationError, Engine, GangschedError, InputError, PluginError, replay_trace, sweep
-from gangsched.kinds import Gang, WorkloadKind, as_gang
+from gangsched.kinds import Gang, Reaction, WorkloadKind, as_gang
 from gangsched.live.snapshot import snapshot
 from gangsched_framework.testing import make_node, make_pod
 from tests.scheduler.cli.command import gangsched
@@ -220,6 +220,8 @@ def test_a_bad_manifest_names_its_field(spec, message):
         (lambda self, workload: [{"kind": "Pod"}], "returned a dict in its list"),
         (lambda self, workload: [make_pod("p").obj()], "returned p, which is not the workload's"),
         (lambda self, workload: workload.role("w", TEMPLATE, 1) * 2, "returned Pod film-w-0 twice"),
+        (lambda self, workload: workload.role("w", TEMPLATE, -1), "raised ValueError: the role w has -1 pods"),
+        (lambda self, workload: as_gang(workload, [], Gang("g", -1)), "raised ValueError: the gang g has a minimum"),
     ],
 )
 def test_a_faulty_kind_is_named_with_the_object(expand, message):
@@ -229,13 +231,37 @@ def test_a_faulty_kind_is_named_with_the_object(expand, message):
     assert engine.why() == []
 
 
-def test_a_faulty_failure_rule_is_named_with_the_object():
-    engine = engine_with(render(), plugins=[type("Faulty", (Render,), {"on_lost_pod": lambda self, loss: "restart"})])
+def drained_under(rule):
+    engine = engine_with(render(workers=3), plugins=[type("Mine", (Render,), {"on_lost_pod": staticmethod(rule)})])
     engine.run()
-    with pytest.raises(
-        PluginError, match="on_lost_pod of Render/default/film returned a str, but must return a Reaction"
-    ):
-        engine.api_server.drain(engine.core.node(engine.bindings["default/film-worker-0"]))
+    engine.api_server.drain(engine.core.node(engine.bindings["default/film-worker-0"]))
+    return engine
+
+
+@pytest.mark.parametrize(
+    "rule, message",
+    [
+        (lambda loss: "restart", "a str, but must return a Reaction"),
+        (lambda loss: Reaction(restarts=True), "a Reaction with a bool in restarts, which must be a list"),
+        (lambda loss: Reaction(restarts=loss.pods), "a Reaction with a method in restarts"),
+        (lambda loss: Reaction(restarts=["film-worker-1"]), "a Reaction that restarts a str"),
+        (lambda loss: Reaction(restarts=[make_pod("p").obj()]), "a Reaction that restarts p, which is none of"),
+        (lambda loss: Reaction(fails="no"), "a Reaction with a str in fails, which must be a bool"),
+        (lambda loss: Reaction(uses="retries"), "a Reaction with a str in uses, which must be a list"),
+        (lambda loss: Reaction(uses=[1]), "a Reaction with an int in uses"),
+        (lambda loss: Reaction(timeout=1e9), "a Reaction with a float in timeout, which must be an int"),
+        (lambda loss: Reaction(timeout=-1), "a Reaction with a negative timeout"),
+    ],
+)
+def test_a_faulty_failure_rule_is_named_with_the_object(rule, message):
+    with pytest.raises(PluginError, match=f"on_lost_pod of Render/default/film returned {message}"):
+        drained_under(rule)
+
+
+def test_a_pod_that_a_reaction_lists_twice_restarts_once():
+    engine = drained_under(lambda loss: Reaction(rule="all", restarts=iter(loss.pods() * 2)))
+    assert engine.bindings == {}
+    assert "restarts 3 of its pods (all)" in engine.lifecycle.victims.restarted["Render/default/film"]
 
 
 @pytest.mark.parametrize(
@@ -246,7 +272,7 @@ def test_a_faulty_failure_rule_is_named_with_the_object():
         ({"short_names": "rn"}, "short_names: found 'rn', but expected a tuple"),
         ({"is_servise": True}, 'is_servise is never used; did you mean "is_service"'),
         ({"expand": WorkloadKind.expand}, "it creates no pods"),
-        ({"kind": "JobSet"}, "jobset.x-k8s.io has a kind JobSet too"),
+        ({"kind": "JobSet"}, "jobset.x-k8s.io has a kind JobSet too, .*; use another kind"),
     ],
 )
 def test_a_mistake_in_the_class_is_named(members, message):

@@ -71,6 +71,8 @@ def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Cluster
         return [*pods]
     scheduler = _gang_scheduler(pods) or gang.scheduler or (VOLCANO if gang.queue else DEFAULT_SCHEDULER)
     minimum = len(pods) if gang.minimum is None else gang.minimum
+    if minimum < 0 and workload.context.kinds.of_manifest(workload.manifest).is_users:
+        raise ValueError(f"the gang {gang.name} has a minimum of {minimum}")
     try:
         group = workload.group(
             gang.name, {"schedulingPolicy": gang_policy(minimum), "priorityClassName": gang.priority_class}

@@ -8,13 +8,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import copy
 from typing import Any, get_args
 
+from attrs import evolve, fields
+
 from gangsched.documents.errors import closest, is_near_miss
 from gangsched.manifests.facts import dig, key_of_manifest, workload_key
 from gangsched.manifests.kinds import KINDS
 from gangsched.manifests.workloads import kind as contract
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.kind import KueueQuota, NewTemplate, WorkloadKind
-from gangsched.manifests.workloads.lost_pods import LostPod
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, on_one_line
@@ -97,11 +99,17 @@ def _taken_name(kind: WorkloadKind, others: Sequence[WorkloadKind]) -> str:
         return ""  # it replaces that one
     taken = [each.group for each in others if kind.kind in (each.kind, each.name)]
     taken += [each.group for each in KINDS if each.scope.kind == kind.kind]
-    return f"{taken[0] or 'v1'} has a kind {kind.kind} too, and an engine can know only one of them" if taken else ""
+    if not taken:
+        return ""
+    return (
+        f"{taken[0] or 'v1'} has a kind {kind.kind} too, and gangsched knows a workload by its kind without the API "
+        "group; use another kind in this class and in its manifests"
+    )
 
 
 def _guarded(kind: WorkloadKind, name: str) -> Callable[..., Any]:
-    method = _expanding(kind) if name == "expand" else getattr(kind, name)
+    with_checks: dict[str, Callable[..., Any]] = {"expand": _expanding(kind), "on_lost_pod": _reacting(kind)}
+    method = with_checks.get(name, getattr(kind, name))
     annotation = _MEMBERS[name].__annotations__["return"]
     expected = {"bool": bool, "str": str, **vars(contract)}.get(annotation)
 
@@ -157,6 +165,48 @@ def _check_objects(objects: Sequence[object], workload: Workload) -> None:
         raise _InvalidResult(f"{repeated[0]} twice")
 
 
+def _reacting(kind: WorkloadKind) -> Callable[[LostPod], object]:
+    """``on_lost_pod``, whose reaction is checked. The host acts on it later, where an error could not name the kind."""
+
+    def on_lost_pod(loss: LostPod) -> object:
+        result: object = kind.on_lost_pod(loss)
+        return _checked_reaction(result, loss) if isinstance(result, Reaction) else result
+
+    return on_lost_pod
+
+
+def _checked_reaction(reaction: Reaction, loss: LostPod) -> Reaction:
+    def invalid(field: str, value: object, expected: str) -> _InvalidResult:
+        return _InvalidResult(f"a Reaction with {_described(value)} in {field}, which must be {expected}")
+
+    for field in fields(Reaction):
+        value, expected = getattr(reaction, field.name), type(field.default)
+        if expected is not tuple and not isinstance(value, expected):
+            raise invalid(field.name, value, _described(field.default))
+        if expected is tuple and (not isinstance(value, Iterable) or isinstance(value, str)):
+            raise invalid(field.name, value, "a list")
+    if reaction.timeout < 0:
+        raise _InvalidResult("a Reaction with a negative timeout")
+    uses: tuple[Any, ...] = tuple(reaction.uses)
+    for counter in uses:
+        if not isinstance(counter, str):
+            raise invalid("uses", counter, "a list of names")
+    return evolve(reaction, uses=uses, restarts=_own_pods(reaction.restarts, loss))
+
+
+def _own_pods(restarts: Iterable[object], loss: LostPod) -> list[Pod]:
+    """The pods that ``restarts`` means, each once."""
+    listed = list(restarts)
+    own = {pod.key: pod for pod in loss.pods()} if listed else {}
+    chosen: dict[str, Pod] = {}
+    for pod in listed:
+        if not isinstance(pod, Pod) or pod.key not in own:
+            what = pod.name if isinstance(pod, Pod) else _described(pod)
+            raise _InvalidResult(f"a Reaction that restarts {what}, which is none of loss.pods()")
+        chosen[pod.key] = own[pod.key]
+    return list(chosen.values())
+
+
 def _subject(arguments: Sequence[object]) -> str:
     """`` of KEY``, for the workload that a call is about."""
     for each in arguments:
@@ -174,4 +224,5 @@ def _subject(arguments: Sequence[object]) -> str:
 def _described(value: object) -> str:
     if isinstance(value, Exception):
         return f"{type(value).__name__}: {value}"
-    return "None" if value is None else f"a {type(value).__name__}"
+    name = type(value).__name__
+    return "None" if value is None else f"{'an' if name[0] in 'aeioAEIO' else 'a'} {name}"

@@ -169,6 +169,8 @@ class Workload:
 
         Each pod has the role in the kind's ``role_label``.
         """
+        if count < 0:
+            raise ValueError(f"the role {name} has {count} pods")
         self.reserve(count, *path[:-1])
         if template is None:
             raise found("nothing", "a pod template", *path)
