@@ -130,6 +130,16 @@ def test_kueue_admits_it_whole_and_keeps_its_quota_until_it_ends():
     assert len(engine.bindings) == 3
 
 
+@pytest.mark.parametrize("external, bound", [(["AppWrapper.v1beta2.workload.codeflare.dev"], 0), ([], 3)])
+def test_a_configuration_of_kueue_must_list_it_as_external(external, bound):
+    integrations = {"frameworks": ["batch/job"], "externalFrameworks": external}
+    config = {"apiVersion": "config.kueue.x-k8s.io/v1beta2", "kind": "Configuration", "integrations": integrations}
+    engine = engine_with(config, *kueue(4), wrapper(labels={"kueue.x-k8s.io/queue-name": "q"}))
+    engine.run()
+    assert len(engine.bindings) == bound
+    assert any("integrations.externalFrameworks of" in each for each in engine.warnings) == (not external)
+
+
 def test_a_native_trace_runs_all_completions_of_the_wrapped_job(tmp_path):
     path = trace(tmp_path, {"t": 0, "add": WRAPPER}, {"t": 500, "delete": {"kind": "AppWrapper", "name": "tune"}})
     replay = replay_trace(path, "2x8gpu", plugins=[PLUGIN])

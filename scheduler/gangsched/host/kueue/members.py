@@ -227,7 +227,8 @@ class Members:
         if namespace in _UNMANAGED_NAMESPACES:
             return f"Kueue does not manage the namespace {namespace}"
         if self._integrations and kind.lower() not in self._integrations:
-            return f"integrations.frameworks of Kueue's Configuration does not list the kind {kind}"
+            field = "externalFrameworks" if self._context.kinds.of_key(owner).is_users else "frameworks"
+            return f"integrations.{field} of Kueue's Configuration does not list the kind {kind}"
         return ""
 
     def never_resumed(self, workload: Workload) -> str:
