@@ -104,7 +104,7 @@ def _open_list(
     """A list from kubectl is replayed by its pods if it has those of jobs, and otherwise by Kueue's Workloads."""
     has_workloads = "podSets" in text.content
     try:
-        by_pods = known is None and (not has_workloads or has_pods_of_jobs(text))
+        by_pods = known is None and (not has_workloads or has_pods_of_jobs(text, kinds))
     except InputError as problem:
         raise text.complaints.at(0, problem) from None
     if not by_pods:

@@ -23,6 +23,7 @@ from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
 from gangsched.manifests.workloads.job import is_of_batch_job
 from gangsched.manifests.workloads.job.pods import INDEX
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.admissions import submitted_uid, without_kueues_decisions
 from gangsched.traces.events import Identity, TraceEvent
@@ -40,6 +41,8 @@ OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
 
 _SUBMISSION = f"{PREFIX}submission"
 """An annotation on a decoded pod or PodGroup. It distinguishes two submissions of a job with the same name."""
+_OF_SERVICE = f"{PREFIX}of-service"
+"""An annotation on a decoded pod whose owner is a service of a user's kind."""
 CONTROLLER_DELAY = 60 * SECOND
 """The longest time that a controller needs to create its pods, if nothing holds it back."""
 _PREEMPTOR_DELAY = 10 * SECOND
@@ -62,7 +65,7 @@ def controller_of(manifest: Raw) -> Raw | None:
     return next((each for each in items_at(manifest, "metadata", "ownerReferences") if each.get("controller")), None)
 
 
-def with_submission(event: TraceEvent, manifest: Raw) -> TraceEvent:
+def with_submission(event: TraceEvent, manifest: Raw, kinds: WorkloadKinds) -> TraceEvent:
     """Annotate a pod or PodGroup with its controller's uid, taken from the manifest.
 
     A decoded pod has only its controller's name, and users submit the same name again.
@@ -73,6 +76,8 @@ def with_submission(event: TraceEvent, manifest: Raw) -> TraceEvent:
     # Identify a service by its name alone, because a LeaderWorkerSet restarts a group by recreating its StatefulSet.
     if not isinstance(pod, Pod) or pod.owner is None or is_service(pod):
         return event
+    if is_service_owner(kinds, pod.owner[0]):
+        return evolve(event, obj=evolve(pod, annotations={**pod.annotations, _OF_SERVICE: "true"}))
     if jobset := pod.labels.get(job_set.UID_LABEL):  # a JobSet restarts by creating its Jobs again
         submission = f"{jobset}-{pod.owner[1]}"
     else:
@@ -89,8 +94,13 @@ def interruption_of(pod: Raw) -> str:
     return DELETED if text_at(pod, "metadata", "deletionTimestamp") and not has_succeeded else ""
 
 
+def is_service_owner(kinds: WorkloadKinds, kind: str) -> bool:
+    """Whether the pods that this kind owns directly run until somebody deletes them."""
+    return kind in SERVICE_OWNERS or any(each.kind == kind and each.is_service for each in kinds.of_users)
+
+
 def is_service(pod: Pod) -> bool:
-    return pod.owner is not None and pod.owner[0] in SERVICE_OWNERS
+    return pod.owner is not None and (pod.owner[0] in SERVICE_OWNERS or _OF_SERVICE in pod.annotations)
 
 
 def as_submitted(

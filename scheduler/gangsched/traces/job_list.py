@@ -28,10 +28,10 @@ from gangsched.traces.events import TraceEvent, TraceHeader
 from gangsched.traces.history import (
     CONTROLLER_DELAY,
     OWNERS_MIN_MEMBER,
-    SERVICE_OWNERS,
     as_submitted,
     controller_of,
     interruption_of,
+    is_service_owner,
     with_submission,
 )
 from gangsched.traces.list_text import ListText
@@ -72,11 +72,11 @@ def is_job_list(text: TraceText) -> bool:
     )
 
 
-def has_pods_of_jobs(text: ListText) -> bool:
+def has_pods_of_jobs(text: ListText, kinds: WorkloadKinds) -> bool:
     """Whether the list can be replayed by its pods. Raises InputError."""
     if not _KIND_POD.search(text.content):
         return False
-    return any(each.get("kind") == "Pod" and not _is_service(each) for each in text.streamed())
+    return any(each.get("kind") == "Pod" and not _is_service(kinds, each) for each in text.streamed())
 
 
 class _Step(NamedTuple):
@@ -95,7 +95,7 @@ class JobList:
         self.variation = Variation()
         try:
             self._take(list(text.manifests()))
-            work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(pod)]
+            work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(self._kinds, pod)]
             if not work:
                 expected = "the output of kubectl get jobs,pods or workloads; give a list of nodes to --nodes"
                 raise found("a Kubernetes List without any pod of a job", expected)
@@ -120,7 +120,9 @@ class JobList:
         """The jobs that a resample moves, by arrival."""
 
         def arrival_of(each: Raw) -> int | None:
-            return self._arrivals[_uid(each)] if each.get("kind") == "Pod" and not _is_service(each) else None
+            return (
+                self._arrivals[_uid(each)] if each.get("kind") == "Pod" and not _is_service(self._kinds, each) else None
+            )
 
         return submissions(self._manifests, arrival_of)
 
@@ -153,7 +155,7 @@ class JobList:
         earlier_pods: defaultdict[str, list[int]] = defaultdict(list)  # when they were created, by their job's uid
         for pod in self._pods:
             arrival = _created(pod)
-            if not _is_service(pod) and (job := self._workloads.owner_of(pod)) is not None:
+            if not _is_service(self._kinds, pod) and (job := self._workloads.owner_of(pod)) is not None:
                 created = earlier_pods[_uid(job)]
                 created.append(arrival)
                 if _are_first_pods(job, created):
@@ -180,7 +182,7 @@ class JobList:
                 if minimum and isinstance(event.obj, Pod):
                     annotations = {**event.obj.annotations, OWNERS_MIN_MEMBER: minimum}
                     event = evolve(event, obj=evolve(event.obj, annotations=annotations))
-                yield with_submission(event, manifest)
+                yield with_submission(event, manifest, self._kinds)
 
     def _other_step(self, manifest: Raw) -> _Step:
         """The event of an object that is no pod.
@@ -195,7 +197,7 @@ class JobList:
         _check_phase(pod)
         arrived, bound = max(self._zero, self._arrivals[_uid(pod)]), _bound(pod)
         ended = _ended(pod) if _has_ended(pod) else None
-        is_service = _is_service(pod)
+        is_service = _is_service(self._kinds, pod)
         if is_service and text_at(pod, "spec", "nodeName") not in self._nodes:
             self._left_out[_SERVICES_ELSEWHERE] += 1
             return []
@@ -262,8 +264,8 @@ def _belongs_to_node(pod: Raw) -> bool:
     return text_at(controller_of(pod), "kind") in NODE_OWNERS
 
 
-def _is_service(pod: Raw) -> bool:
-    return text_at(controller_of(pod), "kind") in SERVICE_OWNERS
+def _is_service(kinds: WorkloadKinds, pod: Raw) -> bool:
+    return is_service_owner(kinds, text_at(controller_of(pod), "kind"))
 
 
 def _are_first_pods(job: Raw, created: Sequence[int]) -> bool:

@@ -140,7 +140,7 @@ class NativeTrace:
             yield workload_event(kinds, time, line, body)
         try:
             for event in self._objects.apply(time, line, body, update=verb == "update"):
-                yield with_submission(event, body) if self._header.recorded else event
+                yield with_submission(event, body, kinds) if self._header.recorded else event
         except InputError as problem:
             raise problem.under(verb) from None
 

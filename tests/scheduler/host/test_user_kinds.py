@@ -13,6 +13,7 @@ from gangsched import ConfigurationError, Engine, GangschedError, InputError, Pl
 from gangsched.kinds import Gang, Reaction, WorkloadKind, as_gang
 from gangsched.live.snapshot import snapshot
 from gangsched_framework.testing import make_node, make_pod
+from tests import dump_manifests
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.live.scripted import ScriptedClient
 
@@ -144,6 +145,22 @@ def test_a_native_trace_runs_all_completions_of_the_wrapped_job(tmp_path):
     path = trace(tmp_path, {"t": 0, "add": WRAPPER}, {"t": 500, "delete": {"kind": "AppWrapper", "name": "tune"}})
     replay = replay_trace(path, "2x8gpu", plugins=[PLUGIN])
     assert sorted(pod["finished"] for pod in replay.pods) == [70, 100, 100, 140]
+
+
+def test_a_history_takes_the_pods_of_a_service_for_no_work(tmp_path, capsys):
+    def running(name, owner, created):
+        meta, spec = {"name": name, "namespace": "default"}, {**TEMPLATE["spec"], "nodeName": "n0"}
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": spec}
+        return dump_manifests.dumped(pod, created, owner, phase="Running", startTime=created)
+
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n0"}}
+    node["status"] = {"allocatable": {"nvidia.com/gpu": "8", "pods": "110"}}
+    early, late = "2026-03-01T09:00:00Z", "2026-03-02T09:00:00Z"
+    service = running("film-worker-0", dump_manifests.dumped(render(), early), early)
+    file = written(tmp_path, node, service, running("work", None, late))
+    result = replay_trace(file, plugins=[type("Served", (Render,), {"is_service": True})])
+    assert max(pod["bound"] for pod in result.pods) == 0  # time starts with the first job, not with the service
+    assert "run for ever in the replay: 1" in capsys.readouterr().err
 
 
 @pytest.mark.slow
