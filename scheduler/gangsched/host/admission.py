@@ -80,11 +80,7 @@ class Admission:
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
             self.drop(pod.key)
             return False
-        needs_admission = pod.scheduler_name == VOLCANO and is_created_on_admission(pod)
-        is_exempt = self.is_exempt is not None and self.is_exempt(pod)
-        covered = not is_exempt and any(covers(quota, pod) for quota in quotas.values())
-        queued = any(gate.manages(pod) for gate in self.gates)
-        if not (needs_admission or covered or queued or pod.key in self.held or self.rules().obstacle(pod)):
+        if not self._may_be_held(pod):
             return False
         if pod.scheduler_name == VOLCANO and self._core.volcano is None:
             self._core.add(pod)  # the core starts its sessions when it first sees a pod of Volcano
@@ -93,6 +89,13 @@ class Admission:
         if not self._core.has_run:
             self.first_pods[pod.key] = None
         return True
+
+    def _may_be_held(self, pod: Pod) -> bool:
+        needs_admission = pod.scheduler_name == VOLCANO and is_created_on_admission(pod)
+        is_exempt = self.is_exempt is not None and self.is_exempt(pod)
+        covered = not is_exempt and any(covers(quota, pod) for quota in self._core.world.resource_quotas.values())
+        queued = any(gate.manages(pod) for gate in self.gates)
+        return bool(needs_admission or covered or queued or pod.key in self.held or self.rules().obstacle(pod))
 
     def _hold(self, pod: Pod) -> None:
         if pod.key not in self.held:

@@ -186,15 +186,10 @@ class _Reading:
             self._latest[key] = (len(self._entries), uid)
             if kind == "Pod" and (uid or from_server or meta.get("ownerReferences")):
                 self._context.has_cluster_pods = True
-        if from_server and kind == "Pod" and event != "DELETED":
-            # A pod that a server has admitted already has its priority and needs no PriorityClass. So decode it now,
-            # which frees its manifest.
-            spec = manifest.get("spec")
-            is_admitted = isinstance(spec, dict) and spec.get("priority") is not None
-            if manifest.get("apiVersion") == "v1" and is_admitted and not _is_pending_under_kueue(manifest):
-                (pod,) = self._decode(place, manifest)
-                assert isinstance(pod, Pod)
-                entry = pod
+        if from_server and kind == "Pod" and event != "DELETED" and _needs_no_other_object(manifest):
+            (pod,) = self._decode(place, manifest)  # decoding it now frees its manifest
+            assert isinstance(pod, Pod)
+            entry = pod
         self._entries.append(None if event == "DELETED" else (place, entry))
 
     def objects(self, beside: Iterable[ClusterObject], checks: ReferenceChecks) -> list[ClusterObject]:
@@ -243,6 +238,13 @@ class _Reading:
     def _warn(self, where: str, subject: str, message: str) -> None:
         self._context.where, self._context.label = where, ""
         self._context.warn_once(subject, message)
+
+
+def _needs_no_other_object(pod: Raw) -> bool:
+    """Whether a dumped pod can be decoded alone. One that a server has admitted has its priority already."""
+    spec = pod.get("spec")
+    is_admitted = isinstance(spec, dict) and spec.get("priority") is not None
+    return pod.get("apiVersion") == "v1" and is_admitted and not _is_pending_under_kueue(pod)
 
 
 def _is_pending_under_kueue(pod: Raw) -> bool:

@@ -115,21 +115,20 @@ class Links:
         if is_workload and is_from_server(manifest) and wants_pods(manifest):
             self._dumped.append(manifest)
         if isinstance(meta, dict) and isinstance(meta.get("ownerReferences"), list):
-            for owner in meta["ownerReferences"]:
-                if isinstance(owner, dict) and owner.get("controller"):
-                    key = (str(meta.get("namespace") or "default"), manifest["kind"], str(meta.get("name")))
-                    self._owners[key] = (str(owner.get("kind")), str(owner.get("name")))
+            self._note_controller(manifest["kind"], meta)
         elif meta and self._context.has_cluster_pods and is_workload:
             if (meta.get("uid") or is_from_server(manifest)) and wants_pods(manifest):
                 self._expected[key_of_manifest(manifest)] = manifest, where
         if decoded and isinstance(decoded[0], PodGroup):
             self._has_coscheduling |= decoded[0].api_group == COSCHEDULING_API
-        if decoded and isinstance(decoded[0], PodDisruptionBudget):
-            status = manifest.get("status") or {}
-            # kubectl create --dry-run prints a status of zeros that no controller has written.
-            unobserved = status.get("expectedPods") == 0 and not any(status.values())
-            if status.get("disruptionsAllowed") is None or unobserved:
-                self._budgets[decoded[0].namespace, decoded[0].name] = manifest.get("spec") or {}
+        if decoded and isinstance(decoded[0], PodDisruptionBudget) and not _is_observed(manifest.get("status") or {}):
+            self._budgets[decoded[0].namespace, decoded[0].name] = manifest.get("spec") or {}
+
+    def _note_controller(self, kind: str, meta: Raw) -> None:
+        for owner in meta["ownerReferences"]:
+            if isinstance(owner, dict) and owner.get("controller"):
+                key = (str(meta.get("namespace") or "default"), kind, str(meta.get("name")))
+                self._owners[key] = (str(owner.get("kind")), str(owner.get("name")))
 
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
         """Fill in the derived values of ``objects``, in place."""
@@ -152,16 +151,19 @@ class Links:
             if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and obj.key in priorities:
                 objects[index] = evolve(obj, priority=priority_with_pods(obj, priorities[obj.key]))
             elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
-                selected = [
-                    pod for pod in pods[obj.namespace].values() if obj.selector and obj.selector.matches(pod.labels)
-                ]
-                if any(pod.node_name for pod in selected):
-                    allowed = _disruptions_allowed(self._budgets[obj.namespace, obj.name], selected)
-                    objects[index] = evolve(obj, disruptions_allowed=allowed)
-                    self._context.withdraw(budget_subject(obj.namespace, obj.name))
+                objects[index] = self._with_disruptions_allowed(obj, pods[obj.namespace].values())
         objects += self._uncreated(objects, pods) if self._dumped else ()
         self._name_workloads_without_pods(pods)
         return objects
+
+    def _with_disruptions_allowed(self, budget: PodDisruptionBudget, pods: Iterable[Pod]) -> PodDisruptionBudget:
+        """The budget with the status that its controller would write, if any pod that it selects has a node."""
+        selected = [pod for pod in pods if budget.selector and budget.selector.matches(pod.labels)]
+        if not any(pod.node_name for pod in selected):
+            return budget
+        allowed = _disruptions_allowed(self._budgets[budget.namespace, budget.name], selected)
+        self._context.withdraw(budget_subject(budget.namespace, budget.name))
+        return evolve(budget, disruptions_allowed=allowed)
 
     def _uncreated(
         self, objects: Sequence[ClusterObject], pods: Mapping[str, Mapping[str, Pod]]
@@ -263,6 +265,12 @@ class Links:
                 break
             owner = above
         return owner
+
+
+def _is_observed(status: Raw) -> bool:
+    """Whether a controller has written this status of a budget. ``kubectl create --dry-run`` prints one of zeros."""
+    is_all_zeros = status.get("expectedPods") == 0 and not any(status.values())
+    return status.get("disruptionsAllowed") is not None and not is_all_zeros
 
 
 def _any_is_named_after(workload: str, pod_names: Iterable[str]) -> bool:

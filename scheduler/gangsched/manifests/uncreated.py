@@ -90,8 +90,13 @@ def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods:
             return [evolve(pod, group_name="") if made else pod for pod in new]
     if not groups and not pods:
         return [*made, *new]
+    return _in_existing_group(new, groups, pods) if len(made) <= 1 else []
+
+
+def _in_existing_group(new: Sequence[Pod], groups: Sequence[PodGroup], pods: Sequence[Pod]) -> list[ClusterObject]:
+    """The ``new`` pods as members of the group that the workload has. With several, we cannot tell which they join."""
     names = {*(group.name for group in groups), *(pod.group_name for pod in pods)}
-    if len(names) > 1 or len(made) > 1:  # with several groups, we cannot tell which one a new pod would join
+    if len(names) > 1:
         return []
     # An operator that creates a PodGroup of Volcano also hands its pods to Volcano.
     default = VOLCANO if groups and groups[0].api_group == "scheduling.volcano.sh" else DEFAULT_SCHEDULER
