@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from attrs import evolve, frozen
 
+from gangsched.kinds import Reaction, WorkloadKind
 from tests import kueue_manifests
 from tests.kueue_manifests import GPU, HOST, RACK
 from tests.pool_manifests import pool
@@ -119,6 +120,24 @@ def volcano_job(work, template):
     return manifest("batch.volcano.sh/v1alpha1", "Job", work.name, spec={**spec, "maxRetry": 100})
 
 
+def render(work, template):
+    spec = {"workers": work.pods, "restarts": bool(work.retries), "suspend": work.suspended, "template": template}
+    return manifest(Render.api, Render.kind, work.name, spec=spec)
+
+
+class Render(WorkloadKind):
+    """A user's kind. A lost pod restarts all its pods, or fails it."""
+
+    api, kind = "example.com/v1", "Render"
+    kueue_quota = "per pod"
+
+    def expand(self, workload):
+        return workload.role("main", workload.spec["template"], workload.spec["workers"], "spec", "template")
+
+    def on_lost_pod(self, loss):
+        return Reaction(rule="restarts", restarts=loss.pods(), fails=not loss.manifest["spec"]["restarts"])
+
+
 @frozen
 class Kind:
     write: Callable
@@ -134,6 +153,7 @@ KINDS = {
     "job": Kind(job, ("kube", "kueue"), ("suspend",), has_completions=True),
     "statefulset": Kind(stateful_set, ("kube",), ("scale",), ends=False),
     "vcjob": Kind(volcano_job, ("volcano",)),
+    "render": Kind(render, ()),  # only ``with_users_kind`` has it
 }
 """By the name that kubectl takes."""
 
@@ -200,6 +220,16 @@ def with_pool(story, seed):
     """The story with a pool beside its nodes."""
     rng = random.Random(seed)
     return evolve(story, cluster=(*story.cluster, Pool("spare", rng.randint(1, 4), rng.choice((5, 40)))))
+
+
+def with_users_kind(story):
+    """The story with a ``Render`` in place of each Job."""
+
+    def changed(thing):
+        is_job = isinstance(thing, Work) and thing.kind == "job"
+        return evolve(thing, kind="render", completions=thing.pods) if is_job else thing
+
+    return evolve(story, changes=tuple(evolve(change, thing=changed(change.thing)) for change in story.changes))
 
 
 def _new_work(rng, story):

@@ -2,6 +2,7 @@
 
 import json
 from collections import defaultdict
+from importlib.metadata import EntryPoint
 from pathlib import Path
 
 import pytest
@@ -21,9 +22,11 @@ from tests.properties.routes.story import (
     Node,
     Pool,
     Queue,
+    Render,
     Work,
     draw,
     with_pool,
+    with_users_kind,
 )
 from tests.scheduler.cli.command import gangsched
 
@@ -226,3 +229,14 @@ def test_manifests(any_story):
         reference, file = at_once(count)
         assert is_edit(change) or said == (reference.running(), reference.waiting()), change
     assert_same_views(reference, file)
+
+
+# --- a user's kind ----------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("scheduler", ["kube", "kueue"])
+@pytest.mark.parametrize("route", [test_native_trace, test_dump, test_manifests])
+def test_a_users_kind(story, route, monkeypatch):
+    point = EntryPoint("Render", f"{Render.__module__}:Render", "gangsched.plugins")
+    monkeypatch.setattr("gangsched_framework.registry.entry_points", lambda group: [point])
+    route(with_users_kind(story))
