@@ -109,7 +109,7 @@ def _taken_name(kind: WorkloadKind, others: Sequence[WorkloadKind]) -> str:
 
 def _guarded(kind: WorkloadKind, name: str) -> Callable[..., Any]:
     with_checks: dict[str, Callable[..., Any]] = {"expand": _expanding(kind), "on_lost_pod": _reacting(kind)}
-    method = with_checks.get(name, getattr(kind, name))
+    method: Callable[..., Any] = with_checks.get(name) or getattr(kind, name)
     annotation = _MEMBERS[name].__annotations__["return"]
     expected = {"bool": bool, "str": str, **vars(contract)}.get(annotation)
 
