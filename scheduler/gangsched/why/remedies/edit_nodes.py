@@ -62,6 +62,8 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
             larger |= {name: n for name, n in needs.items() if n > (have | larger).get(name, 0)}
         have |= larger
         shown = listed(at_least(name, value) for name, value in (larger or have).items() if name != PODS)
+        if larger.keys() == {PODS}:  # pod slots are worth naming only if nothing else is larger
+            shown = at_least(PODS, larger[PODS])
         like = f"like {model.name} but with {shown}" if larger else f"like {model.name} ({shown})"
         if (model.labels, model.taints) != (node.labels, node.taints):
             like += " as a worker"
