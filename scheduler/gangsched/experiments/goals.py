@@ -11,7 +11,7 @@ from attrs import frozen
 
 from gangsched.documents.errors import closest, describe, found
 from gangsched.experiments.figures import Figures, Measured, Value, in_order
-from gangsched.experiments.metrics import METRICS, OF_JOBS, Unit, is_metric, metric_named
+from gangsched.experiments.metrics import METRICS, OF_JOBS, Unit, is_metric, metric_named, with_real_size
 from gangsched.replay.options import nanoseconds
 from gangsched.traces.times import seconds
 from gangsched_framework.errors import InputError
@@ -59,6 +59,8 @@ class Goal:
             hint = closest(metric, METRICS)
             allowed = "a metric of compare" if hint else f"one of {', '.join(METRICS)}"
             raise found(describe(metric), allowed, _FLAG, hint=hint)
+        if (real := with_real_size(metric)) != metric:
+            raise found(describe(metric), "a class of sizes: 0, 1, 2, 3-4, 5-8 and so on", _FLAG, hint=real)
         return cls(metric + operator + limit, metric, operator == "<=", _limit(limit, metric_named(metric).unit))
 
     @property

@@ -72,7 +72,7 @@ have GPUs. It has ``failed`` and ``node_hours`` unless it is a run folder of 0.3
 """
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
-_OF_SIZE = re.compile(rf"(wait_mean|never_placed)_[0-9]+(-[0-9]+)?_({'|'.join(SIZE_UNITS)})")
+_OF_SIZE = re.compile(rf"(wait_mean|never_placed)_((?:[0-9]{{1,18}}-)?([0-9]{{1,18}}))_(?:{'|'.join(SIZE_UNITS)})")
 
 DEFINITIONS = {
     "job": "A tree of groups, a PodGroup by itself, or a pod without one.",
@@ -106,6 +106,12 @@ DEFINITIONS = {
 
 def is_metric(name: str) -> bool:
     return name in METRICS or _OF_SIZE.fullmatch(name) is not None
+
+
+def with_real_size(name: str) -> str:
+    """``name``, but with the class that holds its upper size: ``wait_mean_8_gpus`` gives ``wait_mean_5-8_gpus``."""
+    of_size = _OF_SIZE.fullmatch(name)
+    return name.replace(of_size[2], _size_label(_size_class(int(of_size[3])))) if of_size else name
 
 
 def metric_named(name: str) -> Metric:
@@ -252,14 +258,22 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
     classes: dict[int, list[float | None]] = {}
     for job in whole_job_rows(jobs):
         size = int(-(-(job[unit] or 0) // 1))
-        classes.setdefault(1 << (size - 1).bit_length() if size else 0, []).append(job["wait"])
+        classes.setdefault(_size_class(size), []).append(job["wait"])
     rows = []
     for most, every in sorted(classes.items()):
         waits = [wait for wait in every if wait is not None]
         counts = {"jobs": len(every), "never_placed": len(every) - len(waits)}
-        label = f"{most // 2 + 1}-{most}" if most > 2 else str(most)
-        rows.append({"unit": unit, "size": label, "up_to": most, **counts, "wait_mean": _mean(waits)})
+        rows.append({"unit": unit, "size": _size_label(most), "up_to": most, **counts, "wait_mean": _mean(waits)})
     return rows
+
+
+def _size_class(size: int) -> int:
+    """The largest size in the same class, which is 0 or a power of two."""
+    return 1 << (size - 1).bit_length() if size else 0
+
+
+def _size_label(most: int) -> str:
+    return f"{most // 2 + 1}-{most}" if most > 2 else str(most)
 
 
 def size_columns(sizes: Iterable[Row]) -> dict[str, float | None]:

@@ -248,6 +248,8 @@ def test_a_job_that_fails_or_never_restarts_misses_a_goal_on_time(options, met):
     [
         ("--require queued_p95<=2h", "did you mean queued_p9"),
         ("--require zzz<=2h", "one of jobs, never_placed"),
+        ("--require wait_mean_8_gpus<=1h", "did you mean wait_mean_5-8_gpus?"),
+        ("--require never_placed_1-4_pods<=0", "did you mean never_placed_3-4_pods?"),
         ("--require queued_p90", "in quotes"),
         ("--require queued_p90<2h", "METRIC<=VALUE"),
         ("--require queued_p90<=soon", "a duration such as"),
