@@ -24,7 +24,7 @@ class Measured(NamedTuple):
 
     @property
     def unserved(self) -> int:
-        """The jobs whose times look better than they are, because their wait or their work has no end."""
+        """The jobs whose times cannot be trusted, because their wait or their work has no end."""
         return int(self.metrics["never_placed"]) + self.stopped
 
 

@@ -66,7 +66,7 @@ def _effects(outcome: Outcome) -> Iterator[str]:
 
 
 def _unserved(outcome: Outcome) -> Iterator[str]:
-    """Such jobs make a run look better: they lighten its load, and their time in line is cut off."""
+    """Such jobs skew a run either way: they lighten its load, but one that waits is in line until the replay ends."""
     wholes = [run.whole for run in outcome.runs]
     kinds = {
         "never started": [whole.metrics["never_placed"] for whole in wholes],
@@ -77,7 +77,7 @@ def _unserved(outcome: Outcome) -> Iterator[str]:
             yield f"Jobs that {what}: {counts[0]:,} in each run."
         elif any(counts):
             each = [f"{count:,} under {label}" for count, label in zip(counts, outcome.labels, strict=True) if count]
-            yield f"Jobs that {what} make a run look better: {_joined(each)}."
+            yield f"Jobs that {what} skew the times, for better or worse: {_joined(each)}."
     in_resamples = {outcome.unserved(index) for index in range(len(wholes))}
     if len(in_resamples) > 1 and len({whole.unserved for whole in wholes}) == 1:
         yield "In the resamples, the runs differ in how many jobs never started or failed."

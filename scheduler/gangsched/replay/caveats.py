@@ -24,7 +24,7 @@ def caveats(
     yield from _doubtful_splits(records, table)
     yield from _pods_that_never_ran(records, table)
     if evicted:
-        yield "a wait ends at the job's first start and leaves out the time after an eviction; read completion too"
+        yield "a wait ends at the job's first start and leaves out the time after an eviction; time in line counts it"
     # The other limits matter only if some job had to wait.
     if waited := [job for job in records.jobs if job.placed is not None and job.placed > job.created]:
         yield from _fixed_splits(waited, table)

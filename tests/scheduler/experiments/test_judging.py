@@ -112,7 +112,7 @@ def test_a_run_does_not_win_by_leaving_jobs_out():
     found = finding(outcome(slow, fast), None)
     assert (found["winner"], found["sentences"][-1]) == (
         None,
-        "Jobs that never started make a run look better: 2 under b.",
+        "Jobs that never started skew the times, for better or worse: 2 under b.",
     )
 
 
