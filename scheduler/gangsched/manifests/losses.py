@@ -18,7 +18,7 @@ _EVENTS, _PODS, _NODES, _FAILURES = "loss events", "stopped pods", "closed nodes
 _EVENTS_OF = {
     "Pod": {
         *("Scheduled", "Killing", "Preempted", "Evict", "Evicted", "Preempting", "DeadlineExceeded"),
-        *("ScaleDown", "Disrupted", "TaintManagerEviction", "EvictedByVPA"),
+        *("ScaleDown", "Disrupted", "TaintManagerEviction", "EvictedByVPA", "Stopped"),
     },
     "Node": {"NodeNotSchedulable", "NodeNotReady", "RemovingNode", "DeletingNode"},
 }
@@ -71,7 +71,9 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
         if _PODS in tables:
             tables[_PODS].pop(f"Pod/{meta.get('namespace') or 'default'}/{meta.get('name')}", None)
         return
-    conditions = (each for each in items_at(status, "conditions") if each.get("status") == "True")
+    conditions = {
+        text_at(each, "type"): each for each in items_at(status, "conditions") if each.get("status") == "True"
+    }
     specs = (*items_at(pod, "spec", "initContainers"), *items_at(pod, "spec", "containers"))
     limits = {text_at(each, "name"): text_at(each, "resources", "limits", "memory") for each in specs}
     owner = next((each for each in items_at(meta, "ownerReferences") if each.get("controller")), None)
@@ -80,7 +82,8 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
         **{name: status.get(name) for name in ("phase", "reason", "message")},
         "owner": owner and [text_at(owner, "kind"), text_at(owner, "name")],
         "node": text_at(pod, "spec", "nodeName"),
-        "disruption": next((each for each in conditions if each.get("type") == "DisruptionTarget"), None),
+        "disruption": conditions.get("DisruptionTarget"),
+        "termination": conditions.get("TerminationTarget"),
         "containers": [
             {"name": each.get("name"), "limit": limits.get(text_at(each, "name")), **ending_of_container(each)}
             for each in containers

@@ -94,7 +94,7 @@ _FOR_RESOURCES = (
 """``raise_quota`` is here as the first step of a pair: a quota may hold some pods while the others lack room."""
 _FOR_RULES = (create_claims, add_volumes, uncordon, relax_node_rules, relax_pod_rules, allow_node_group)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
-_FOR_KUEUE = (clear_stop_policy, reactivate, raise_borrowing_limit, raise_nominal_quota)
+_FOR_KUEUE = (clear_stop_policy, reactivate, relax_node_rules, raise_borrowing_limit, raise_nominal_quota)
 
 TABLE: Mapping[str, Row] = {
     "kueue": Row(

@@ -79,6 +79,7 @@ STOPPED = event("Killing", "Stopping container main", source={"component": "kube
 MARKED = event("TaintManagerEviction", f"Marking for deletion Pod default/{LOST}", uid="")
 UNREACHABLE = dumped(node("m", taints=[{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]))
 LOW = "The node was low on resource: memory."
+FULL = 'Usage of EmptyDir volume "scratch" exceeds the limit "2Gi".'
 
 CAUSES = {
     "preemption": ([PREEMPTED], "preemption", "on n for job/default/urgent"),
@@ -97,6 +98,8 @@ CAUSES = {
     "karpenter": ([event("Evicted", "Evicted pod: Underutilized", "10:50:02")], "autoscaler", "Karpenter"),
     "kubelet": ([member(phase="Failed", reason="Evicted", message=LOW)], "kubelet", LOW),
     "kubelet's event": ([event("Evicted", LOW)], "kubelet", LOW),
+    "full emptyDir": ([member(phase="Failed", reason="Evicted", message=FULL)], "kubelet", FULL),
+    "orphan on GKE": ([disrupted("DeletionByGCPControllerManager")], "lost-node", "n was lost"),
     "refusal": ([member(phase="Failed", reason="OutOfcpu")], "kubelet", "refused"),
     "eviction": ([disrupted("EvictionByEvictionAPI")], "eviction", "Eviction API"),
     "drain": ([cordoned(), PLACED], "drain", "probably"),
@@ -147,8 +150,15 @@ def test_prevention_is_offered_only_where_its_rule_holds():
     assert [
         word in text for word, text in zip(("9 or more", "Ignore", "backoffLimit of 2"), preempted, strict=True)
     ] == [True] * 3
-    killed = cluster(failed(), *CAUSES["oom"][0]).why("train").happened.prevention
-    assert killed == ("A backoffLimit of 2 would have been enough.",)
+
+
+@pytest.mark.parametrize(
+    ("case", "advice"),
+    [("oom", ["memory request"]), ("full emptyDir", ["that limit"]), ("exit", []), ("pod's deadline", [])],
+)
+def test_more_retries_are_no_cure_for_a_pods_own_fault(case, advice):
+    prevention = cluster(failed(), *CAUSES[case][0]).why("train").happened.prevention
+    assert all(words in text for words, text in zip(advice, prevention, strict=True))
 
 
 def test_a_policy_for_disruptions_does_not_match_an_oom_kill():
@@ -198,9 +208,44 @@ def test_a_container_that_restarts_in_place():
     assert (happened.cause, happened.rule, "4 times" in happened.losses[0].text) == ("oom-kill", "", True)
 
 
+def test_the_summary_of_a_pod_that_does_not_start_names_its_fault():
+    statuses = [{"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}}]
+    answer = cluster(dumped(train(), active=1), member(phase="Pending", containerStatuses=statuses)).why("train")
+    assert (answer.cause, "ErrImagePull" in answer.summary) == ("not-started", True)
+
+
 def test_a_deadline_outranks_an_earlier_loss():
     happened = cluster(failed("DeadlineExceeded"), PREEMPTED).why("train").happened
     assert (happened.cause, happened.rule, happened.prevention) == ("deadline", "DeadlineExceeded", ())
+
+
+@pytest.mark.parametrize("route", [list, as_snapshot])
+@pytest.mark.parametrize("placed", [[], [PLACED]])
+def test_a_deadline_names_a_pod_that_never_got_a_node(placed, route):
+    refused = event("FailedScheduling", "0/1 nodes are available: 1 Insufficient cpu.", "09:59:00")
+    deleted = event("SuccessfulDelete", f"Deleted pod: {LOST}", name="train", kind="Job")
+    answer = cluster(*route([failed("DeadlineExceeded"), refused, deleted, *placed])).why("train")
+    [loss] = answer.happened.losses
+    assert ("waited for a node" in answer.summary, "Insufficient cpu" in loss.text) == (not placed, not placed)
+
+
+@pytest.mark.parametrize(("retries", "rule"), [(2, "maxRetry"), (1, "")])
+def test_spent_retries_are_named_without_a_cause(retries, rule):
+    manifest = dumped(vcjob("v", maxRetry=2), state={"phase": "Failed"}, retryCount=retries)
+    happened = cluster(manifest).why("vcjob/v").happened
+    assert (happened.cause, happened.rule) == (None, rule)
+
+
+@pytest.mark.parametrize("route", [list, as_snapshot])
+@pytest.mark.parametrize("is_gone", [False, True])
+def test_a_pod_tells_of_its_eviction_by_kueue_without_its_workload(is_gone, route):
+    message = "Preempted to accommodate a workload (UID: 7, JobUID: 8) due to a reason"
+    stopping = pod("solo", 0, meta={"deletionTimestamp": at("10:50:30")}, nodeName="n", priority=0)
+    marked = [condition("TerminationTarget", "WorkloadEvictedDueToPreempted", message)]
+    record = event("Stopped", message, name="solo") if is_gone else dumped(stopping, phase="Running", conditions=marked)
+    happened = cluster(*route([record])).why("pod/solo").happened
+    assert (happened.cause, "deletes the pod" in happened.reaction) == ("kueue", True)
+    assert happened.losses[0].text.startswith("Kueue preempted pod/solo")
 
 
 def test_a_volcano_job_without_pods_is_found_by_their_names():

@@ -94,6 +94,26 @@ def test_an_admission_check_is_quoted_before_routine_conditions():
     assert "stockout" in answer.reported[0]
 
 
+@pytest.mark.parametrize(("requeued", "is_named"), [("False", True), ("True", False)])
+def test_the_check_that_has_evicted_it_is_named_until_it_is_requeued(requeued, is_named):
+    states = condition("QuotaReserved", "False", "waits"), condition("Requeued", requeued, reason="AdmissionCheck")
+    answer = dump(*held(*states, admissionChecks=[{"name": "prefetch", "state": "Pending"}])).why("j")
+    assert ("admission check prefetch is Pending" in answer.summary) == is_named
+
+
+@pytest.mark.parametrize("is_dump", [False, True])
+@pytest.mark.parametrize(("key", "expected"), [("spot", [["add-toleration"]]), ("maintenance", [])])
+def test_a_taint_of_a_flavor_is_tolerated_unless_it_protects_the_nodes(key, expected, is_dump):
+    tainted = flavor()
+    tainted["spec"]["nodeTaints"] = [{"key": key, "effect": "NoSchedule"}]
+    engine = loaded(node(), tainted, *queue("x", 8), *(held() if is_dump else [job("j", "x")]))
+    answer = engine.why("j")
+    assert kinds(answer) == expected
+    for remedy in answer.remedies:
+        remedy.apply(engine)
+        assert after(engine) == {"j": 1}
+
+
 def test_without_the_queues_the_workload_gives_the_cause():
     answer = loaded(node(), *held(condition("QuotaReserved", "False", "insufficient unused quota"))).why("j")
     assert answer.summary == "Kueue keeps it suspended: insufficient unused quota."

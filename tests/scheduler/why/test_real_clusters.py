@@ -223,6 +223,8 @@ def test_the_autoscalers_event_is_quoted_beside_the_schedulers():
 
 def test_a_resource_that_no_node_has_gets_a_hint():
     assert "check the device plugin" in loaded(node("n", 0), pod("p")).why("p").details[0]
+    unlisted = json.loads(json.dumps(pod("p")).replace(GPU, "example.com/fpga"))
+    assert "check its device plugin" in loaded(node("n"), unlisted).why("p").details[0]
     misspelt = json.loads(json.dumps(pod("p")).replace(GPU, f"{GPU}s"))
     assert loaded(node("n"), misspelt).why("p").details == (f"The nodes offer {GPU}.",)
 

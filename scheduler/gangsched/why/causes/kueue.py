@@ -14,7 +14,9 @@ from gangsched.why.evidence.kueue import Queued, gates_of_kueue
 from gangsched.why.state.attempt import Attempt
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal, name_of_key
+from gangsched.why.state.nodes import Exclusion
 from gangsched.why.wording import listed
+from gangsched_framework.objects import Taint
 from gangsched_framework.pod_spec import Toleration
 
 
@@ -31,7 +33,13 @@ def held_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
     if queued.unplaced and not queued.is_admitted:
         return without_place(cluster, goal, queued)
     finding = _suspended(goal, queued, obstacle) if obstacle and queued.local else _gated(queued, listed(gates))
+    if queued.wait is not None and queued.wait.is_final and goal.pending:
+        finding = evolve(finding, exclusions=[*map(_exclusion, queued.flavor_taints(goal.pending[0]))])
     return _with_lasting_cause(cluster, goal, queued, finding)
+
+
+def _exclusion(taints: tuple[Taint, ...]) -> Exclusion:
+    return Exclusion("taint", f"the flavor's taint {listed(each.key for each in taints)}", taints)
 
 
 def _suspended(goal: Goal, queued: Queued, obstacle: Obstacle) -> Finding:

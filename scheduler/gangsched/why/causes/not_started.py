@@ -9,7 +9,7 @@ from gangsched.manifests.facts import keys_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.server import is_from_server
 from gangsched.why.evidence.observed import is_starting
-from gangsched.why.evidence.reports import shows_fault
+from gangsched.why.evidence.reports import fault_of
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.wording import counted, listed
 from gangsched_framework.durations import SECOND
@@ -24,7 +24,7 @@ def stuck_pods(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
     """The pods that a real cluster has bound, but that fail to start or take too long."""
     bound = (pod for pod in pods if pod.node_name and not pod.deleting)
     starting = (pod for pod in bound if is_starting(pod) or given.facts.signs(keys_of(pod)[0]))
-    return [pod for pod in starting if shows_fault(given, pod) or _is_long_ago(given, _bound_at(pod))]
+    return [pod for pod in starting if fault_of(given, pod) or _is_long_ago(given, _bound_at(pod))]
 
 
 def _bound_at(pod: Pod) -> int:
@@ -42,8 +42,10 @@ def stuck_in_kubelet(given: Cluster, pods: Sequence[Pod]) -> Finding | None:
     if not stuck:
         return None
     nodes = listed(sorted({pod.node_name for pod in stuck}))
+    what = f"the kubelet has not started {counted(len(stuck), 'pod')} on {nodes}"
+    reason = next(filter(None, (fault_of(given, pod) for pod in stuck)), "")
     summary = (
-        f"the scheduler has done its part, but the kubelet has not started {counted(len(stuck), 'pod')} on {nodes}."
+        f"{what}, and the cluster reports {reason}." if reason else f"the scheduler has done its part, but {what}."
     )
     return Finding("not-started", summary)
 

@@ -39,6 +39,8 @@ def request_hints(cluster: Cluster, pod: Pod) -> Iterator[str]:
                 yield f"The allocatable {name} is 0 on {listed(silent)}; check the device plugin there."
             elif near := get_close_matches(name, offered, n=1, cutoff=0.8):
                 yield f"The nodes offer {near[0]}."
+            else:
+                yield f"If a node has such a device, check its device plugin, which must advertise {name}."
     if defaults := _defaulted(cluster, pod):
         yield defaults
     for name in requests_of(pod.spec):

@@ -17,7 +17,8 @@ from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
 from gangsched.why.wording import counted
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Pod, Taint
+from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
@@ -94,11 +95,17 @@ class Queued:
         return explaining, routine
 
     def _open_checks(self) -> list[str]:
-        """A clause on each admission check that has not passed. They begin only once the Workload has its quota."""
+        """A clause on each admission check that has not passed. They begin only once the Workload has its quota.
+
+        Kueue resets them to Pending when one evicts the Workload, so they also count until it is requeued.
+        """
+        have_begun = (
+            self.has_quota or text_at(_condition(self.workload, "Requeued", "False"), "reason") == "AdmissionCheck"
+        )
         clauses = []
         for each in items_at(self.workload, "status", "admissionChecks"):
             state, message = text_at(each, "state"), text_at(each, "message")
-            if state != "Ready" and (self.has_quota or state != "Pending"):
+            if state != "Ready" and (have_begun or state != "Pending"):
                 clauses.append(f"admission check {text_at(each, 'name')} is {state}{f': {message}' if message else ''}")
         return clauses
 
@@ -126,6 +133,17 @@ class Queued:
 
     def cluster_queue(self) -> Queue | None:
         return self._kueue.queues.route(self.simulated)[0] if self._kueue and self.simulated else None
+
+    def flavor_taints(self, pod: Pod) -> list[tuple[Taint, ...]]:
+        """For each flavor of its ClusterQueue that the pod may not use for its taints, those that it lacks."""
+        if self._kueue is None or (queue := self.cluster_queue()) is None:
+            return []
+        names = dict.fromkeys(name for group in queue.group_of.values() for name in group.flavors)
+        found = []
+        for flavor in filter(None, map(self._kueue.catalog.flavors.get, names)):
+            tolerations = (*pod.spec.tolerations, *flavor.tolerations)
+            found.append(tuple(each for each in flavor.taints if untolerated_hard_taint((each,), tolerations)))
+        return list(filter(None, found))
 
     def _lacks_queue(self) -> bool:
         """Whether a dump has left out the LocalQueues of the job's namespace, so that its queue is unknown."""
@@ -175,7 +193,7 @@ class Queued:
             return f"{self.wait.text} ({counted(timeouts, 'timeout')} so far)" if timeouts else self.wait.text
         message = text_at(_condition(self.workload, "QuotaReserved", "False"), "message")
         if message != _BLOCKED:
-            return message
+            return "; ".join(filter(None, (message.rstrip("."), *self._open_checks())))
         from gangsched.why.evidence.kueue_quota import blocked_text  # most inputs have no Kueue
 
         return blocked_text(_not_ready(self._cluster))

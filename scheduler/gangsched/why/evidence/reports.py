@@ -58,10 +58,11 @@ def _rank(text: str) -> tuple[bool, bool]:
     return reason in _FOLLOW_FROM_WAITING, reason in _ROUTINE
 
 
-def shows_fault(given: Cluster, pod: Pod) -> bool:
-    """Whether the pod has an event or a waiting reason that a normal start does not produce."""
+def fault_of(given: Cluster, pod: Pod) -> str:
+    """The pod's first waiting reason, or the reason of an event, that a normal start does not produce; or ''."""
     key = keys_of(pod)[0]
-    return any(not _rank(text)[0] for text in (*given.facts.signs(key), *given.facts.warnings(key, pod.uid)))
+    texts = (*given.facts.signs(key), *given.facts.warnings(key, pod.uid))
+    return next((text.partition(":")[0] or "Warning" for text in texts if not _rank(text)[0]), "")
 
 
 def _gathered(

@@ -11,9 +11,9 @@ from attrs import evolve
 from gangsched.manifests.facts import dig, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.server import Failure, failure_of
-from gangsched.why.happened.kueue import SUSPENDS, KueueEvictions
+from gangsched.why.happened.kueue import DELETES, SUSPENDS, KueueEvictions
 from gangsched.why.happened.removers import Removal, removal_of, sentence, suspected
-from gangsched.why.happened.rules import Lost, Ruling, ruling_on
+from gangsched.why.happened.rules import Lost, Ruling, ruling_on, spent_retries
 from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Traces
 from gangsched.why.model import Happened
@@ -71,7 +71,9 @@ class Dumped:
         failure = self._failure(key, manifest)
         ended = parsed(failure.time) if failure else None
         lost = self._losses_of(key, manifest, pods, failure)
-        of_job = [*filter(None, (self._kueue.of([key]), _deadline(failure)))]
+        if eviction := self._kueue.of([key]):  # its pods repeat what the Workload says
+            lost = [each for each in lost if each.removal.cause != "kueue"]
+        of_job = [*filter(None, (eviction, self._deadline(key, failure)))]
         if not (lost or of_job or (failure and failure.word == "Failed") or _counters(manifest)):
             return None
         losses = [each.removal.as_loss(each.pod.key, each.trace.node) for each in lost]
@@ -92,10 +94,13 @@ class Dumped:
         ruling = None
         if lead is not None and removal is lead.removal and lead.trace.has_ended and not key.startswith("Pod/"):
             ruling = ruling_on(self._traces, lead, has_failed=failure is not None)
-        rule, reaction = _rule(ruling, failure, removal)
+        rule, reaction = _rule(ruling, failure, self._given.facts.manifest(key) or {})
+        if not reaction and removal is not None and removal.cause == "kueue":
+            reaction = SUSPENDS if removal in of_job and not key.startswith("Pod/") else DELETES
         if removal is None:
             return Happened(outcome=outcome, rule=rule, reaction=reaction)
-        is_harmless = self._given.kinds.of_key(key).is_service and ruling is None  # a service is made to lose pods
+        # A service is made to lose pods, but not to crash.
+        is_harmless = self._given.kinds.of_key(key).is_service and ruling is None and not removal.is_own_fault
         prevention = () if is_harmless else (removal.prevention, *(ruling.prevention if ruling else ()))
         return Happened(
             outcome=outcome,
@@ -105,6 +110,16 @@ class Dumped:
             reaction=reaction,
             prevention=tuple(filter(None, prevention)),
         )
+
+    def _deadline(self, key: str, failure: Failure | None) -> Removal | None:
+        if failure is None or not _is_deadline(failure):
+            return None
+        text, gist = "Its controller stopped it at its activeDeadlineSeconds.", "its deadline"
+        if waiting := next(self._traces.never_placed(key), None):
+            pod, refusal = waiting
+            text = sentence(f"{text} Waiting counts too, and pod/{pod} never got a node: {refusal}")
+            gist += f", while pod/{pod} still waited for a node"
+        return Removal(cause="deadline", text=text, gist=gist, time=parsed(failure.time))
 
     def _failure(self, key: str, manifest: Raw) -> Failure | None:
         if not key.startswith("Pod/"):
@@ -126,7 +141,7 @@ class Dumped:
             reactions = [of_engine(self._given, pod.creation_timestamp) for pod in pods]
             reactions += filter(None, [ended])
             counts_a_loss = failure is not None or bool(_counters(manifest))
-            is_explained = _deadline(failure) or self._kueue.of([key])
+            is_explained = _is_deadline(failure) or self._kueue.of([key])
             lost = [
                 each
                 for each in lost
@@ -166,11 +181,8 @@ def _was_noticed(lost: Lost, reactions: Sequence[int], counts_a_loss: bool) -> b
     return any(max(earliest, (placed or 0) + 1) <= each <= time + _NOTICED for each in reactions)
 
 
-def _deadline(failure: Failure | None) -> Removal | None:
-    if failure is None or not (failure.reason == "DeadlineExceeded" or "specified deadline" in failure.message):
-        return None
-    text = "Its controller stopped it, because it had run for its activeDeadlineSeconds."
-    return Removal(cause="deadline", text=text, gist="its deadline", time=parsed(failure.time))
+def _is_deadline(failure: Failure | None) -> bool:
+    return failure is not None and (failure.reason == "DeadlineExceeded" or "specified deadline" in failure.message)
 
 
 def _leading(lost: Sequence[Lost]) -> Lost | None:
@@ -195,10 +207,11 @@ def _rank(removal: Removal) -> tuple[bool, int]:
     return removal.cause == "deadline", removal.time or 0
 
 
-def _rule(ruling: Ruling | None, failure: Failure | None, removal: Removal | None) -> tuple[str, str]:
+def _rule(ruling: Ruling | None, failure: Failure | None, manifest: Raw) -> tuple[str, str]:
     """The name of the rule that has acted, and a sentence on it. Failing the kind's rule, the status tells."""
     if ruling is not None:
         return ruling.reaction.rule, ruling.reaction.text
     if failure is not None and (failure.reason or failure.message):
         return failure.reason, sentence(failure.message or failure.reason)
-    return ("", SUSPENDS) if removal is not None and removal.cause == "kueue" else ("", "")
+    has_failed = failure is not None and failure.word == "Failed"
+    return (spent_retries(manifest) if has_failed else None) or ("", "")

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from functools import cached_property
 
 from gangsched.manifests.facts import items_at, text_at
-from gangsched.why.happened.removers import Removal, sentence
+from gangsched.why.happened.removers import Removal, eviction_by_kueue, is_kueues_preemption
 from gangsched.why.happened.times import parsed
 from gangsched.why.happened.traces import Traces
-from gangsched.why.state.jobs import name_of_key
 
 SUSPENDS = "Kueue stops all its pods. That uses none of the job's retries."
-_PREEMPTED = re.compile(r"Preempted to accommodate a workload \(UID: ([^,)]*)[^)]*\)(?: due to ([^;]*))?")
+DELETES = "Kueue deletes the pod, since it cannot suspend one."
 _PREVIOUSLY = "Previously: "
 """Kueue puts it before the message of the Evicted condition when it reserves quota again."""
 
@@ -34,21 +31,8 @@ class KueueEvictions:
                 if each.get("type") == "Evicted" and message.startswith(_PREVIOUSLY):
                     message = message.removeprefix(_PREVIOUSLY)
                     return self._removal(message, stops.get(message, ""))
-        latest = max(filter(_PREEMPTED.match, stops), key=stops.__getitem__, default=None)
+        latest = max(filter(is_kueues_preemption, stops), key=stops.__getitem__, default=None)
         return None if latest is None else self._removal(latest, stops[latest])
 
     def _removal(self, message: str, time: str) -> Removal:
-        by, text = "", sentence(f"Kueue evicted it: {message}")
-        if preempted := _PREEMPTED.match(message):
-            by = self._jobs.get(preempted[1], "")
-            motive = f", due to {preempted[2]}" if preempted[2] else ""
-            text = f"Kueue preempted it for {by or f'a Workload that the input lacks (UID {preempted[1]})'}{motive}."
-        return Removal(cause="kueue", text=text, gist="an eviction by Kueue", time=parsed(time), by=by)
-
-    @cached_property
-    def _jobs(self) -> dict[str, str]:
-        """The name of each Workload's job, by the Workload's uid."""
-        return {
-            text_at(self._facts.manifest(key), "metadata", "uid"): str(name_of_key(key.removeprefix("Workload/")))
-            for key in self._facts.keys("Workload")
-        }
+        return eviction_by_kueue(self._traces, message, parsed(time))

@@ -18,17 +18,25 @@ from gangsched.why.wording import counted
 from gangsched_framework.durations import SECOND
 
 _PREEMPTOR = re.compile(r"Preempted by (?:(?:pod|podgroup|compositepodgroup) )?(?!a pod)(\S+) on node")
+_PREEMPTED_IN_KUEUE = re.compile(r"Preempted to accommodate a workload \(UID: ([^,)]*)[^)]*\)(?: due to ([^;]*))?")
+_OVER_LIMIT = re.compile(r"exceed(?:s|ed) .*limit")
+"""The kubelet's words for a pod that has written more than its emptyDir or its ephemeral storage may hold."""
+_ORPHANED = ("DeletionByPodGC", "DeletionByGCPControllerManager")
 _NODE_IS_LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable", "node.kubernetes.io/out-of-service")
 _BY_KUBELET = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown")
 _REFUSED_BY_KUBELET = ("OutOf", "UnexpectedAdmissionError", "NodeAffinity", "TopologyAffinityError")
 _LONGEST_DRAIN = 3600 * SECOND
 _KEEPS_NODE = "{} keeps an underused node if a pod on it has the annotation {}."
+_MORE_MEMORY = "Raise that container's memory {}, or make it use less. The input does not show how much it needs."
 _BUDGET = "A PodDisruptionBudget that allows no disruption makes a drain wait for its pods."
 
 
 @frozen(kw_only=True)
 class Removal:
-    """How a pod was stopped. ``text`` is a sentence, and ``gist`` completes "It failed after"."""
+    """How a pod was stopped. ``text`` is a sentence, and ``gist`` completes "It failed after".
+
+    ``is_own_fault`` is true if the pod's program or limits have ended it, so that a new pod may end in the same way.
+    """
 
     cause: LossCause
     text: str
@@ -37,6 +45,7 @@ class Removal:
     by: str = ""
     is_certain: bool = True
     is_disrupted: bool = True
+    is_own_fault: bool = False
     exit_code: int | None = SIGTERM_EXIT
     prevention: str = ""
 
@@ -109,6 +118,32 @@ def _by_preemption(traces: Traces, trace: Trace) -> Removal | None:
     )
 
 
+def is_kueues_preemption(message: str) -> bool:
+    return message.startswith("Preempted to accommodate")
+
+
+def eviction_by_kueue(traces: Traces, message: str, time: int | None, victim: str = "it") -> Removal:
+    """``message`` is that of the Workload's Evicted condition, which Kueue repeats on the job and on a pod."""
+    by, text = "", sentence(f"Kueue evicted {victim}: {message}")
+    if preempted := _PREEMPTED_IN_KUEUE.match(message):
+        by = traces.job_of_workload.get(preempted[1], "")
+        motive = f", due to {preempted[2]}" if preempted[2] else ""
+        text = f"Kueue preempted {victim} for {by or f'a Workload that the input lacks (UID {preempted[1]})'}{motive}."
+    return Removal(cause="kueue", text=text, gist="an eviction by Kueue", time=time, by=by, is_disrupted=False)
+
+
+def _by_kueue(traces: Traces, trace: Trace) -> Removal | None:
+    """Kueue deletes a pod that it manages directly. The Workload goes with the pod, so only the pod's records tell."""
+    condition, event = trace.record.get("termination"), trace.events.get("Stopped")
+    if text_at(condition, "reason").startswith("WorkloadEvicted"):
+        message, time = text_at(condition, "message"), text_at(condition, "lastTransitionTime")
+    elif event is not None and is_kueues_preemption(event.message):
+        message, time = event.message, event.time
+    else:
+        return None
+    return eviction_by_kueue(traces, message, parsed(time), where(trace))
+
+
 # --- autoscalers ------------------------------------------------------------------------------------------------------
 
 
@@ -150,7 +185,8 @@ def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
     time, is_disrupted = _time(trace, reason), bool(_disruption(trace, "reason"))
     if reason == "DeadlineExceeded":
         text = f"The kubelet stopped {where(trace)} at the pod's activeDeadlineSeconds."
-        return Removal(cause="deadline", text=text, gist="the deadline of a pod", time=time, is_disrupted=False)
+        gist = "the deadline of a pod"
+        return Removal(cause="deadline", text=text, gist=gist, time=time, is_disrupted=False, is_own_fault=True)
     if reason.startswith(_REFUSED_BY_KUBELET):
         verb, gist = "refused", f"a refusal by the kubelet ({reason})"
     elif reason in _BY_KUBELET or _disruption(trace, "reason") == "TerminationByKubelet":
@@ -160,7 +196,17 @@ def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
     else:
         return None
     text = sentence(f"The kubelet {verb} {where(trace)}: {message or reason}")
-    return Removal(cause="kubelet", text=text, gist=gist, time=time, by="kubelet", is_disrupted=is_disrupted)
+    is_over_limit = reason == "Evicted" and _OVER_LIMIT.search(message) is not None
+    return Removal(
+        cause="kubelet",
+        text=text,
+        gist=gist,
+        time=time,
+        by="kubelet",
+        is_disrupted=is_disrupted,
+        is_own_fault=is_over_limit,
+        prevention="Raise that limit in the pod's spec, or make it write less." if is_over_limit else "",
+    )
 
 
 def _by_taint(traces: Traces, trace: Trace) -> Removal | None:
@@ -187,7 +233,7 @@ def _lost_node(trace: Trace, text: str, time: int | None, *, is_certain: bool = 
 
 def _by_condition(traces: Traces, trace: Trace) -> Removal | None:
     reason, time = _disruption(trace, "reason"), _time(trace)
-    if reason == "DeletionByPodGC" or text_at(trace.record, "reason") == "NodeLost":
+    if reason in _ORPHANED or text_at(trace.record, "reason") == "NodeLost":
         return _lost_node(trace, f"Node {trace.node} was lost or deleted, and pod/{trace.name} with it.", time)
     if reason == "EvictionByEvictionAPI" and (trace.node in traces.given.losses.cordons or cordon_time(traces, trace)):
         text = f"Node {trace.node} was drained: it was cordoned, and the Eviction API evicted pod/{trace.name}."
@@ -261,12 +307,15 @@ def _by_own_container(_: Traces, trace: Trace) -> Removal | None:
         gist="an OOM kill" if is_oom else f"an exit with code {text_at(end, 'exitCode')}",
         time=parsed(dig(end, "finishedAt")),
         is_disrupted=False,
+        is_own_fault=True,
+        prevention=_MORE_MEMORY.format("limit" if limit else "request") if is_oom else "",
     )
 
 
 READERS: tuple[Callable[[Traces, Trace], Removal | None], ...] = (
     _by_volcano,  # it sets the same condition as kube-scheduler
     _by_preemption,
+    _by_kueue,
     _by_autoscaler,  # it uses the Eviction API
     _by_kubelet,
     _by_taint,

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from attrs import evolve
 
 from gangsched.host.reactions import has_rule
+from gangsched.manifests.facts import dig
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.why.happened.removers import Removal
@@ -63,11 +64,24 @@ def ruling_on(traces: Traces, lost: Lost, *, has_failed: bool) -> Ruling | None:
         return None
     if not has_failed:
         return Ruling(reaction)
+    if lost.removal.is_own_fault:  # more retries would only repeat it
+        return Ruling(reaction)
     # With the counters as they are, a limit that passes is enough for certain, though one less might be too.
     for name, value, edited in _with_higher_limit(manifest, reaction.rule):
         if not kind.on_lost_pod(evolve(loss, manifest=edited)).fails:
-            return Ruling(reaction, (reaction.prevention, f"A {name} of {value} would have been enough."))
+            return Ruling(reaction, (reaction.prevention, f"A {name} of {value} would have allowed another try."))
     return Ruling(reaction, (reaction.prevention,))
+
+
+def spent_retries(manifest: Raw) -> tuple[str, str] | None:
+    """The rule that has failed a Volcano Job, and a sentence on it. Its status names none, but its counter tells."""
+    used, most = dig(manifest, "status", "retryCount"), dig(manifest, "spec", "maxRetry")
+    if isinstance(used, int) and isinstance(most, int) and 0 < most <= used:
+        return (
+            "maxRetry",
+            f"Each restart by its policies counts, also after an eviction. It reached its maxRetry of {most}.",
+        )
+    return None
 
 
 def _with_higher_limit(manifest: Raw, rule: str) -> Iterator[tuple[str, int, Raw]]:

@@ -18,6 +18,7 @@ from gangsched.manifests.uncreated import expand_apart
 from gangsched.manifests.workloads.keys import kind_name, real_kind
 from gangsched.why.happened.times import of_engine, parsed
 from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import name_of_key
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 
@@ -138,6 +139,14 @@ class Traces:
         event = self._acts.get((trace.key, True))
         return event is not None and (parsed(event.time) or 0) >= (trace.time_of("Scheduled") or 0)
 
+    def never_placed(self, workload: str) -> Iterator[tuple[str, str]]:
+        """The name of each pod that the workload has deleted before it got a node, and the scheduler's last refusal."""
+        for (key, was_deleted), event in self._acts.items():
+            if was_deleted and event.subject == workload and not any(each.node for each in self.by_pod.get(key, ())):
+                for reason, _, message in (text.partition(": ") for text in self.given.facts.reports(key)):
+                    if reason == "FailedScheduling":
+                        yield key.rpartition("/")[2], message
+
     # --- owners -------------------------------------------------------------------------------------------------------
 
     def as_pod(self, trace: Trace) -> Pod:
@@ -226,6 +235,15 @@ class Traces:
     @cached_property
     def by_uid(self) -> dict[str, Pod]:
         return {pod.uid: pod for pod in self.given.view.pods.values()}
+
+    @cached_property
+    def job_of_workload(self) -> dict[str, str]:
+        """The name of the job of each Workload of Kueue, by the Workload's uid."""
+        facts = self.given.facts
+        return {
+            text_at(facts.manifest(key), "metadata", "uid"): str(name_of_key(key.removeprefix("Workload/")))
+            for key in facts.keys("Workload")
+        }
 
 
 def _stem(name: str) -> str:
