@@ -276,7 +276,7 @@ def test_nobody_waits_for_a_failed_job():
     answer, other = engine.why("train"), engine.why("next")
     assert (answer.state, answer.bound, LOST in answer.details[0]) == ("finished", 1, True)
     assert str(answer).startswith("job/default/train has failed")
-    assert [each.kind for each in other.remedies] == ["delete-jobs", "add-nodes", "raise-priority"]
+    assert [each.kind for each in other.remedies] == ["raise-priority", "delete-jobs", "add-nodes"]
     assert other.forecast.starts_in_seconds is None
 
 
