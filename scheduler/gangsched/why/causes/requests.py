@@ -28,28 +28,32 @@ def handled_elsewhere(cluster: Cluster, pod: Pod) -> str:
 
 
 def request_hints(cluster: Cluster, pod: Pod) -> Iterator[str]:
-    nodes = [info.node for info in cluster.nodes.infos]
     for name in requests_of(pod.spec):
         if "/" in name and not cluster.nodes.allocatable(name).any():
-            offered = sorted({each for node in nodes for each in node.written_allocatable})
-            vendor = [each for each in offered if each.startswith(name.partition("/")[0]) and each != name]
-            if parts := [each for each in vendor if "/mig-" in each and cluster.nodes.allocatable(each).any()]:
-                yield f"The nodes offer {listed(parts)}."
-            elif silent := [node.name for node in nodes if name in node.written_allocatable]:
-                yield f"The allocatable {name} is 0 on {listed(silent)}; check the device plugin there."
-            elif near := get_close_matches(name, offered, n=1, cutoff=0.8):
-                yield f"The nodes offer {near[0]}."
-            else:
-                yield f"If a node has such a device, check its device plugin, which must advertise {name}."
+            yield _missing_device(cluster, name)
     if defaults := _defaulted(cluster, pod):
         yield defaults
     for name in requests_of(pod.spec):
         own = sum(each.requests.get(name, 0) for each in pod.spec.containers)
         if larger := [each.name for each in pod.spec.init_containers if each.requests.get(name, 0) > own > 0]:
             yield f"Its init container {listed(larger)} requests more {name} than its containers, and that counts."
-    if nodes and (cpus := pod.spec.requests.requested.milli_cpu // 1000) >= 100:
+    if cluster.nodes.infos and (cpus := pod.spec.requests.requested.milli_cpu // 1000) >= 100:
         if cpus * 1000 > 2 * cluster.nodes.allocatable("cpu").max():
             yield f"Did you mean cpu: {cpus}m? Without the m, it counts whole CPUs."
+
+
+def _missing_device(cluster: Cluster, name: str) -> str:
+    """A sentence on an extended resource of which no node has any."""
+    nodes = [info.node for info in cluster.nodes.infos]
+    offered = sorted({each for node in nodes for each in node.written_allocatable})
+    vendor = [each for each in offered if each.startswith(name.partition("/")[0]) and each != name]
+    if parts := [each for each in vendor if "/mig-" in each and cluster.nodes.allocatable(each).any()]:
+        return f"The nodes offer {listed(parts)}."
+    if silent := [node.name for node in nodes if name in node.written_allocatable]:
+        return f"The allocatable {name} is 0 on {listed(silent)}; check the device plugin there."
+    if near := get_close_matches(name, offered, n=1, cutoff=0.8):
+        return f"The nodes offer {near[0]}."
+    return f"If a node has such a device, check its device plugin, which must advertise {name}." if nodes else ""
 
 
 def _defaulted(cluster: Cluster, pod: Pod) -> str:
