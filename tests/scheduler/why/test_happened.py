@@ -184,6 +184,13 @@ def test_no_cause_is_guessed(records, words):
     assert (happened.cause, words in happened.unknown) == (None, True), happened
 
 
+def test_a_job_that_restarts_in_place_has_deleted_its_evidence():
+    manifest = failed()
+    manifest["spec"]["template"]["spec"]["restartPolicy"] = "OnFailure"
+    happened = cluster(manifest, STOPPED).why("train").happened
+    assert (happened.cause, "restarts of a container count" in happened.unknown) == (None, True)
+
+
 def test_an_eviction_that_was_refused_is_no_loss():
     records = [dumped(train(), active=1), member(), *CAUSES["cluster-autoscaler"][0]]
     assert cluster(*records).why("train").happened is None
@@ -256,7 +263,9 @@ def test_a_volcano_job_without_pods_is_found_by_their_names():
     assert (happened.cause, happened.rule) == ("volcano", "maxRetry")
 
 
-@pytest.mark.parametrize(("status", "prefix", "time"), [("True", "", at("10:50:01")), ("False", "Previously: ", None)])
+@pytest.mark.parametrize(
+    ("status", "prefix", "time"), [("True", "", at("10:50:01")), ("False", "Previously: " * 2, None)]
+)
 def test_kueue_names_the_preemptor(status, prefix, time):
     def workload(name, *conditions):
         meta, spec = owned_by("batch/v1", "Job", name), {"queueName": "q", "podSets": []}

@@ -28,6 +28,10 @@ _NOTICED = 600 * SECOND
 """How soon a job must have reacted to the loss of a pod, if only its node suggests the cause."""
 _LATE = 10 * SECOND
 """How long after its effect an event may be dated."""
+_RESTARTS_COUNT = (
+    "Under restartPolicy OnFailure, the restarts of a container count too, and the Job then deletes the pod with its"
+    " exit code and its log. With restartPolicy Never, failed pods stay."
+)
 _COUNTERS = ("failed", "retryCount", "restarts")
 """The fields of a status in which the controllers count lost pods and restarts."""
 
@@ -83,7 +87,7 @@ class Dumped:
             chain,
             time=written(ended),
             losses=tuple(sorted(losses, key=lambda each: each.time or "")),
-            unknown="" if chain.cause else self._why_unknown(manifest, ended),
+            unknown="" if chain.cause else self._why_unknown(manifest, failure),
         )
 
     def _chain(self, key: str, lead: Lost | None, of_job: list[Removal], failure: Failure | None) -> Happened:
@@ -149,11 +153,14 @@ class Dumped:
             ]
         return sorted(lost, key=lambda each: each.removal.time or 0)
 
-    def _why_unknown(self, manifest: Raw, ended: int | None) -> str:
-        given, counters = self._given, _counters(manifest)
+    def _why_unknown(self, manifest: Raw, failure: Failure | None) -> str:
+        given, counters, ended = self._given, _counters(manifest), parsed(failure.time) if failure else None
         head = (
             f"Its status shows {counters}, but the input does not say why" if counters else "The input names no cause"
         )
+        restarts_in_place = text_at(manifest, "spec", "template", "spec", "restartPolicy") == "OnFailure"
+        if restarts_in_place and failure is not None and failure.reason == "BackoffLimitExceeded":
+            return f"{head}. {_RESTARTS_COUNT}"
         if (age(given, ended) or 0) > _EVENT_TTL:
             return f"{head}. The events of that time have probably expired: a cluster keeps them for 1 hour by default."
         if "Event" in given.facts.unread.values():

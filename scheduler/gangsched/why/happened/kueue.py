@@ -12,7 +12,7 @@ from gangsched.why.happened.traces import Traces
 SUSPENDS = "Kueue stops all its pods. That uses none of the job's retries."
 DELETES = "Kueue deletes the pod, since it cannot suspend one."
 _PREVIOUSLY = "Previously: "
-"""Kueue puts it before the message of the Evicted condition when it reserves quota again."""
+"""Kueue puts it before the message of the Evicted condition when it reserves quota again. Some releases repeat it."""
 
 
 class KueueEvictions:
@@ -29,7 +29,7 @@ class KueueEvictions:
                 if each.get("type") == "Evicted" and each.get("status") == "True":
                     return self._removal(message or text_at(each, "reason"), text_at(each, "lastTransitionTime"))
                 if each.get("type") == "Evicted" and message.startswith(_PREVIOUSLY):
-                    message = message.removeprefix(_PREVIOUSLY)
+                    message = message.rpartition(_PREVIOUSLY)[2]
                     return self._removal(message, stops.get(message, ""))
         latest = max(filter(is_kueues_preemption, stops), key=stops.__getitem__, default=None)
         return None if latest is None else self._removal(latest, stops[latest])
