@@ -7,6 +7,7 @@ from typing import NamedTuple
 from attrs import frozen
 
 from gangsched.live.client import Manifest
+from gangsched.manifests.autoscalers import KARPENTER_GROUP, NODE_CLAIM, NODE_POOL, REQUEST, REQUEST_GROUP, STATUS_NAME
 from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, versions_of
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.kind import WorkloadKind
@@ -16,7 +17,7 @@ from gangsched.manifests.workloads.train_job import TrainJob
 _CLUSTER_WIDE = {
     *("Node", "Namespace", "PriorityClass", "RuntimeClass", "DeviceClass", "ResourceSlice", "Queue", "HyperNode"),
     *("StorageClass", "CSINode", "CSIDriver", "VolumeAttachment", "PersistentVolume"),
-    *("ClusterQueue", "ResourceFlavor", "ClusterTrainingRuntime", "DeviceTaintRule"),
+    *("ClusterQueue", "ResourceFlavor", "ClusterTrainingRuntime", "DeviceTaintRule", NODE_POOL, NODE_CLAIM),
 }
 
 
@@ -107,6 +108,9 @@ _BEFORE_WORKLOADS = (
     Resource("ClusterQueue", "clusterqueues", *_KUEUE),
     Resource("LocalQueue", "localqueues", *_KUEUE),
     _KUEUES_WORKLOADS,
+    Resource(NODE_POOL, "nodepools", KARPENTER_GROUP, ("v1", "v1beta1")),
+    Resource(NODE_CLAIM, "nodeclaims", KARPENTER_GROUP, ("v1", "v1beta1")),
+    Resource(REQUEST, "provisioningrequests", REQUEST_GROUP, ("v1", "v1beta1")),
     Resource("ClusterTrainingRuntime", "clustertrainingruntimes", *_TRAINER),
     Resource("TrainingRuntime", "trainingruntimes", *_TRAINER),
 )
@@ -119,6 +123,9 @@ def snapshot_resources(kinds: WorkloadKinds) -> tuple[Resource, ...]:
 
 
 SNAPSHOT = snapshot_resources(BUILT_IN)
+
+AUTOSCALER_STATUS = f"/api/v1/namespaces/kube-system/configmaps/{STATUS_NAME}"
+"""The one ConfigMap that a snapshot reads. Others may hold credentials, so none is ever listed."""
 
 _PLURALS = {resource.kind: resource.plural for resource in SNAPSHOT}
 

@@ -10,8 +10,10 @@ from attrs import frozen
 
 from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.profile import DEFAULT_NAME
+from gangsched.live.redact import redacted
 from gangsched.live.reflector import Reflector, UnknownVersion
-from gangsched.live.resources import Key, Resource, snapshot_resources
+from gangsched.live.resources import AUTOSCALER_STATUS, Key, Resource, snapshot_resources
+from gangsched.manifests.autoscalers import OF_CLUSTER_AUTOSCALER, STATUS_NAME, is_scaling_event
 from gangsched.manifests.losses import tells_of_loss
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.sources import Source
@@ -77,7 +79,7 @@ def snapshot(
             if resource.kind == "PodGroup":
                 items = [group for key, group in listed.items() if groups.setdefault(key, group) is group]
             elif resource.kind == "Event":
-                items = list(filter(_is_about_scheduling, items))
+                items = [*filter(_is_about_scheduling, items), *_autoscaler_status(client, items, tell)]
             elif DEFAULT_NAME not in profiles:
                 routed += sum(_route(item.get("spec"), first) for item in items)
             if items:
@@ -117,6 +119,19 @@ def _list(client: Client, resource: Resource, namespace: str, unread: list[Unrea
     return {}
 
 
+def _autoscaler_status(client: Client, events: list[Manifest], tell: Tell) -> list[Manifest]:
+    """cluster-autoscaler's ConfigMap, if the user may read it. Its lack draws a warning only if that autoscaler runs."""
+    try:
+        status = client.get(AUTOSCALER_STATUS)
+    except ApiError as error:
+        if error.code in (0, 401):
+            raise
+        if error.code != 404 and any(event.get("reason") in OF_CLUSTER_AUTOSCALER for event in events):
+            tell(as_warning(f"cannot read the ConfigMap {STATUS_NAME}, so only the autoscaler's events are used"))
+        return []
+    return [redacted(status)] if status.get("kind") == "ConfigMap" else []
+
+
 def _is_about_scheduling(event: Manifest) -> bool:
     """Whether to keep an event.
 
@@ -126,7 +141,8 @@ def _is_about_scheduling(event: Manifest) -> bool:
     if tells_of_loss(str(kind), str(event.get("reason")), str(event.get("message"))):
         return True
     if kind == "Pod":
-        return event.get("reason") in ("FailedScheduling", "Unschedulable", "NotTriggerScaleUp", "TriggeredScaleUp")
+        reason = str(event.get("reason"))
+        return reason in ("FailedScheduling", "Unschedulable") or is_scaling_event(reason, str(event.get("message")))
     return kind in ("PodGroup", "Workload") or event.get("type") == "Warning"
 
 

@@ -169,6 +169,15 @@ class Facts:
         """The newest autoscaler event of the pod, or ''."""
         return self._event("scaling", key, uid)
 
+    def timed_scaling(self, key: str, uid: str) -> tuple[int, str]:
+        """The time of that event, and the event."""
+        text = self.scaling(key, uid)
+        return json.loads(self._get("scaling", key))[0] if text else 0, text
+
+    @property
+    def has_scaling(self) -> bool:
+        return bool(self._tables.get("scaling"))
+
     def reports(self, key: str, uid: str = "") -> list[str]:
         """The object's event and condition. With ``uid``, an event of an earlier object of that name is left out."""
         return [text for text in (self._event("events", key, uid), self._get("conditions", key)) if text]

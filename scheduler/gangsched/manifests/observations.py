@@ -6,6 +6,7 @@ import re
 from contextlib import suppress
 
 from gangsched.manifests import losses
+from gangsched.manifests.autoscalers import AUTOSCALER_KINDS, is_of_autoscaler, is_scaling_event, warn_of_autoscaler
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
 from gangsched.manifests.fields import Raw
@@ -21,7 +22,6 @@ _EVENT_APIS = ("v1", "events.k8s.io/v1", "events.k8s.io/v1beta1")
 _EVENT_TIMES = (("series", "lastObservedTime"), ("lastTimestamp",), ("deprecatedLastTimestamp",), ("eventTime",))
 _CREATION_REASONS = ("FailedCreate", "FailedCreatePod")
 _EVENT_REASONS = ("FailedScheduling", *_CREATION_REASONS, "Unschedulable", "PodGroupPending")
-_SCALING_REASONS = ("TriggeredScaleUp", "NotTriggerScaleUp")
 _BAD_CONDITIONS = ("Unschedulable", "ReplicaFailure")
 _FAULT_IF_TRUE = re.compile(r"Fail|Error|Unschedulable|Stalled|Degraded")
 _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
@@ -31,7 +31,7 @@ _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
 """
 NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
-OBSERVED_KINDS = ("Event", "Workload", CRON_JOB, *_OF_KUEUE)
+OBSERVED_KINDS = ("Event", "Workload", CRON_JOB, *_OF_KUEUE, *AUTOSCALER_KINDS)
 """Kinds that ``why`` reads, although the engine has no object for them."""
 _TIMES = ("creationTimestamp", "deletionTimestamp")
 _METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences")
@@ -48,6 +48,9 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         losses.note_node(context.facts, manifest)
     elif api.startswith(KUEUE_API) and kind == "Workload":
         _keep_kueues_workload(facts, manifest)
+    elif is_of_autoscaler(api, kind, manifest):
+        facts.keep(_trimmed(manifest))
+        warn_of_autoscaler(context, kind, manifest)
     elif _is_kept(api, kind, manifest) or not context.kinds.of_manifest(manifest).is_expanded:
         facts.keep(_trimmed(manifest))
     elif (api, kind) == (CRON_JOB_API, CRON_JOB) and is_from_server(manifest):
@@ -183,8 +186,8 @@ def _event(context: Context, event: Raw) -> None:
         kind_name(text_at(subject, "apiVersion"), text_at(subject, "kind")), namespace, text_at(subject, "name")
     )
     losses.note_event(context.facts, event, key, uid, reason, message, seen)
-    if reason in (*_EVENT_REASONS, *_SCALING_REASONS):
-        facts.note_event(key, time, uid, f"{reason}: {message}", of_autoscaler=reason in _SCALING_REASONS)
+    if (of_autoscaler := is_scaling_event(reason, message)) or reason in _EVENT_REASONS:
+        facts.note_event(key, time, uid, f"{reason}: {message}", of_autoscaler=of_autoscaler)
     elif preemptor := _PREEMPTED_BY.match(message):
         facts.note_victim(preemptor[1], key.partition("/")[2])
     elif event.get("type") == "Warning":

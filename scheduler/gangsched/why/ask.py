@@ -10,6 +10,7 @@ from attrs import evolve
 from gangsched.host.names import means
 from gangsched.manifests.facts import dig, keys_of
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless
+from gangsched.why.answers.autoscaling import with_autoscaler
 from gangsched.why.answers.case import Case, Question
 from gangsched.why.answers.completion import completed
 from gangsched.why.causes.kueue import owners_of_workload
@@ -61,7 +62,7 @@ ANSWERS = (
 def answer_to(case: Case) -> Answer | None:
     answers = (step.answer(case) for step in ANSWERS if step.applies(case))
     answer = next(filter(None, answers), None)
-    return None if answer is None else aftermath.with_happened(case, completed(case, answer))
+    return None if answer is None else aftermath.with_happened(case, completed(case, with_autoscaler(case, answer)))
 
 
 def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | list[Answer]:

@@ -8,6 +8,7 @@ from functools import cached_property
 
 from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
 from gangsched.engine.inspection import Inspector
+from gangsched.manifests.autoscalers import has_autoscaler
 from gangsched.manifests.context import SkippedWorkload
 from gangsched.manifests.facts import Facts, has_server_uid, key_of, keys_of, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API
@@ -27,7 +28,10 @@ _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "P
 _VOLUME_RESOURCES = "pvc,pv,storageclasses"
 _DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
 _POOLS = "the pools are shown once they have settled; no remedy raises a maximum"
-_BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
+_AUTOSCALER = "the cluster's autoscaler may add or remove nodes; give a Pool to simulate it"
+_SPOT = "spot nodes: the cloud may have none to give, and may take them back"
+_SPOT_LABEL = re.compile(r"capacity-?type=spot|gke-(spot|preemptible)=true|scalesetpriority=spot", re.IGNORECASE)
+_BEFORE_NODES = ("gated", "quota", "no-scheduler", "provisioning", "not-started")
 """The causes that do not depend on the nodes' free resources."""
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
 _CLAIM_NOT_FOUND = re.compile(r'persistentvolumeclaim "([^"]+)" not found')
@@ -89,11 +93,20 @@ class Caveats:
             *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
             *unheeded_groups(self._engine, objects),
             *self.missing_pods,
+            *self._of_autoscaler,
             *([_POOLS] if self._engine.core.world.pools else []),
         ]
         if any(map(self._is_held, samples)):
             found = [text.removesuffix(", so its jobs are read as admitted") for text in found]
         return tuple(dict.fromkeys(found))
+
+    @cached_property
+    def _of_autoscaler(self) -> list[str]:
+        if not has_autoscaler(self._facts):
+            return []
+        labels = {label for node in self._view.nodes.values() for label in node.labels.items()}
+        has_spot = any(_SPOT_LABEL.search(f"{key}={value}") for key, value in labels)
+        return [*([] if self._engine.core.world.pools else [_AUTOSCALER]), *([_SPOT] if has_spot else [])]
 
     def beside_the_point(self, answer: Answer) -> tuple[str, ...]:
         """The answer's ``not_modelled`` rules that cannot change the answer, or that the answer already states."""
@@ -101,11 +114,12 @@ class Caveats:
         about_room = (*self.missing_pods, _DEFAULT_CONF, _not_dumped(_VOLUME_RESOURCES)) if needs_no_room else ()
         # Skipped pods cannot change this cause: the pod is too large even without them.
         only_worse = self.missing_pods if answer.cause == "pod-too-large" else ()
+        answered = (_AUTOSCALER,) if answer.autoscaler or needs_no_room else ()
         names_scheduler = "schedulerName" in " ".join(answer.details) or answer.cause == "no-scheduler"
         return tuple(
             rule
             for rule in answer.not_modelled
-            if rule in (*about_room, *only_worse) or (names_scheduler and _OF_SCHEDULER.search(rule))
+            if rule in (*about_room, *only_worse, *answered) or (names_scheduler and _OF_SCHEDULER.search(rule))
         )
 
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:

@@ -37,6 +37,7 @@ Cause = Literal[
     "invalid",
     "quota",
     "eviction-loop",
+    "provisioning",
     "not-started",
     "unknown",
 ]
@@ -55,7 +56,7 @@ LossCause = Literal[
     "deadline",
 ]
 _MOST_LOSSES = 3
-_NOT_IN_LINE = ("pod-too-large", "constraint")
+_NOT_IN_LINE = ("pod-too-large", "constraint", "provisioning")
 MAX_LINES = 22
 """The height of an answer. With the command line and the next prompt, it fills a screen of 24 lines."""
 Command = tuple[str, ...]
@@ -344,6 +345,20 @@ class Happened:
 
 
 @frozen
+class Autoscaling:
+    """What the autoscaler does for a job. ``pool`` is '' if it is unknown. ``coming`` counts the nodes on their way."""
+
+    state: Literal["coming", "at-limit", "failing", "no-pool-fits", "unseen"]
+    pool: str
+    text: str
+    coming: int = 0
+
+    def document(self) -> dict[str, Any]:
+        """For JSON and YAML."""
+        return {"state": self.state, "pool": self.pool or None, "text": self.text}
+
+
+@frozen
 class Answer:
     """A job's state after the scheduler has placed all it can, and why the job waits.
 
@@ -355,6 +370,8 @@ class Answer:
 
     ``not_modelled`` lists the rules that affect the job and were not evaluated. ``text`` omits the rules that cannot
     change the answer, and calls each generated group by its workload's name.
+
+    ``autoscaler`` is None unless the input shows what an autoscaler does for the job.
 
     ``happened`` is None unless the job has failed, restarted or lost pods. The state of a failed job is ``finished``.
     """
@@ -378,6 +395,7 @@ class Answer:
     beside_the_point: tuple[str, ...] = ()
     titles: Mapping[str, str] = field(factory=dict, eq=False, repr=False)
     happened: Happened | None = None
+    autoscaler: Autoscaling | None = None
 
     def titled(self, text: str) -> str:
         """The text with the names of generated groups replaced by the names of their workloads."""
@@ -385,14 +403,15 @@ class Answer:
 
     @property
     def brief(self) -> str:
-        return f"{self.cause}: {self.summary}" if self.cause else self.summary
+        scaling = f" (autoscaler: {self.autoscaler.state})" if self.autoscaler and self.cause != "provisioning" else ""
+        return f"{self.cause}{scaling}: {self.summary}" if self.cause else self.summary
 
     def text(self, width: int = 120) -> str:
         """The answer for people, in ``width`` columns. Details are shortened to fit one screen; caveats are not."""
         has_failed = self.state == "finished" and self.happened is not None and self.happened.outcome == "failed"
         head = f"{self.job} {'has failed' if has_failed else f'is {self.state}'} ({self.bound}/{self.pods} pods bound)"
         lines = [f"{head}: {self.cause}" if self.cause else head]
-        lines += [f"  {line}" for line in (self.summary, *self.details, self.preemption) if line]
+        lines += [f"  {line}" for line in (self.summary, self._scaling_line(), *self.details, self.preemption) if line]
         lines += [f"  The cluster says of {text}" for text in self.reported[:3]]
         if outlook := self._outlook():
             lines.append(f"  {outlook}")
@@ -406,6 +425,10 @@ class Answer:
         remedies = self._remedy_lines(width)
         diagnosis = fitted([*map(self.titled, lines)], width, max(MAX_LINES - len(remedies), 12), shortened)
         return "\n".join((*diagnosis, *remedies))
+
+    def _scaling_line(self) -> str:
+        text = self.autoscaler.text if self.autoscaler else ""
+        return "" if text in (self.summary, *self.details) else text
 
     def _outlook(self) -> str:
         """The forecast line, or ''.
@@ -448,5 +471,6 @@ class Answer:
             "reported": list(self.reported),
             "notModelled": list(self.not_modelled),
             "forecast": self.forecast.document() if self.forecast else None,
+            "autoscaler": self.autoscaler.document() if self.autoscaler else None,
             "happened": self.happened.document() if self.happened else None,
         }

@@ -179,7 +179,11 @@ def test_nothing_that_may_hold_a_credential_survives_reading():
 
 def test_the_reader_role_grants_exactly_what_is_read():
     role = next(each for each in yaml.safe_load_all((DEPLOY / "rbac.yaml").read_text()) if "rules" in each)
-    granted = {(verb, *r["apiGroups"], name) for r in role["rules"] for verb in r["verbs"] for name in r["resources"]}
+    by_name = [rule for rule in role["rules"] if "resourceNames" in rule]
+    status = {"resources": ["configmaps"], "resourceNames": ["cluster-autoscaler-status"], "verbs": ["get"]}
+    assert by_name == [{"apiGroups": [""], **status}]
+    rules = [rule for rule in role["rules"] if rule not in by_name]
+    granted = {(verb, *r["apiGroups"], name) for r in rules for verb in r["verbs"] for name in r["resources"]}
     read = {"list": SNAPSHOT, "watch": RECORDED}
     assert granted == {(verb, each.group, each.plural) for verb in read for each in read[verb]}
     assert not {"secrets", "configmaps"} & {name for *_, name in granted}

@@ -9,11 +9,13 @@ from typing import Any
 from attrs import evolve, frozen
 
 from gangsched.host.names import Name
+from gangsched.manifests.autoscalers import has_autoscaler
 from gangsched.manifests.facts import workload_key
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.manifests.server import wants_pods
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
 from gangsched.why.evidence.assumptions import assuming, assumptions, unknown_coschedulers
+from gangsched.why.evidence.autoscaler import Autoscalers
 from gangsched.why.evidence.observed import is_observed
 from gangsched.why.happened.dumped import Dumped
 from gangsched.why.model import Answer, Assumption
@@ -57,6 +59,11 @@ class Question:
     def dumped(self) -> Dumped:
         """What the input says of lost pods."""
         return Dumped(self.as_read)
+
+    @cached_property
+    def autoscalers(self) -> Autoscalers | None:
+        """None if the input shows no autoscaler of a real cluster."""
+        return Autoscalers(self.given) if has_autoscaler(self.as_read.facts) else None
 
     @cached_property
     def coschedulers(self) -> list[str]:

@@ -9,11 +9,15 @@ from attrs import frozen
 
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.owners import belongs_to_node
+from gangsched.manifests.autoscalers import has_autoscaler
+from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
+from gangsched.why.evidence.autoscaler import Autoscalers
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import listed
+from gangsched_framework.objects import EntityKey
 
 _EFFECTS = {
     "starts": "starts",
@@ -44,10 +48,12 @@ class Effect:
 
     def document(self) -> dict[str, Any]:
         counts = {"boundBefore": self.before, "bound": self.after, "pods": self.pods}
-        why = {"cause": self.answer.cause, "summary": self.answer.summary} if self.answer else {}
+        why: dict[str, Any] = {"cause": self.answer.cause, "summary": self.answer.summary} if self.answer else {}
         evicted = {"evictedPods": dict(self.evicted)} if self.evicted else {}
         failure = {"fails": True, "summary": self.failure} if self.failure else {}
         restart = {"restart": self.restart} if self.restart else {}
+        if self.answer and self.answer.autoscaler:
+            why["autoscaler"] = self.answer.autoscaler.document()
         return {"job": self.job, **counts, **why, **evicted, **failure, **restart}
 
     def row(self) -> tuple[str, ...]:
@@ -76,9 +82,10 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
     """
     old, new = Cluster(unchanged).jobs.by_name, Cluster(changed).jobs.by_name
     had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
+    autoscalers = Autoscalers(Cluster(unchanged.fork())) if has_autoscaler(Cluster(unchanged).facts) else None
     unchanged.run()
     changed.run()
-    answers = {job.name: answer for job, answer in waiting_jobs(Cluster(changed), had_pods).items()}
+    answers = _answers(changed, had_pods, autoscalers)
     victims = {**_new_victims(unchanged, changed), **drained}
     effects = []
     for name in sorted(old | new):
@@ -97,6 +104,20 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
         pods = len((new.get(name) or old[name]).pods) or (len(keys) if failure else 0)
         effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure, restart))
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
+
+
+def _answers(
+    changed: Simulator, had_pods: Container[EntityKey | None], autoscalers: Autoscalers | None
+) -> dict[str, Answer]:
+    """Why each job waits. The autoscaler's evidence holds for a job that still waits with pods that it has seen."""
+    cluster, answers = Cluster(changed), {}
+    for job, answer in waiting_jobs(cluster, had_pods).items():
+        answers[job.name] = answer
+        if autoscalers is not None and (as_read := autoscalers.given.jobs.by_name.get(job.name)):
+            goal = autoscalers.given.jobs.goal(as_read)
+            if {pod.uid for pod in cluster.jobs.pending(job.pods)} <= {pod.uid for pod in goal.pending}:
+                answers[job.name] = by_evidence(autoscalers, goal, answer)
+    return answers
 
 
 def _new_victims(unchanged: Simulator, changed: Simulator) -> dict[str, str]:

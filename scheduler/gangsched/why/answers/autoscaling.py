@@ -1,0 +1,58 @@
+"""Corrects the model's answer, which is for the nodes that exist, by what an autoscaler does for the job."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.why.answers.case import Case
+from gangsched.why.evidence.autoscaler import OF_ROOM, Autoscalers
+from gangsched.why.evidence.observed import is_observed
+from gangsched.why.model import Answer, Autoscaling, Cause, Forecast
+from gangsched.why.remedies.raise_pool import RAISE_POOL_MAXIMUM, as_higher_maximum
+from gangsched.why.state.jobs import Goal
+from gangsched.why.wording import counted
+
+
+def with_autoscaler(case: Case, answer: Answer) -> Answer:
+    autoscalers = case.question.autoscalers
+    if autoscalers is None:
+        return answer
+    if case.is_podless():
+        is_dumped = case.given.facts.has_manifest(case.workload)
+        if answer.state != "waiting" or not is_dumped:
+            return answer
+        return evolve(answer, autoscaler=autoscalers.verdict(case.goal, answer.cause, case.workload))
+    return by_evidence(autoscalers, case.goal, answer)
+
+
+def by_evidence(autoscalers: Autoscalers, goal: Goal, answer: Answer) -> Answer:
+    """The answer for a job of the real cluster, with what its autoscaler has written."""
+    if answer.cause in (None, "not-started") or not is_observed(autoscalers.given, goal.job):
+        return answer
+    if (verdict := autoscalers.verdict(goal, answer.cause)) is None:
+        return answer
+    if verdict.state == "at-limit":
+        return _at_limit(autoscalers, goal, verdict, answer)
+    if verdict.state != "coming":
+        return evolve(answer, autoscaler=verdict)
+    if answer.cause not in (*OF_ROOM, "unknown"):
+        return evolve(answer, autoscaler=evolve(verdict, text=f"{verdict.text} New nodes may not lift this cause."))
+    details = ("The autoscaler does not know the gang's topology, so the new nodes may not be in one domain.",)
+    return evolve(_instead(answer, "provisioning", verdict), details=details if answer.cause == "topology" else ())
+
+
+def _instead(answer: Answer, cause: Cause, verdict: Autoscaling) -> Answer:
+    """An answer without the model's findings and remedies, which hold only if no node comes."""
+    forecast = Forecast(reason="the input does not say when the nodes are ready")
+    head = answer.job, answer.state, answer.bound, answer.pods
+    return Answer(*head, cause=cause, summary=verdict.text, forecast=forecast, autoscaler=verdict)
+
+
+def _at_limit(autoscalers: Autoscalers, goal: Goal, limit: Autoscaling, answer: Answer) -> Answer:
+    if idle := autoscalers.idle_nodes(goal, limit.pool) if limit.pool else 0:
+        limit = evolve(limit, text=f"{limit.text} It keeps {counted(idle, 'node')} idle for this gang.")
+    remedies = [as_higher_maximum(autoscalers, limit, remedy) for remedy in answer.remedies]
+    raising = tuple(remedy for remedy in remedies if remedy.kind == RAISE_POOL_MAXIMUM)
+    if limit.coming and answer.cause in ("pod-too-large", "constraint"):  # the nodes that suit it are not ready yet
+        return evolve(_instead(answer, "capacity", limit), remedies=raising)
+    return evolve(answer, autoscaler=limit, remedies=tuple(remedies))

@@ -1,0 +1,151 @@
+"""What cluster-autoscaler's events and status say about the nodes for a job."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from functools import cached_property
+
+from gangsched.manifests.autoscalers import (
+    FAILED_SCALE_UP,
+    OF_CLUSTER_AUTOSCALER,
+    TRIGGERED,
+    NodeGroup,
+    read_status,
+)
+from gangsched.why.evidence.autoscaler_demand import PROVISION_TIME, Demand, Event
+from gangsched.why.model import Autoscaling
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.wording import counted, listed
+from gangsched_framework.objects import Node
+
+_SCALE_UP = re.compile(r"\{(\S+) (\d{1,9})->(\d{1,9}) \(max: (\d{1,9})\)\}")
+_POOL_LABEL = re.compile(r"pool|group", re.IGNORECASE)
+_AT_MAXIMUM, _IN_BACKOFF = "max node group size reached", "in backoff after failed scale-up"
+_CLUSTER_LIMIT = re.compile(r"max cluster .*limit reached|max total nodes|exceeded quota")
+
+
+def short_name(group: str) -> str:
+    """GKE names a node group by the URL of its instance group."""
+    return group.rpartition("/")[2]
+
+
+class NodeGroups:
+    """The pools of cluster-autoscaler in one cluster."""
+
+    def __init__(self, given: Cluster) -> None:
+        groups, self._written = read_status(given.engine.decoder.context)
+        is_stale = self._written is not None and (given.dump_time or 0) - self._written > PROVISION_TIME
+        self.by_name = {} if is_stale else {group.name: group for group in groups}
+        self._of_node: dict[str, NodeGroup | None] = {}
+
+    def of_node(self, node: Node) -> NodeGroup | None:
+        """The node's pool. The status lists no nodes, so this goes by the names that the clouds give them."""
+        if node.name not in self._of_node:
+            labelled = [value for label, value in node.labels.items() if _POOL_LABEL.search(label)]
+
+            def has_node(group: NodeGroup) -> bool:
+                stem = short_name(group.name).removesuffix("-grp")
+                is_of_eks = any(stem.startswith(f"eks-{value}-") for value in labelled)
+                return stem in labelled or is_of_eks or node.name.startswith((f"{stem}-", f"{stem}0"))
+
+            matching = filter(has_node, self.by_name.values())
+            self._of_node[node.name] = max(matching, key=lambda group: len(group.name), default=None)
+        return self._of_node[node.name]
+
+    def grown_by(self, event: Event, *, is_recent: bool) -> Iterable[NodeGroup]:
+        """The pools that a TriggeredScaleUp names, as the status shows them unless it is older than the event."""
+        for name, before, target, most in _SCALE_UP.findall(event.message):
+            if name in self.by_name and (self._written is None or self._written >= event.time):
+                yield self.by_name[name]
+            elif is_recent:
+                yield NodeGroup(name, int(target), int(most), int(target) - int(before))
+
+
+class ScaleUp:
+    """cluster-autoscaler's work for one job."""
+
+    def __init__(self, groups: NodeGroups, demand: Demand) -> None:
+        self._groups, self._demand = groups, demand
+        events = [event for event in demand.events if event.reason in OF_CLUSTER_AUTOSCALER]
+        self._triggers = [event for event in events if event.reason == TRIGGERED]
+        # The autoscaler repeats a refusal while it holds, so a later scale-up for the job has replaced it.
+        since = self._triggers[0].time if self._triggers else None
+        self._refusals = [each for each in events if each.reason != TRIGGERED and (since is None or each.time >= since)]
+
+    @cached_property
+    def _grown(self) -> list[NodeGroup]:
+        found: dict[str, NodeGroup] = {}
+        for event in dict.fromkeys(self._triggers):
+            for group in self._groups.grown_by(event, is_recent=self._demand.is_recent(event.time)):
+                found.setdefault(group.name, group)
+        return list(found.values())
+
+    @cached_property
+    def _pools(self) -> list[NodeGroup]:
+        """The pools that have grown for the job, or else those whose nodes it could use."""
+        of_nodes = (self._groups.of_node(node) for node, _ in self._demand.usable)
+        return self._grown or list(dict.fromkeys(filter(None, of_nodes)))
+
+    def verdict(self) -> Autoscaling | None:
+        growing = [pool for pool in self._pools if pool.coming and not pool.backoff]
+        if growing and self._covers(growing):
+            coming, name = sum(pool.coming for pool in growing), short_name(growing[0].name)
+            text = f"cluster-autoscaler is adding {counted(coming, 'node')} to the pool {_names(growing)}."
+            return Autoscaling("coming", name, text, coming)
+        return self._failure() or self._limit(growing) or self._refusal()
+
+    def _covers(self, growing: list[NodeGroup]) -> bool:
+        demand = self._demand
+        if len(self._refusals) > demand.spare:
+            return False
+        if demand.is_held_by(sum(pool.coming for pool in growing)):
+            return True
+        if not self._grown or demand.is_partly_hidden:
+            return False
+        # A scale-up that was not cut to the maximum is for all visible pods. Otherwise only the events can tell.
+        was_cut = all(pool.is_full for pool in growing)
+        return not was_cut or (not demand.usable and len(self._triggers) >= len(demand.left))
+
+    def _failure(self) -> Autoscaling | None:
+        if pool := next((pool for pool in self._pools if pool.backoff), None):
+            name = short_name(pool.name)
+            return Autoscaling("failing", name, f"cluster-autoscaler fails to grow the pool {name}: {pool.backoff}")
+        if self._pools and all(pool.is_full for pool in self._pools):
+            return None
+        failed = (each for each in self._refusals if each.reason == FAILED_SCALE_UP or _IN_BACKOFF in each.message)
+        if (event := next(failed, None)) is None:
+            return None
+        # A pool at zero has no node by which to know it, and the event names no pool.
+        backing_off = [pool for pool in self._groups.by_name.values() if pool.backoff]
+        causes = "".join(f"; pool {short_name(pool.name)}: {pool.backoff}" for pool in backing_off[:2])
+        name = short_name(backing_off[0].name) if len(backing_off) == 1 else ""
+        return Autoscaling("failing", name, f"cluster-autoscaler fails to add nodes: {event.message}{causes}")
+
+    def _limit(self, growing: list[NodeGroup]) -> Autoscaling | None:
+        if not self._demand.left:
+            return None
+        if self._pools and all(pool.is_full for pool in self._pools):
+            pool, coming = self._pools[0], sum(pool.coming for pool in growing)
+            text = f"The pool {short_name(pool.name)} is at its maximum of {counted(pool.max, 'node')}."
+            if coming:
+                text += f" The job needs more than the {counted(coming, 'node')} on the way."
+            return Autoscaling("at-limit", short_name(pool.name), text, coming)
+        for event in self._refusals:
+            # The autoscaler does not try the pod on a full pool, so the message also counts pools that do not suit it.
+            may_suit = _AT_MAXIMUM in event.message and self._demand.usable and not self._pools
+            if may_suit or _CLUSTER_LIMIT.search(event.message):
+                return Autoscaling("at-limit", "", f"cluster-autoscaler has reached a limit: {event.message}")
+        return None
+
+    def _refusal(self) -> Autoscaling | None:
+        if len(self._refusals) <= self._demand.spare:
+            return None
+        message = self._refusals[0].message
+        if _AT_MAXIMUM in message and self._pools and not any(pool.coming for pool in self._pools):
+            return None  # the status shows that its pool has room by now
+        return Autoscaling("no-pool-fits", "", f"cluster-autoscaler finds no pool for it: {message}")
+
+
+def _names(pools: Iterable[NodeGroup]) -> str:
+    return listed(short_name(pool.name) for pool in pools)
