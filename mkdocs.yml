@@ -62,6 +62,7 @@ nav:
   - docs/reference/claims.md
   - docs/reference/traces.md
   - docs/reference/pools.md
+  - docs/reference/autoscalers.md
   - docs/reference/comparisons.md
   - docs/reference/losses.md
   - docs/reference/causes.md

@@ -120,7 +120,7 @@ def _list(client: Client, resource: Resource, namespace: str, unread: list[Unrea
 
 
 def _autoscaler_status(client: Client, events: list[Manifest], tell: Tell) -> list[Manifest]:
-    """cluster-autoscaler's ConfigMap, if the user may read it. Its lack draws a warning only if that autoscaler runs."""
+    """cluster-autoscaler's ConfigMap, if the user may read it. A refusal draws a warning if that autoscaler runs."""
     try:
         status = client.get(AUTOSCALER_STATUS)
     except ApiError as error:

@@ -57,7 +57,10 @@ def is_of_autoscaler(api: str, kind: str, manifest: Raw) -> bool:
     return kind in AUTOSCALER_KINDS and api.partition("/")[0] == AUTOSCALER_KINDS[kind]
 
 
-def warn_of_autoscaler(context: Context, kind: str, manifest: Raw) -> None:
+def note_autoscaler(context: Context, kind: str, manifest: Raw) -> None:
+    """Warn of what the object shows and ``why`` cannot use."""
+    if kind == "ConfigMap" and (others := context.skipped.pop(kind, 1) - 1):  # this one is read, so do not count it
+        context.skipped[kind] = others
     if kind == "ConfigMap" and _node_groups(text_at(manifest, "data", "status")) is None:
         context.tell(f"ConfigMap/{STATUS_NAME}: data.status has a format that is not read, so its pools are unknown")
     elif kind == NODE_POOL and context.from_server and context.has_cluster_pods:  # else it has a warning as skipped

@@ -6,7 +6,7 @@ import re
 from contextlib import suppress
 
 from gangsched.manifests import losses
-from gangsched.manifests.autoscalers import AUTOSCALER_KINDS, is_of_autoscaler, is_scaling_event, warn_of_autoscaler
+from gangsched.manifests.autoscalers import AUTOSCALER_KINDS, is_of_autoscaler, is_scaling_event, note_autoscaler
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
 from gangsched.manifests.fields import Raw
@@ -50,7 +50,7 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         _keep_kueues_workload(facts, manifest)
     elif is_of_autoscaler(api, kind, manifest):
         facts.keep(_trimmed(manifest))
-        warn_of_autoscaler(context, kind, manifest)
+        note_autoscaler(context, kind, manifest)
     elif _is_kept(api, kind, manifest) or not context.kinds.of_manifest(manifest).is_expanded:
         facts.keep(_trimmed(manifest))
     elif (api, kind) == (CRON_JOB_API, CRON_JOB) and is_from_server(manifest):

@@ -27,7 +27,7 @@ _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTem
 _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
 _VOLUME_RESOURCES = "pvc,pv,storageclasses"
 _DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
-_POOLS = "the pools are shown once they have settled; no remedy raises a maximum"
+_POOLS = "the pools are shown once they have settled"
 _AUTOSCALER = "the cluster's autoscaler may add or remove nodes; give a Pool to simulate it"
 _SPOT = "spot nodes: the cloud may have none to give, and may take them back"
 _SPOT_LABEL = re.compile(r"capacity-?type=spot|gke-(spot|preemptible)=true|scalesetpriority=spot", re.IGNORECASE)

@@ -428,7 +428,7 @@ class Answer:
 
     def _scaling_line(self) -> str:
         text = self.autoscaler.text if self.autoscaler else ""
-        return "" if text in (self.summary, *self.details) else text
+        return "" if text == self.summary else text
 
     def _outlook(self) -> str:
         """The forecast line, or ''.

@@ -55,6 +55,7 @@ from gangsched.why.remedies.kueue import (
 from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_level, uncordon_in_domain, wait_for_room
 from gangsched.why.remedies.lower_requests import lower_requests
 from gangsched.why.remedies.proof import Prover
+from gangsched.why.remedies.raise_pool import raise_pool_maximum
 from gangsched.why.remedies.rollout import raise_max_unavailable
 from gangsched.why.remedies.scale_down import lower_replicas
 from gangsched.why.remedies.wait import delete_failed, delete_quota_holders, delete_stuck, wait_for
@@ -85,6 +86,7 @@ _FOR_RESOURCES = (
     raise_max_unavailable,
     delete_failed,
     raise_quota,
+    raise_pool_maximum,
     lower_requests,
     add_nodes,
     *_FOR_EVICTIONS,
@@ -110,7 +112,7 @@ TABLE: Mapping[str, Row] = {
     "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
     "invalid": Row(broken_group, remedies=(align_priority, set_resources)),
     "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),
-    "pool": Row(),
+    "pool": Row(remedies=(raise_pool_maximum,)),
     "controller": Row(),  # only its author knows what a user's controller waits for
     "gated": Row(gated, remedies=(remove_gates,)),
     "topology": Row(

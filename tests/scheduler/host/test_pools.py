@@ -280,14 +280,14 @@ SMALL_QUEUE = {
 def test_a_deadlock_is_named(objects, config, kind):
     engine = engine_with(pool(), *objects, config=config)
     answer = engine.why("job/a")
-    assert any(line.startswith("Deadlock with a pool") for line in answer.details) == bool(kind)
+    assert ("Deadlock with a pool" in answer.text()) == bool(kind)
     engine.run()
     assert list(stuck(engine)) == ([kind] if kind else [])
 
 
 def test_why_says_that_a_job_starts_on_nodes_that_do_not_exist_yet():
     answer = engine_with(pool(), job("a", 2)).why("job/a")
-    assert "It waits until a pool has added and booted 2 nodes for it." in answer.details
+    assert answer.autoscaler.text == "It waits until a pool has added and booted 2 nodes for it."
     assert any(rule.startswith("the pools") for rule in answer.not_modelled)
 
 
@@ -302,7 +302,7 @@ def test_why_says_that_a_job_starts_on_nodes_that_do_not_exist_yet():
 )
 def test_why_does_not_call_a_pod_too_large_if_a_pool_has_nodes_for_it(work, cause, said):
     answer = engine_with(pool(), kueue.node(gpus=0), work).why("job/a")
-    assert (answer.cause, said in " ".join(answer.details)) == (cause, True)
+    assert (answer.cause, said in answer.autoscaler.text) == (cause, True)
 
 
 # --- input ------------------------------------------------------------------------------------------------------------

@@ -7,6 +7,7 @@ from attrs import evolve
 from gangsched.why.answers.case import Case
 from gangsched.why.evidence.autoscaler import OF_ROOM, Autoscalers
 from gangsched.why.evidence.observed import is_observed
+from gangsched.why.evidence.pools import pool_verdict
 from gangsched.why.model import Answer, Autoscaling, Cause, Forecast
 from gangsched.why.remedies.raise_pool import RAISE_POOL_MAXIMUM, as_higher_maximum
 from gangsched.why.state.jobs import Goal
@@ -14,15 +15,27 @@ from gangsched.why.wording import counted
 
 
 def with_autoscaler(case: Case, answer: Answer) -> Answer:
-    autoscalers = case.question.autoscalers
-    if autoscalers is None:
+    """A Pool outranks the evidence, unless that shows nodes on their way or a failure, which no Pool can show."""
+    read = _as_reported(case, answer)
+    is_decided = read.autoscaler is not None and read.autoscaler.state in ("coming", "failing")
+    if is_decided or case.is_podless() or case.given.pools is None:
+        return read
+    if (verdict := pool_verdict(case.given.view.nodes, case.after_run, case.pods)) is None:
+        return read
+    if verdict.state != "coming" or not is_observed(case.given, case.goal.job):
+        return evolve(answer, autoscaler=verdict)
+    # The state of a cluster's job is the cluster's: it still waits, although the model has started it.
+    return _instead(answer, "provisioning", verdict) if answer.cause == "unknown" else read
+
+
+def _as_reported(case: Case, answer: Answer) -> Answer:
+    if (autoscalers := case.question.autoscalers) is None:
         return answer
-    if case.is_podless():
-        is_dumped = case.given.facts.has_manifest(case.workload)
-        if answer.state != "waiting" or not is_dumped:
-            return answer
-        return evolve(answer, autoscaler=autoscalers.verdict(case.goal, answer.cause, case.workload))
-    return by_evidence(autoscalers, case.goal, answer)
+    if not case.is_podless():
+        return by_evidence(autoscalers, case.goal, answer)
+    if answer.state != "waiting" or not case.given.facts.has_manifest(case.workload):
+        return answer
+    return evolve(answer, autoscaler=autoscalers.verdict(case.goal, answer.cause, case.workload))
 
 
 def by_evidence(autoscalers: Autoscalers, goal: Goal, answer: Answer) -> Answer:

@@ -14,7 +14,6 @@ from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import too_few_bound
 from gangsched.why.evidence.observed import is_observed, notes, only_in_model, unread_usage
 from gangsched.why.evidence.obstacles import obstacles
-from gangsched.why.evidence.pools import pool_lines
 from gangsched.why.evidence.reports import reports
 from gangsched.why.evidence.schedulers import bypassed_gang
 from gangsched.why.model import Answer, Forecast
@@ -57,7 +56,6 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
     yield bypassed_gang(given, job)
     yield from (line for line in hindrances if line[1:].removesuffix(".") not in answer.summary)
     yield too_few_bound(given, after_run, job)
-    yield from pool_lines(given, after_run, case.pods)
     yield from answer.details
     yield from surprises(after_run, case.goal, waits=bool(answer.cause))
     if observed:

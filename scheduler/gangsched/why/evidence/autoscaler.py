@@ -47,6 +47,8 @@ class Autoscalers:
         if request is not None and (failure := _failure_of(request)):
             return failure
         if not demand.visible:
+            if any(demand.is_recent(event.time) for event in demand.events):
+                return None  # it has seen the pods, and their conditions have changed since
             is_held = admission is not None and condition_of(admission, "Admitted").get("status") != "True"
             return None if request is not None else _unseen(self._why_invisible(demand, cause, by_kueue=is_held))
         if self._groups.by_name and not demand.events and all(pod.priority < LOWEST_PRIORITY for pod in demand.visible):
@@ -62,7 +64,7 @@ class Autoscalers:
         if cause in ("queue", *OF_ROOM) and not pods and any(group.phase == "Pending" for group in goal.job.groups):
             return (
                 "Volcano's enqueue holds the job, so it has no pods to see. If the job waits for nodes, drop the "
-                "action enqueue, or raise the pool's minimum."
+                "action enqueue, or grow the pool by hand."
             )
         if not pods:
             return "it sees only pods, and the job has none that waits."
@@ -78,7 +80,7 @@ class Autoscalers:
             pool = next(filter(None, (self.pool_of(node) for node, _ in demand.usable)), "")
             text = (
                 "The autoscaler adds too few nodes, or none: Volcano marks the pods that fit as Schedulable, so the "
-                "autoscaler puts the others on the same nodes. Raise the pool's minimum."
+                "autoscaler puts the others on the same nodes. Grow the pool by hand."
             )
             return Autoscaling("unseen", pool, text)
         if cause in ("queue", "topology") and demand.seems_to_fit:

@@ -15,7 +15,7 @@ from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
-from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, CompositePodGroup, Group, Node, Pod, Queue
+from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, CompositePodGroup, Group, Node, Pod, Pool, Queue
 
 _MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
 """The fields that can be edited in place in a pod or a group without a workload."""
@@ -201,6 +201,8 @@ def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str
 def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str, Any]) -> list[Command] | None:
     """The commands that apply ``patch`` to the objects. None if kubectl cannot make the edit."""
     first = objects[0]
+    if isinstance(first, Pool):  # no cluster has this kind
+        return None
     if isinstance(first, Node):
         return [("kubectl", "uncordon", *_targets(objects))]
     if isinstance(first, Queue) and "status" in patch:  # Volcano's controller owns a queue's state

@@ -1,15 +1,36 @@
-"""The remedy for a pool of a real autoscaler that is at its limit."""
+"""The remedy for a pool that is at its maximum: a simulated Pool, or one of a real autoscaler."""
 
 from __future__ import annotations
+
+from collections.abc import Iterator
 
 from attrs import evolve
 
 from gangsched.why.evidence.autoscaler import Autoscalers
-from gangsched.why.model import Autoscaling, Remedy
+from gangsched.why.evidence.pools import pool_verdict
+from gangsched.why.model import Autoscaling, Change, Remedy
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.wording import counted
 from gangsched_framework.objects import Node
 
 RAISE_POOL_MAXIMUM = "raise-pool-maximum"
+
+
+def raise_pool_maximum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    limit = pool_verdict(cluster.view.nodes, cluster, prover.goal.pending)
+    if limit is None or limit.state != "at-limit" or not limit.pool:
+        return
+    pool = cluster.core.world.pools[limit.pool]
+
+    def raised(more: int) -> Remedy:
+        most = pool.max + more
+        change = Change(patch=((evolve(pool, max=most), {"spec": {"max": most}}),))
+        text = f"raise the maximum of the pool {pool.name} from {pool.max:,} to {most:,}"
+        return Remedy(RAISE_POOL_MAXIMUM, text, change, more)
+
+    # Other pending pods may take the new nodes first, but each needs at most one.
+    yield prover.smallest(raised, 1, sum(not pod.node_name for pod in cluster.pods.values()))
 
 
 def as_higher_maximum(autoscalers: Autoscalers, limit: Autoscaling, remedy: Remedy) -> Remedy:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.owners import belongs_to_node
@@ -13,6 +13,7 @@ from gangsched.manifests.autoscalers import has_autoscaler
 from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
 from gangsched.why.evidence.autoscaler import Autoscalers
+from gangsched.why.evidence.pools import pool_verdict
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
@@ -112,8 +113,8 @@ def _answers(
     """Why each job waits. The autoscaler's evidence holds for a job that still waits with pods that it has seen."""
     cluster, answers = Cluster(changed), {}
     for job, answer in waiting_jobs(cluster, had_pods).items():
-        answers[job.name] = answer
-        if autoscalers is not None and (as_read := autoscalers.given.jobs.by_name.get(job.name)):
+        answers[job.name] = evolve(answer, autoscaler=pool_verdict(cluster.view.nodes, cluster, job.pods))
+        if autoscalers and cluster.pools is None and (as_read := autoscalers.given.jobs.by_name.get(job.name)):
             goal = autoscalers.given.jobs.goal(as_read)
             if {pod.uid for pod in cluster.jobs.pending(job.pods)} <= {pod.uid for pod in goal.pending}:
                 answers[job.name] = by_evidence(autoscalers, goal, answer)

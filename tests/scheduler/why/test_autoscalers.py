@@ -1,0 +1,218 @@
+"""``why`` says whether a node will come, from the evidence of cluster-autoscaler and Karpenter, or from a Pool."""
+
+import json
+
+import pytest
+
+from gangsched.live.snapshot import snapshot
+from gangsched.why.whatif.comparison import compare
+from tests import pool_manifests
+from tests.scheduler.live.test_reading import forbidding
+from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, loaded, node, obj, owned_by, pod, vcjob
+
+KARPENTER = "karpenter.sh/v1"
+FULL = "pod didn't trigger scale-up: 1 max node group size reached"
+OLD_STATUS = """Cluster-autoscaler status at 2026-03-01 10:30:00.5 +0000 UTC:
+Cluster-wide:
+  Health:      Healthy (ready=1 unready=0 notStarted=0 longNotStarted=0 registered=1 longUnregistered=0)
+
+NodeGroups:
+  Name:        gpu
+  Health:      Healthy (ready=1 unready=0 (resourceUnready=0) notStarted=0 cloudProviderTarget=2 (minSize=0, maxSize=4))
+  ScaleUp:     InProgress (ready=1 cloudProviderTarget=2)
+"""
+
+
+def at(minute):
+    return f"2026-03-01T10:{minute:02}:00Z"
+
+
+def waiting(name, reason="Unschedulable", **spec):
+    return dumped(pod(name, **spec), conditions=[{"type": "PodScheduled", "status": "False", "reason": reason}])
+
+
+def gang(size, minimum=None):
+    policy = {"schedulingPolicy": {"gang": {"minCount": minimum or size}}}
+    pods = [waiting(f"g-{n}", schedulingGroup={"podGroupName": "g"}) for n in range(size)]
+    return [dumped(obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec=policy)), *pods]
+
+
+def event(name, reason, message, minute=30):
+    said = {"reason": reason, "message": message, "lastTimestamp": at(minute)}
+    return obj("v1", "Event", f"{name}.{reason}", involvedObject={"kind": "Pod", "name": name}, **said)
+
+
+def triggered(name, before, target, most, minute=30):
+    return event(
+        name, "TriggeredScaleUp", f"pod triggered scale-up: [{{gpu {before}->{target} (max: {most})}}]", minute
+    )
+
+
+def status_of(text):
+    return obj("v1", "ConfigMap", "cluster-autoscaler-status", {"namespace": "kube-system"}, data={"status": text})
+
+
+def status(ready, target, most, name="gpu", minute=30, unready=0, **scale_up):
+    counts = {"registered": {"ready": ready, "unready": {"total": unready}}}
+    group = {"name": name, "health": {"nodeCounts": counts, "cloudProviderTarget": target, "maxSize": most}}
+    time = f"2026-03-01 10:{minute:02}:00 +0000 UTC"
+    return status_of(json.dumps({"time": time, "nodeGroups": [{**group, "scaleUp": scale_up}]}))
+
+
+def claim(minute=29, **conditions):
+    written = [{"type": name, "status": state, "reason": reason} for name, (state, reason) in conditions.items()]
+    made = obj(KARPENTER, "NodeClaim", "gpu-x7k2p", {"creationTimestamp": at(minute)})
+    return dumped(made, conditions=written, allocatable={"cpu": "32", GPU: "8"})
+
+
+NOW = event("other", "Scheduled", "")
+NOMINATED = event("g-0", "Nominated", "Pod should schedule on: nodeclaim/gpu-x7k2p")
+SMALL = [node("system", 0), NOW, *gang(1)]
+BUSY = [node("gpu-1"), dumped(pod("old", nodeName="gpu-1"), phase="Running"), NOW, *gang(1)]
+
+
+def karpenter_refuses(text):
+    return event("g-0", "FailedScheduling", f"Failed to schedule pod, {text}")
+
+
+@pytest.mark.parametrize(
+    "objects, state, pool",
+    [
+        ([*SMALL, triggered("g-0", 0, 1, 4)], "coming", "gpu"),
+        ([*SMALL, triggered("g-0", 0, 1, 1)], "coming", "gpu"),
+        ([*SMALL, triggered("g-0", 0, 1, 4, minute=10)], None, None),
+        ([*SMALL, triggered("g-0", 0, 1, 4, minute=10), status(0, 1, 4)], "coming", "gpu"),
+        ([*SMALL, triggered("g-0", 0, 1, 4), status(0, 0, 4, minute=29)], "coming", "gpu"),
+        ([*SMALL, triggered("g-0", 0, 1, 4), status(0, 0, 4)], None, None),
+        ([*SMALL, triggered("g-0", 0, 1, 4), status(0, 1, 4, status="Backoff")], "failing", "gpu"),
+        ([*SMALL, event("g-0", "NotTriggerScaleUp", "1 in backoff after failed scale-up")], "failing", ""),
+        ([*SMALL, event("g-0", "NotTriggerScaleUp", FULL)], "no-pool-fits", ""),
+        ([*BUSY, event("g-0", "NotTriggerScaleUp", FULL)], "at-limit", ""),
+        ([*BUSY, event("g-0", "NotTriggerScaleUp", FULL), status(1, 1, 4)], None, None),
+        ([*BUSY, status(1, 2, 4)], "coming", "gpu"),
+        ([*BUSY, status_of(OLD_STATUS)], "coming", "gpu"),
+        ([*BUSY, status(1, 2, 4, minute=1)], None, None),
+        ([*BUSY, status(1, 2, 4, unready=1)], None, None),
+        ([*BUSY, status(1, 2, 4, name="other")], None, None),
+        ([*BUSY, status(1, 1, 1, name="https://cloud.example/instanceGroups/gpu-grp")], "at-limit", "gpu-grp"),
+        ([*SMALL, NOMINATED], "coming", "gpu"),
+        ([*SMALL, claim()], "coming", "gpu"),
+        ([*SMALL, NOMINATED, claim(Launched=("Unknown", "AwaitingReconciliation"))], "coming", "gpu"),
+        ([*SMALL, NOMINATED, claim(Launched=("Unknown", "LaunchFailed"))], "failing", "gpu"),
+        ([*SMALL, NOMINATED, claim(1, Initialized=("Unknown", "ResourceNotRegistered"))], "failing", "gpu"),
+        ([*SMALL, NOMINATED, claim(Initialized=("True", "Initialized"))], None, None),
+        ([*SMALL, karpenter_refuses("no instance type has enough resources")], "no-pool-fits", ""),
+        ([*BUSY, karpenter_refuses('all available instance types exceed limits for nodepool: "a"')], "at-limit", "a"),
+        ([*BUSY, karpenter_refuses("node limits have been exhausted for nodepool (NodePool=a)")], "at-limit", "a"),
+        ([*BUSY, event("g-0", "FailedScheduling", "0/1 nodes are available")], None, None),
+    ],
+)
+def test_the_state_follows_the_evidence(objects, state, pool):
+    engine = loaded(*objects)
+    answer, (listed,) = engine.why("g"), engine.why()
+    found = answer.autoscaler
+    assert ((found.state, found.pool) if found else (None, None)) == (state, pool)
+    assert (listed.autoscaler, listed.cause) == (found, answer.cause)
+    assert (answer.cause == "provisioning") == (state == "coming") == (not answer.remedies)
+
+
+def test_a_scale_up_that_is_cut_to_the_maximum_does_not_cover_the_gang():
+    cut = [node("system", 0), *(triggered(f"g-{n}", 0, 3, 3) for n in range(3))]
+    answer = loaded(*cut, *gang(4)).why("g")
+    assert (answer.autoscaler.state, answer.cause, answer.remedies) == ("at-limit", "capacity", ())
+    assert loaded(*cut, *gang(4, minimum=3)).why("g").cause == "provisioning"
+
+
+def test_a_full_pool_gets_a_higher_maximum_that_starts_the_gang():
+    engine = loaded(node("gpu-1"), node("gpu-2"), *gang(3), status(2, 2, 2))
+    answer = engine.why("g")
+    assert "2 nodes idle" in answer.document()["autoscaler"]["text"]
+    (remedy,) = (each for each in answer.remedies if each.kind != "lower-minimum")
+    assert (remedy.kind, remedy.count, remedy.who) == ("raise-pool-maximum", 1, "administrator")
+    remedy.apply(engine)
+    engine.run()
+    assert len(engine.bindings) == 3
+
+
+@pytest.mark.parametrize("target", [2, 3])
+def test_volcano_hides_the_pods_that_fit(target):
+    group = dumped(obj(VOLCANO, "PodGroup", "g", spec={"minMember": 4}), phase="Inqueue")
+    member = {"meta": {"annotations": {"scheduling.k8s.io/group-name": "g"}}, "schedulerName": "volcano"}
+    pods = [waiting(f"g-{n}", "Schedulable" if n < 2 else "Unschedulable", **member) for n in range(4)]
+    found = loaded(node("gpu-1"), node("gpu-2"), group, *pods, status(2, target, 8)).why("g").autoscaler
+    assert (found.state, found.pool, "Schedulable" in found.text) == ("unseen", "gpu", True)
+
+
+def test_enqueue_hides_a_job():
+    spec = {"minMember": 2, "minResources": {GPU: 16}}
+    group = obj(VOLCANO, "PodGroup", "v-1", owned_by("batch.volcano.sh/v1alpha1", "Job", "v"), spec=spec)
+    engine = loaded(node("system", 0), dumped(vcjob("v")), dumped(group, phase="Pending"), status(0, 0, 4))
+    assert "enqueue holds the job" in engine.why("v").autoscaler.text
+
+
+def test_a_provisioning_request_that_fails_is_quoted():
+    kueue = "kueue.x-k8s.io/v1beta2"
+    held = dumped(job("j", suspend=True))
+    workload = dumped(obj(kueue, "Workload", "w", owned_by("batch/v1", "Job", "j"), spec={"queueName": "q"}))
+    request = obj("autoscaling.x-k8s.io/v1", "ProvisioningRequest", "r", owned_by(kueue, "Workload", "w"))
+    refused = dumped(request, conditions=[{"type": "Provisioned", "status": "False", "reason": "CapacityIsNotFound"}])
+    assert "Kueue holds the job" in loaded(node("n"), held, workload, status(0, 0, 4)).why("j").autoscaler.text
+    found = loaded(node("n"), held, workload, refused).why("j").autoscaler
+    assert (found.state, found.text.endswith("CapacityIsNotFound")) == ("failing", True)
+
+
+def test_whatif_shows_the_nodes_that_come():
+    engine = loaded(*SMALL, NOMINATED)
+    (effect,) = compare(engine, engine.fork(), {})
+    assert (effect.document()["cause"], effect.document()["autoscaler"]["state"]) == ("provisioning", "coming")
+
+
+def test_what_is_not_modelled_is_named():
+    spot = node("spot", 0, {"karpenter.sh/capacity-type": "spot"})
+    engine = loaded(*SMALL, spot, dumped(obj(KARPENTER, "NodePool", "gpu")))
+    assert any("choice of instances" in warning for warning in engine.warnings)
+    assert all(words in engine.why("g").text(300) for words in ("spot nodes", "autoscaler may add"))
+
+
+@pytest.mark.parametrize("text", ["", "[", "a: 1\n---\nb: 2", "7"])
+def test_a_status_that_cannot_be_read_draws_a_warning(text):
+    engine = loaded(*BUSY, status_of(text))
+    assert any("its pools are unknown" in warning for warning in engine.warnings)
+    assert engine.why("g").cause == "capacity"
+
+
+def test_a_job_of_a_cluster_waits_for_the_nodes_of_a_pool():
+    answer = loaded(*SMALL, pool_manifests.pool()).why("g")
+    assert (answer.state, answer.cause, answer.remedies) == ("waiting", "provisioning", ())
+    assert (answer.autoscaler.state, answer.autoscaler.pool) == ("coming", "gpu")
+
+
+def test_a_pool_gets_a_higher_maximum():
+    engine = loaded(pool_manifests.pool(max=3), job("a", 5))
+    answer = engine.why("job/a")
+    (remedy,) = (each for each in answer.remedies if each.kind == "raise-pool-maximum")
+    assert (answer.autoscaler.state, remedy.count, remedy.commands) == ("at-limit", 2, ())
+    assert remedy.document()["change"]["patch"] == [{"kind": "Pool", "name": "gpu", "patch": {"spec": {"max": 5}}}]
+    remedy.apply(engine)
+    engine.run()
+    assert len(engine.bindings) == 5
+
+
+@pytest.mark.parametrize("may_read", [True, False])
+def test_a_snapshot_reads_the_status_where_it_may(may_read):
+    client, told = forbidding(), []
+    lists = client.fallback
+
+    def answer(request):
+        if request.path.endswith("/events"):
+            return {
+                "items": [dumped(triggered("g-0", 0, 1, 4)), dumped(NOMINATED)],
+                "metadata": {"resourceVersion": "1"},
+            }
+        is_status = request.path == "/api/v1/namespaces/kube-system/configmaps/cluster-autoscaler-status"
+        return status(0, 1, 4) if is_status and may_read else lists(request)
+
+    client.fallback = answer
+    (source,) = snapshot(client, ["default-scheduler"], told.append)
+    assert [item["kind"] for item in json.loads(source.text)["items"]] == ["Event", "Event"] + ["ConfigMap"] * may_read
+    assert any("cluster-autoscaler-status" in text for text in told) != may_read
