@@ -53,7 +53,7 @@ def is_scaling_event(reason: str, message: str) -> bool:
 
 def is_of_autoscaler(api: str, kind: str, manifest: Raw) -> bool:
     if kind == "ConfigMap":
-        return dig(manifest, "metadata", "name") == STATUS_NAME
+        return text_at(manifest, "metadata", "name") == STATUS_NAME
     return kind in AUTOSCALER_KINDS and api.partition("/")[0] == AUTOSCALER_KINDS[kind]
 
 

@@ -215,4 +215,4 @@ def test_a_snapshot_reads_the_status_where_it_may(may_read):
     client.fallback = answer
     (source,) = snapshot(client, ["default-scheduler"], told.append)
     assert [item["kind"] for item in json.loads(source.text)["items"]] == ["Event", "Event"] + ["ConfigMap"] * may_read
-    assert any("cluster-autoscaler-status" in text for text in told) != may_read
+    assert any("cluster-autoscaler-status" in str(note) for note in told) != may_read

@@ -22,7 +22,7 @@ def with_autoscaler(case: Case, answer: Answer) -> Answer:
         return read
     if (verdict := pool_verdict(case.given.view.nodes, case.after_run, case.pods)) is None:
         return read
-    if verdict.state != "coming" or not is_observed(case.given, case.goal.job):
+    if not is_observed(case.given, case.goal.job) or (answer.cause and verdict.state != "coming"):
         return evolve(answer, autoscaler=verdict)
     # The state of a cluster's job is the cluster's: it still waits, although the model has started it.
     return _instead(answer, "provisioning", verdict) if answer.cause == "unknown" else read

@@ -17,7 +17,7 @@ from gangsched_framework.objects import Node
 RAISE_POOL_MAXIMUM = "raise-pool-maximum"
 
 
-def raise_pool_maximum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+def raise_pool_maximum(cluster: Cluster, _: Finding, prover: Prover) -> Iterator[Remedy | None]:
     limit = pool_verdict(cluster.view.nodes, cluster, prover.goal.pending)
     if limit is None or limit.state != "at-limit" or not limit.pool:
         return
