@@ -62,9 +62,14 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         if workload and not (context.kinds.of_key(key).is_revision and dig(manifest, "metadata", "ownerReferences")):
             facts.keep(_trimmed(manifest))
             losses.note_workload(context.facts, key, manifest)
-    if workload and context.kinds.of_key(key).creates_in_order(manifest):
+    if workload:
+        _note_order(context, key, manifest)
+
+
+def _note_order(context: Context, key: str, workload: Raw) -> None:
+    if context.kinds.of_key(key).creates_in_order(workload):
         context.holds.ordered[key] = None
-    elif workload:
+    else:
         context.holds.ordered.pop(key, None)
 
 
