@@ -12,6 +12,7 @@ from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, loaded, nod
 
 KARPENTER = "karpenter.sh/v1"
 FULL = "pod didn't trigger scale-up: 1 max node group size reached"
+WOULD_NOT_FIT = "pod didn't trigger scale-up (it wouldn't fit if a new node is added)"
 OLD_STATUS = """Cluster-autoscaler status at 2026-03-01 10:30:00.5 +0000 UTC:
 Cluster-wide:
   Health:      Healthy (ready=1 unready=0 notStarted=0 longNotStarted=0 registered=1 longUnregistered=0)
@@ -89,6 +90,11 @@ def karpenter_refuses(text):
         ([*SMALL, event("g-0", "NotTriggerScaleUp", FULL)], "no-pool-fits", ""),
         ([*BUSY, event("g-0", "NotTriggerScaleUp", FULL)], "at-limit", ""),
         ([*BUSY, event("g-0", "NotTriggerScaleUp", FULL), status(1, 1, 4)], None, None),
+        ([*BUSY, event("g-0", "NotTriggerScaleUp", f"{WOULD_NOT_FIT}: 1 max limit reached")], "at-limit", ""),
+        ([*BUSY, event("g-0", "NotTriggerScaleUp", "1 not ready for scale-up")], "failing", ""),
+        ([*BUSY, event("g-0", "NotTriggerScaleUp", WOULD_NOT_FIT)], None, None),
+        ([*BUSY, event("g-0", "NotTriggerScaleUp", "pod didn't trigger scale-up: ")], None, None),
+        ([*SMALL, event("g-0", "NotTriggerScaleUp", WOULD_NOT_FIT)], "no-pool-fits", ""),
         ([*BUSY, status(1, 2, 4)], "coming", "gpu"),
         ([*BUSY, status_of(OLD_STATUS)], "coming", "gpu"),
         ([*BUSY, status(1, 2, 4, minute=1)], None, None),
@@ -96,6 +102,9 @@ def karpenter_refuses(text):
         ([*BUSY, status(1, 2, 4, name="other")], None, None),
         ([*BUSY, status(1, 1, 1, name="https://cloud.example/instanceGroups/gpu-grp")], "at-limit", "gpu-grp"),
         ([*SMALL, NOMINATED], "coming", "gpu"),
+        ([*SMALL, event("g-0", "Nominated", "Pod should schedule on: machine/gpu-x7k2p")], "coming", "gpu"),
+        ([*BUSY, karpenter_refuses('all instance types exceed limits for provisioner: "a"')], "at-limit", "a"),
+        ([*BUSY, karpenter_refuses('all available instance types exceed limits for nodepool "a"')], "at-limit", "a"),
         ([*SMALL, claim()], "coming", "gpu"),
         ([*SMALL, NOMINATED, claim(Launched=("Unknown", "AwaitingReconciliation"))], "coming", "gpu"),
         ([*SMALL, NOMINATED, claim(Launched=("Unknown", "LaunchFailed"))], "failing", "gpu"),
@@ -114,6 +123,14 @@ def test_the_state_follows_the_evidence(objects, state, pool):
     assert ((found.state, found.pool) if found else (None, None)) == (state, pool)
     assert (listed.autoscaler, listed.cause) == (found, answer.cause)
     assert (answer.cause == "provisioning") == (state == "coming") == (not answer.remedies)
+
+
+def test_a_full_node_pool_does_not_hide_why_the_others_refuse():
+    other = 'incompatible with nodepool "gpu", did not tolerate gpu=true:NoSchedule'
+    refusal = karpenter_refuses(f'all available instance types exceed limits for nodepool: "system"; {other}')
+    text = loaded(*SMALL, refusal).why("g").autoscaler.text
+    assert "that pool may not suit it" in text
+    assert other in text
 
 
 def test_a_scale_up_that_is_cut_to_the_maximum_does_not_cover_the_gang():

@@ -19,9 +19,11 @@ from gangsched_framework.quantity import UNIT, parse_quantity
 from gangsched_framework.resources import PODS, Resources
 
 POOL_LABEL = "karpenter.sh/nodepool"
-_CLAIM, _NODE = re.compile(r"\bnodeclaim/([\w.-]+)"), re.compile(r"\bnode/([\w.-]+)")
+# Older releases call a NodeClaim a machine, and a NodePool a provisioner.
+_CLAIM, _NODE = re.compile(r"\b(?:nodeclaim|machine)/([\w.-]+)"), re.compile(r"\bnode/([\w.-]+)")
 _AT_LIMIT = re.compile(
-    r'(?:exceed limits|limits have been exhausted) for nodepool(?:(?:: "|,? \(?NodePool=| \()([\w.-]+))?'
+    r"(?:exceed limits|limits have been exhausted) for (?:nodepool|provisioner)"
+    r'(?:(?::? "|,? \(?NodePool=| \()([\w.-]+))?'
 )
 
 
@@ -117,6 +119,9 @@ class Launch:
         text = f"{f'The NodePool {pool}' if pool else 'A NodePool'} has reached its limits."
         if coming:
             text += f" The job needs more than the {counted(coming, 'node')} on the way."
+        elif not any(node.labels.get(POOL_LABEL) == pool for node, _ in self._demand.usable):
+            # The rest of the message may be about the pool that the job is meant for.
+            text += f" Karpenter checks limits before it tries the pod, so that pool may not suit it: {limit.string}"
         return Autoscaling("at-limit", pool, text, coming)
 
     def _without_events(self) -> Autoscaling | None:

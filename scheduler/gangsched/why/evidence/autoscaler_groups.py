@@ -21,7 +21,9 @@ from gangsched_framework.objects import Node
 
 _SCALE_UP = re.compile(r"\{(\S+) (\d{1,9})->(\d{1,9}) \(max: (\d{1,9})\)\}")
 _POOL_LABEL = re.compile(r"pool|group", re.IGNORECASE)
-_AT_MAXIMUM, _IN_BACKOFF = "max node group size reached", "in backoff after failed scale-up"
+_AT_MAXIMUM = re.compile(r"max node group size reached|max limit reached")  # the second is from older releases
+_POOL_FAILS = re.compile(r"in backoff after failed scale-up|not ready for scale-up")
+_NO_REASON = re.compile(r"pod didn't trigger scale-up( \(it wouldn't fit if a new node is added\))?:?\s*")
 _CLUSTER_LIMIT = re.compile(r"max cluster .*limit reached|max total nodes|exceeded quota")
 
 
@@ -113,7 +115,7 @@ class ScaleUp:
             return Autoscaling("failing", name, f"cluster-autoscaler fails to grow the pool {name}: {pool.backoff}")
         if self._pools and all(pool.is_full for pool in self._pools):
             return None
-        failed = (each for each in self._refusals if each.reason == FAILED_SCALE_UP or _IN_BACKOFF in each.message)
+        failed = (each for each in self._refusals if each.reason == FAILED_SCALE_UP or _POOL_FAILS.search(each.message))
         if (event := next(failed, None)) is None:
             return None
         # A pool at zero has no node by which to know it, and the event names no pool.
@@ -133,7 +135,7 @@ class ScaleUp:
             return Autoscaling("at-limit", short_name(pool.name), text, coming)
         for event in self._refusals:
             # The autoscaler does not try the pod on a full pool, so the message also counts pools that do not suit it.
-            may_suit = _AT_MAXIMUM in event.message and self._demand.usable and not self._pools
+            may_suit = _AT_MAXIMUM.search(event.message) and self._demand.usable and not self._pools
             if may_suit or _CLUSTER_LIMIT.search(event.message):
                 return Autoscaling("at-limit", "", f"cluster-autoscaler has reached a limit: {event.message}")
         return None
@@ -142,8 +144,10 @@ class ScaleUp:
         if len(self._refusals) <= self._demand.spare:
             return None
         message = self._refusals[0].message
-        if _AT_MAXIMUM in message and self._pools and not any(pool.coming for pool in self._pools):
+        if _AT_MAXIMUM.search(message) and self._pools and not any(pool.coming for pool in self._pools):
             return None  # the status shows that its pool has room by now
+        if _NO_REASON.fullmatch(message) and self._demand.usable:
+            return None  # some node suits the pod, and its pool may only be full
         return Autoscaling("no-pool-fits", "", f"cluster-autoscaler finds no pool for it: {message}")
 
 
