@@ -35,7 +35,7 @@ MEANINGS = {
     Cause.TOPOLOGY.key: "the pods fit, but not in one domain",
     Cause.QUEUE.key: "a quota or a share refuses the job",
     Cause.ORDER.key: "a reservation, an earlier job or a timer holds it",
-    Cause.OTHER.key: "another filter refuses it, or it is suspended or incomplete",
+    Cause.OTHER.key: "another filter refuses it, or it is suspended, held or incomplete",
     Cause.BOOT.key: "the pods fit once the ordered nodes have booted",
 }
 BLAME_ORDER = (Cause.QUEUE, Cause.ORDER, Cause.BOOT, Cause.TOPOLOGY, Cause.FRAGMENTATION, Cause.CAPACITY, Cause.OTHER)
