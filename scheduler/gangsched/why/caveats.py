@@ -94,7 +94,7 @@ class Caveats:
             *unheeded_groups(self._engine, objects),
             *self.missing_pods,
             *self._of_autoscaler,
-            *([_POOLS] if self._engine.core.world.pools else []),
+            *([_POOLS] if self._view.pools else []),
         ]
         if any(map(self._is_held, samples)):
             found = [text.removesuffix(", so its jobs are read as admitted") for text in found]
@@ -106,7 +106,7 @@ class Caveats:
             return []
         labels = {label for node in self._view.nodes.values() for label in node.labels.items()}
         has_spot = any(_SPOT_LABEL.search(f"{key}={value}") for key, value in labels)
-        return [*([] if self._engine.core.world.pools else [_AUTOSCALER]), *([_SPOT] if has_spot else [])]
+        return [*([] if self._view.pools else [_AUTOSCALER]), *([_SPOT] if has_spot else [])]
 
     def beside_the_point(self, answer: Answer) -> tuple[str, ...]:
         """The answer's ``not_modelled`` rules that cannot change the answer, or that the answer already states."""

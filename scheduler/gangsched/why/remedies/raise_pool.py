@@ -21,7 +21,7 @@ def raise_pool_maximum(cluster: Cluster, _: Finding, prover: Prover) -> Iterator
     limit = pool_verdict(cluster.view.nodes, cluster, prover.goal.pending)
     if limit is None or limit.state != "at-limit" or not limit.pool:
         return
-    pool = cluster.core.world.pools[limit.pool]
+    pool = cluster.view.pools[limit.pool]
 
     def raised(more: int) -> Remedy:
         most = pool.max + more
