@@ -130,11 +130,14 @@ class Admission:
 
         Otherwise a later job would keep the quota that it got only because an earlier one was refused.
         """
-        for key in () if self._core.has_run else self.first_pods:
-            if (pod := self.pod(key)) is not None and not pod.node_name:
-                self.drop(key)
-                self._core.delete(pod)
-                self._hold(pod)
+        first = () if self._core.has_run else filter(None, map(self.pod, self.first_pods))
+        waiting: Mapping[str, Pod] = {pod.key: pod for pod in first if not pod.node_name}
+        for gate in self.gates if waiting else ():
+            waiting = gate.start_over(waiting)
+        for key, pod in waiting.items():
+            self.drop(key)
+            self._core.delete(pod)
+            self._hold(pod)
         self.retry_all()
         self.release()
 

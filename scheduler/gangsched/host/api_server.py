@@ -295,7 +295,7 @@ class ApiServer:
                     self._forget_workload(key)
 
         self.request(change)
-        self.admission.start_over()
+        self.request(self.admission.start_over)
 
     def _record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
         context, key = self._decoder.context, key_of_manifest(manifest)

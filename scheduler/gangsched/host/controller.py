@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Literal, NamedTuple
 
 from attrs import frozen
@@ -100,6 +100,10 @@ class Gate(Controller):
     def as_admitted(self, pod: Pod) -> Pod:
         """The held pod as it is created."""
         return pod
+
+    def start_over(self, pods: Mapping[str, Pod]) -> Mapping[str, Pod]:
+        """Forget having admitted these pods, which no cycle has tried yet. Returns them as they were submitted."""
+        return pods
 
     def pod_bound(self, key: str) -> None:
         """The scheduler has bound the pod ``namespace/name``."""

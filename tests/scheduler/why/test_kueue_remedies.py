@@ -1,6 +1,7 @@
 """Remedies that edit Kueue's objects."""
 
 import json
+import re
 
 import pytest
 
@@ -71,3 +72,11 @@ def test_a_dumped_job_keeps_its_place_in_line_while_a_remedy_is_tried():
     engine = loaded(node(), flavor(), *queue("x", 4, queueingStrategy="StrictFIFO"), *jobs, *workloads)
 
     assert [remedy.kind for remedy in engine.why("job/mine").remedies] == ["raise-nominal-quota", "delete-jobs"]
+
+
+def test_a_quota_raised_in_plain_manifests_also_works_when_they_are_applied_anew():
+    # A quota of 6 would do beside `small`, but a new run gives all of it to the older `large`.
+    jobs = job("large", "q", gpus=6), job("small", "q", gpus=4), job("j", "q", gpus=2)
+    remedy = remedy_of(cluster(*queue("q", 4), *jobs), "raise-nominal-quota")
+    quota = int(re.search(r"gpu=(\d+)", remedy.text)[1])
+    assert after(cluster(*queue("q", quota), *jobs))["j"] == 1

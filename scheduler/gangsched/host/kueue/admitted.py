@@ -118,17 +118,22 @@ class Admitted:
         Its quota is released at once, because Kueue does not count terminating pods as active.
         """
         admitted = [key for pod_set in workload.pod_sets for key, is_in in pod_set.pods.items() if is_in]
+        self.withdraw(workload)
+        workload.is_requeued = is_requeued
+        self._api.suspend(self._members.pods(admitted), by)
+
+    def withdraw(self, workload: Workload) -> None:
+        """Take the admission back, and leave the pods as they are."""
         self._queues.release(workload)
         self._checks.withdraw(workload)
         self._readiness.starting.pop(workload, None)
         workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
-        workload.is_evicted, workload.is_requeued = False, is_requeued
+        workload.is_evicted = False
         workload.expect_no_replacement()
         for pod_set in workload.pod_sets:
             pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
             pod_set.pins = {}
         self._members.changed[workload] = None
-        self._api.suspend(self._members.pods(admitted), by)
 
 
 def local_queue_key(workload: Workload) -> EntityKey:

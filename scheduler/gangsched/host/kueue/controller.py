@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig
@@ -232,6 +232,15 @@ class Kueue(Gate):
             self.members.changed[workload] = None
         is_new = not (pod.node_name or has_server_uid(pod) or self._core.pod(pod.key))
         return self.members.as_submitted(pod) if is_new else pod
+
+    def start_over(self, pods: Mapping[str, Pod]) -> Mapping[str, Pod]:
+        if Facts(self._context.facts).is_dump:
+            return pods  # the cluster runs already, so Kueue admits what it can before a change arrives
+        for workload in self.members.workloads.values():
+            if workload.admitted_by and all(key in pods for key in workload.pod_keys()):
+                self._admitted.withdraw(workload)
+                self._is_stale = True
+        return {key: self.members.as_submitted(pod) for key, pod in pods.items()}
 
     def _name_levels(self, labels: Iterable[str]) -> None:
         for label in labels:
