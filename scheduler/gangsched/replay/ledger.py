@@ -326,8 +326,8 @@ class Ledger:
     def _runs_as_a_whole(self, group: Group) -> bool:
         """Whether the job has one duration, so that its other pods do the work of a lost one."""
         chain = {group.key: group}
-        while group.parent_key and group.parent_key in self.groups and group.parent_key not in chain:
-            group = chain[group.parent_key] = self.groups[group.parent_key]
+        while (parent := group.parent_key) and parent in self.groups and parent not in chain:
+            group = chain[parent] = self.groups[parent]
         return DURATION in group.annotations
 
     def pod_unneeded(self, key: str) -> None:
