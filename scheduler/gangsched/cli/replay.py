@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, get_args
+from typing import TYPE_CHECKING, Any, get_args
 
 import click
 
@@ -28,7 +29,6 @@ from gangsched.cli.output import print_document, print_text, screen_width, show_
 from gangsched.cli.progress import Progress
 from gangsched.cli.report import Reporting, replay_and_report, report_option
 from gangsched.cli.views.explain_text import moments_document, moments_text
-from gangsched.cli.views.why_text import wait_text
 from gangsched.config import parse_choices
 from gangsched.engine.model.settings import SECOND
 from gangsched.experiments.metrics import late_start_warnings
@@ -40,10 +40,12 @@ from gangsched.replay.evictions import Fate
 from gangsched.replay.explained import Explained
 from gangsched.replay.run import nanoseconds, replay_trace
 from gangsched.replay.text import replay_text
-from gangsched.replay.waits import WaitWatch
 from gangsched.traces.formats import FORMATS
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
+
+if TYPE_CHECKING:
+    from gangsched.replay.waits import Wait, WaitWatch
 
 
 class Moment(click.ParamType[str]):
@@ -261,9 +263,9 @@ def replay(
     asked |= {"feature_gates": gates, "group_scheduling": parse_choices(groups), "tracing": traced, "logging": verbose}
     asked["operator_gangs"] = asked.pop("gangs")
     asked["gangs"], asked["slowdown"] = asked.pop("job_gangs"), asked["slowdown"] or None
-    progress, watch = Progress(), WaitWatch(why)
+    progress, watch = Progress(), _wait_watch(why) if why else None
     asked |= {"on_progress": progress, "on_note": print_note}
-    asked |= {"on_start": start if traced or explain else None, "on_instant": watch if why else None}
+    asked |= {"on_start": start if traced or explain else None, "on_instant": watch}
     try:
         with calm_collector():
             played = replay_trace(**asked) if report is None else replay_and_report(asked, report, progress)
@@ -276,17 +278,34 @@ def replay(
     moments = explained[0].moments if explained else None
     if explained and not moments:
         warn([f"--explain: pod {explain} was never tried"])
-    watch.close(played.figures.records.end)
-    warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in why if name not in watch.waits)
+    if watch is not None:
+        watch.close(played.figures.records.end)
+    waits = {} if watch is None else watch.waits
+    warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in why if name not in waits)
     code = 1 if played.figures.skipped and not played.figures.pods_submitted else 0
     if output == "json":
         document = {**played.summary, "bindings": played.bindings}
-        document |= {"why": [wait.document() for wait in watch.waits.values()]} if why else {}
+        document |= {"why": [wait.document() for wait in waits.values()]} if why else {}
         print_document(document if moments is None else {**document, "explained": moments_document(moments)}, "json")
         return code
     if moments:
         print_text(moments_text(moments) + "\n")
     print_text(replay_text(played.figures))
-    for wait in watch.waits.values():
-        print_text("\n" + wait_text(wait, screen_width()))
+    _print_waits(waits.values())
     return code
+
+
+# The code of `why` is imported on use, to keep the start of other replays short.
+
+
+def _wait_watch(names: tuple[str, ...]) -> WaitWatch:
+    from gangsched.replay.waits import WaitWatch
+
+    return WaitWatch(names)
+
+
+def _print_waits(waits: Iterable[Wait]) -> None:
+    for wait in waits:
+        from gangsched.cli.views.why_text import wait_text
+
+        print_text("\n" + wait_text(wait, screen_width()))

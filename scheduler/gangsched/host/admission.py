@@ -11,6 +11,7 @@ from gangsched.host.default import Host
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.holds import Suspension
+from gangsched.manifests.limit_range import KIND as LIMIT_RANGE
 from gangsched.manifests.limit_range import limit_violations
 from gangsched.manifests.workloads.stateful_set import StatefulSet
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
@@ -74,8 +75,7 @@ class Admission:
         """
         if self._ready_below:
             self._ready_below.pop(pod.key.rpartition("-")[0], None)
-        quotas, context = self._core.world.resource_quotas, self._context
-        if not (self.held or quotas or context.facts or context.holds or self.gates or pod.scheduler_name == VOLCANO):
+        if not (self.held or self.gates or pod.scheduler_name == VOLCANO or self._has_rules()):
             return False
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
             self.drop(pod.key)
@@ -90,12 +90,20 @@ class Admission:
             self.first_pods[pod.key] = None
         return True
 
+    def _has_rules(self) -> bool:
+        """Whether the input has a quota, a LimitRange, or a workload that does not create all its pods at once."""
+        context = self._context
+        if self._core.world.resource_quotas or context.holds:
+            return True
+        return LIMIT_RANGE in context.facts or bool(context.facts and Facts(context.facts).refused)
+
     def _may_be_held(self, pod: Pod) -> bool:
+        if pod.key in self.held or any(gate.manages(pod) for gate in self.gates):
+            return True
         needs_admission = pod.scheduler_name == VOLCANO and is_created_on_admission(pod)
         is_exempt = self.is_exempt is not None and self.is_exempt(pod)
         covered = not is_exempt and any(covers(quota, pod) for quota in self._core.world.resource_quotas.values())
-        queued = any(gate.manages(pod) for gate in self.gates)
-        return bool(needs_admission or covered or queued or pod.key in self.held or self.rules().obstacle(pod))
+        return bool(needs_admission or covered or self.rules().obstacle(pod))
 
     def _hold(self, pod: Pod) -> None:
         if pod.key not in self.held:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
+from typing import TYPE_CHECKING
 
 from attrs import frozen
 
 from gangsched.host.controller import GateQueue
 from gangsched.host.jobs import workload_name
 from gangsched.host.needs import NEEDS
-from gangsched.host.pools.deadlocks import deadlocks
 from gangsched.replay.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
@@ -22,6 +22,9 @@ from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import QUEUE_NAME
 
 _QueueNames = Mapping[GateQueue | None, str]
+
+if TYPE_CHECKING:
+    from gangsched.host.pools.deadlocks import Deadlock
 
 
 def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Records:
@@ -61,7 +64,7 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
         failed=ledger.failed_jobs,
         node_time=result.node_time.total(result.end),
         pools=result.node_time.of_pools(api.autoscaler.counts() if api.autoscaler else (), result.end),
-        pool_deadlocks=() if result.work_left else deadlocks(api.autoscaler, api),
+        pool_deadlocks=_pool_deadlocks(result),
     )
 
 
@@ -89,6 +92,15 @@ def _note_spans_in_line(jobs: Sequence[JobRecord], result: ReplayResult) -> None
         if own := pods.get(gang or (job.key, job.created)):
             end = result.end if job.deleted is None else job.deleted
             job.in_line = spans_from_pods(job.created, job.placed, job.minimum, own, end)
+
+
+def _pool_deadlocks(result: ReplayResult) -> Sequence[Deadlock]:
+    api = result.evictions.engine.api_server
+    if result.work_left or api.autoscaler is None:
+        return ()
+    from gangsched.host.pools.deadlocks import deadlocks  # most replays have no pool
+
+    return deadlocks(api.autoscaler, api)
 
 
 def _stuck(result: ReplayResult) -> Iterator[Stuck]:

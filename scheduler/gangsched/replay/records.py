@@ -6,11 +6,10 @@ Times are in nanoseconds, and None if the event did not happen.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 from attrs import define, field, frozen
 
-from gangsched.host.pools.deadlocks import Deadlock
 from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.ledger import Integrals
 from gangsched.replay.node_time import PoolSummary
@@ -22,6 +21,10 @@ class Span(NamedTuple):
 
     start: int
     end: int
+
+
+if TYPE_CHECKING:
+    from gangsched.host.pools.deadlocks import Deadlock
 
 
 @define(eq=False, weakref_slot=False)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import ExitStack, closing
 from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple, Unpack
+from typing import TYPE_CHECKING, Any, NamedTuple, Unpack
 
 from attrs import evolve
 
@@ -23,9 +23,8 @@ from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
-from gangsched.replay.causes.account import account_for
-from gangsched.replay.causes.result import BIN_COLUMNS
-from gangsched.replay.causes.watch import CauseWatch
+from gangsched.replay.causes.model import History
+from gangsched.replay.causes.result import BIN_COLUMNS, Causes
 from gangsched.replay.caveats import caveats
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.evictions import Fate, default_fate
@@ -63,6 +62,9 @@ from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.objects import Node, Pool, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
+
+if TYPE_CHECKING:
+    from gangsched.replay.causes.watch import CauseWatch
 
 LONG_REPLAY = 5000
 """For a table of at least this many jobs, a note says why the faster job-level path was not used."""
@@ -245,7 +247,7 @@ def _play_jobs(
 ) -> Replay:
     player = JobPlayer(engine, table, present, until=_until(options), shares=_measures_shares(options, engine), log=log)
     records, shares = player.play(complaints, options.on_progress), None if player.queues is None else player.queues.log
-    causes = account_for(player.history(records)) if options.causes else None
+    causes = _causes_of(player.history(records)) if options.causes else None
     return Replay(evolve(summarise_records(records, shares, table.reader.left_out), causes=causes), shares)
 
 
@@ -302,7 +304,7 @@ def _play_events(
             engine.core.report_new_outcomes(log.add_skipped)
     notes.watch_retries(complaints.tell)
     engine.api_server.watch(notes)
-    causes = CauseWatch(engine, player.ledger) if options.causes else None
+    causes = _cause_watch(engine, player) if options.causes else None
     result = player.play(
         for_engine(source, routing, in_kueue=engine.config.queues_in_kueue),
         [*cluster.pools, *cluster.present, *studies.hypernodes(source)],
@@ -313,10 +315,25 @@ def _play_events(
     skipped = tuple((source.decoder.context.skipped_workloads | engine.decoder.context.skipped_workloads).values())
     figures = evolve(summarise(result, series, *of_table), skipped=skipped)
     if causes is not None:
-        figures = evolve(figures, causes=account_for(causes.history(figures.records)))
+        figures = evolve(figures, causes=_causes_of(causes.history(figures.records)))
     for text in studies.warnings(result, figures.records):
         complaints.tell(as_warning(text))
     return Replay(figures, None if series is None else series.log)
+
+
+# The code for causes is imported on use, to keep the start of other replays short.
+
+
+def _cause_watch(engine: Engine, player: Player) -> CauseWatch:
+    from gangsched.replay.causes.watch import CauseWatch
+
+    return CauseWatch(engine, player.ledger)
+
+
+def _causes_of(history: History) -> Causes:
+    from gangsched.replay.causes.account import account_for
+
+    return account_for(history)
 
 
 def _vary(source: EventSource, options: ReplayOptions) -> None:
