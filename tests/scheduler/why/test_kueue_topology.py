@@ -138,6 +138,7 @@ def test_plain_pods_are_softened_by_creating_them_anew(from_cluster):
     answer = engine.why("pod/a")
     assert (answer.cause, answer.remedies[0].kind) == ("topology", "soften-topology")
     assert answer.remedies[0].commands[-1][:3] == ("kubectl", "replace", "--force")
+    assert sorted(pod.name for pod, _ in answer.remedies[0].change.patch) == ["a", "b", "c"]
 
 
 def test_whatif_gives_the_cause(tmp_path):

@@ -39,7 +39,14 @@ def prefer_level(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterato
         return
     required, preferred, level = MODE_KEYS[REQUIRED], MODE_KEYS[PREFERRED], labels[-1]
     patch = {"annotations": {required: None, preferred: level}}
-    pods = (prover.given.pods[pod.key] for pod in prover.goal.pending if pod.annotations.get(required) == level)
+    waiting = {pod.key: pod for pod in prover.goal.pending}
+    # Each plain pod is a job of its own here, but Kueue places its whole group.
+    workload = Queued.of(cluster, prover.goal.job).simulated
+    if workload is not None and workload.group_size:
+        waiting |= {
+            key: pod for key in workload.pod_keys() if (pod := prover.given.pods.get(key)) and not pod.node_name
+        }
+    pods = (prover.given.pods[key] for key, pod in waiting.items() if pod.annotations.get(required) == level)
     edited = (  # the pods are created anew, so they get a uid that no API server has given
         evolve(pod, uid=f"{pod.uid}|+", annotations=apply_merge_patch(dict(pod.annotations), patch["annotations"]))
         for pod in pods
