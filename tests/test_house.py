@@ -254,6 +254,7 @@ SOUND = {
     "scheduler/gangsched/config/read.py": "import gangsched_plugins.names\nfrom gangsched.engine import core\n",
     "scheduler/gangsched/manifests/__init__.py": DOC,
     "scheduler/gangsched/why/__init__.py": DOC,
+    "scheduler/gangsched/live/__init__.py": DOC,
     "scheduler/gangsched/bench/__init__.py": DOC + "import time\n",
     "scheduler/gangsched/report/__init__.py": DOC,
     "scheduler/gangsched/replay/__init__.py": DOC,

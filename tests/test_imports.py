@@ -14,7 +14,10 @@ from tests.test_house import PACKAGES, ROOT, imported_modules, python_files
 RE_EXPORTS = {
     f"gangsched_framework.{name}"
     for name in ("node_info", "node_table", "snapshot", "hierarchy", "accounts", "account", "vectors")
-} | {f"gangsched.{name}" for name in ("replay.complaints", "replay.formats", "replay.nodes", "report.replay_summary")}
+} | {
+    f"gangsched.{name}"
+    for name in ("replay.complaints", "replay.formats", "replay.nodes", "replay.player", "report.replay_summary")
+}
 
 
 def import_graph(root):

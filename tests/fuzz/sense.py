@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN, LABEL_VALUE
-from gangsched.replay.ledger import amounts, requested
+from gangsched.replay.playing.ledger import amounts, requested
 from gangsched_framework.objects import (
     ClusterObject,
     CompositePodGroup,

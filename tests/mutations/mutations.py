@@ -948,14 +948,18 @@ MUTATIONS: tuple[Mutation, ...] = (
         "host/daemon_sets", "a daemon may not fill its node", "amount <= free.get(name)", "amount < free.get(name)"
     ),
     # --- live ---------------------------------------------------------------------------------------------------------
-    _product("live/guard", "a pod preempts once more than the limit", ">= MAX_PREEMPTIONS", "> MAX_PREEMPTIONS"),
     _product(
-        "live/guard",
+        "live/scheduling/guard", "a pod preempts once more than the limit", ">= MAX_PREEMPTIONS", "> MAX_PREEMPTIONS"
+    ),
+    _product(
+        "live/scheduling/guard",
         "a pod that comes straight back is evicted",
         "self.returning | self.refused | self.stuck if self.refused or self.stuck else self.returning",
         "self.refused | self.stuck",
     ),
-    _product("live/lease", "a Lease never lapses", "time.monotonic() < self._valid_until", "self._valid_until > 0"),
+    _product(
+        "live/scheduling/lease", "a Lease never lapses", "time.monotonic() < self._valid_until", "self._valid_until > 0"
+    ),
     # --- why ----------------------------------------------------------------------------------------------------------
     _product("why/remedies/proof", "a remedy may start an eviction loop", " or self._starts_loop(fork)", ""),
     _product(
@@ -970,13 +974,13 @@ MUTATIONS: tuple[Mutation, ...] = (
         "self._reservation.time <= min(",
     ),
     _product(
-        "replay/ledger",
+        "replay/playing/ledger",
         "a job starts with its first pod",
         "gang.placed is None and self.has_minimum(gang)",
         "gang.placed is None",
     ),
     _product(
-        "replay/ledger",
+        "replay/playing/ledger",
         "a job ends with its first pod",
         "gang.succeeded + gang.unneeded + done_by_others < gang.pods or ",
         "",

@@ -15,8 +15,8 @@ from gangsched.api import Engine, plugin_registry
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.default import Host
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.player import Player
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.player import Player
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import nodes_of

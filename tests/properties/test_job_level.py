@@ -8,9 +8,9 @@ import pytest
 from attrs import evolve
 
 from gangsched import replay_trace
-from gangsched.replay import share_log
 from gangsched.replay.job_level import cluster, queues
 from gangsched.replay.job_level.allow_list import PRESETS
+from gangsched.replay.playing import share_log
 from gangsched.traces.tables.pools import GPU_MODEL, partition_label
 from gangsched.traces.tables.reader import JobReader
 from gangsched_framework.objects import Node, Queue, Taint

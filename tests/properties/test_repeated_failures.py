@@ -7,9 +7,9 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import SECOND
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.player import Player
-from gangsched.replay.share_series import ShareSeries
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.player import Player
+from gangsched.replay.playing.share_series import ShareSeries
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched_framework.objects import QUEUE_NAME

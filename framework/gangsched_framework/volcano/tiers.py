@@ -7,6 +7,9 @@ from typing import Any
 
 from attrs import frozen
 
+NETWORK_TOPOLOGY_AWARE = "network-topology-aware"
+"""The session plugin that places jobs in HyperNodes."""
+
 VOLCANO = "volcano"
 """The ``schedulerName`` of the pods that sessions serve."""
 

@@ -20,6 +20,7 @@ from gangsched_framework.volcano import (
     Topology,
 )
 from gangsched_framework.volcano.infos import PENDING, total_request
+from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE
 from gangsched_framework.volcano.topology import Gradients, capped
 from gangsched_plugins.volcano.base import InTreePlugin
 from gangsched_plugins.volcano.binpack import resource_weights
@@ -33,7 +34,7 @@ _MOST_TIERS = 100
 
 
 class NetworkTopologyAware(InTreePlugin):
-    name = "network-topology-aware"
+    name = NETWORK_TOPOLOGY_AWARE
     defaults: ClassVar[Mapping[str, Any]] = {
         "weight": 1,
         "hypernode.binpack.cpu": 1,

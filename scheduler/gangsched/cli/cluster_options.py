@@ -73,8 +73,8 @@ class ClusterOptions:
             raise click.UsageError("no cluster given: name manifests with -f FILE, or use --kubeconfig FILE")
         cluster = None
         if self.kubeconfig is not None or self.kube_context is not None:
-            from gangsched.live.kubeconfig import connect
-            from gangsched.live.snapshot import snapshot
+            from gangsched.live.client.kubeconfig import connect
+            from gangsched.live.recording.snapshot import snapshot
 
             client = connect(self.kubeconfig, self.kube_context)
             cluster = snapshot(

@@ -23,9 +23,9 @@ from gangsched.experiments.finding import HEADLINE
 from gangsched.experiments.metrics import QUEUED
 from gangsched.experiments.policies import VARIED, Options, parse_policy
 from gangsched.gc_tuning import calm_collector
-from gangsched.replay.causes.result import SHARE_KEYS
-from gangsched.replay.folder import write_csv
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.causes.result import SHARE_KEYS
+from gangsched.replay.results.folder import write_csv
+from gangsched.replay.results.tables import Row
 from gangsched.traces.tables.parquet import is_parquet
 
 _OF_REPLAY = (

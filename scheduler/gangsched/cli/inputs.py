@@ -20,7 +20,7 @@ from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheede
 from gangsched_framework.objects import ClusterObject
 
 if TYPE_CHECKING:
-    from gangsched.live.snapshot import Snapshot
+    from gangsched.live.recording.snapshot import Snapshot
 
 
 def apply_files(

@@ -52,8 +52,8 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
     Example:
       gangsched record --context prod --duration 8h --out trace.jsonl
     """
-    from gangsched.live.kubeconfig import connect
-    from gangsched.live.record import record as record_trace
+    from gangsched.live.client.kubeconfig import connect
+    from gangsched.live.recording.record import record as record_trace
     from gangsched.replay.run import nanoseconds
 
     if out == "-" or out.endswith(".gz"):
@@ -105,14 +105,14 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     """
     if find_spec("prometheus_client") is None:
         raise missing_extra("schedule", "cluster")
-    from gangsched.live.health import serving
-    from gangsched.live.kubeconfig import connect, connect_in_cluster
-    from gangsched.live.lease import Lease
-    from gangsched.live.nodes import parse_selector
-    from gangsched.live.pacing import RateLimit
-    from gangsched.live.profile import live_config, on_nodes
-    from gangsched.live.serve import serve
-    from gangsched.live.setup import Setup
+    from gangsched.live.client.kubeconfig import connect, connect_in_cluster
+    from gangsched.live.client.pacing import RateLimit
+    from gangsched.live.scheduling.health import serving
+    from gangsched.live.scheduling.lease import Lease
+    from gangsched.live.scheduling.nodes import parse_selector
+    from gangsched.live.scheduling.profile import live_config, on_nodes
+    from gangsched.live.scheduling.serve import serve
+    from gangsched.live.scheduling.setup import Setup
 
     if given["in_cluster"] and (given["kubeconfig"], given["kube_context"]) != (None, None):
         raise click.UsageError("--in-cluster cannot be combined with --kubeconfig or --context")
@@ -141,7 +141,7 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
 
 
 def _show(output: str, dry_run: bool, event: RecordEvent) -> None:
-    from gangsched.live.clock import timestamp
+    from gangsched.live.client.clock import timestamp
 
     if output == "json":
         fields = {"type": event.type, "reason": event.reason, "pod": event.regarding, "note": event.note}

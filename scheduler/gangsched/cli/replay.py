@@ -35,17 +35,17 @@ from gangsched.experiments.metrics import late_start_warnings
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests import InputError
 from gangsched.notes import print_note
-from gangsched.replay.check import CheckFailed
-from gangsched.replay.evictions import Fate
-from gangsched.replay.explained import Explained
+from gangsched.replay.playing.check import CheckFailed
+from gangsched.replay.playing.evictions import Fate
+from gangsched.replay.playing.explained import Explained
+from gangsched.replay.results.text import replay_text
 from gangsched.replay.run import nanoseconds, replay_trace
-from gangsched.replay.text import replay_text
 from gangsched.traces.formats import FORMATS
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 
 if TYPE_CHECKING:
-    from gangsched.replay.waits import Wait, WaitWatch
+    from gangsched.replay.playing.waits import Wait, WaitWatch
 
 
 class Moment(click.ParamType[str]):
@@ -299,7 +299,7 @@ def replay(
 
 
 def _wait_watch(names: tuple[str, ...]) -> WaitWatch:
-    from gangsched.replay.waits import WaitWatch
+    from gangsched.replay.playing.waits import WaitWatch
 
     return WaitWatch(names)
 

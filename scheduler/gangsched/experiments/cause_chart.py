@@ -16,7 +16,7 @@ from matplotlib.ticker import MaxNLocator
 from gangsched.experiments.charts import POINTS, Floats, end_of, middles, short, span_means, time_unit
 from gangsched.experiments.metrics import size_unit
 from gangsched.experiments.run import Run
-from gangsched.replay.causes.text import present
+from gangsched.replay.results.causes.text import present
 
 _MOST_ACROSS = 4
 _MOST_ROWS = 160

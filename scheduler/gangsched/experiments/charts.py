@@ -16,8 +16,8 @@ from numpy.typing import NDArray
 
 from gangsched.experiments.metrics import SIZE_UNITS, size_unit
 from gangsched.experiments.run import Run
-from gangsched.replay.result_tables import Row
-from gangsched.replay.trees import whole_job_rows
+from gangsched.replay.results.tables import Row
+from gangsched.replay.results.trees import whole_job_rows
 from gangsched_framework.errors import on_one_line
 
 POINTS = 300

@@ -38,11 +38,11 @@ from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.tables import by_table, cause_cells, goal_lines, in_blocks, metric_cells, short_by_table
-from gangsched.replay.causes.text import LEGEND
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.causes.text import LEGEND
+from gangsched.replay.results.tables import Row
+from gangsched.replay.results.trees import whole_job_rows
 from gangsched.replay.run import Replay
-from gangsched.replay.trees import whole_job_rows
 from gangsched_framework.errors import on_one_line
 
 _OF_CAUSES = ("causes", "causes_by_queue")

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gangsched.experiments.metrics import shown
 from gangsched.experiments.run import Run
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.tables import Row
 
 
 class _Step(NamedTuple):

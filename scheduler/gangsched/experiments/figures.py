@@ -9,8 +9,8 @@ from attrs import frozen
 
 from gangsched.experiments.metrics import measure_jobs
 from gangsched.experiments.run import Run
-from gangsched.replay.result_tables import Row
-from gangsched.replay.trees import whole_job_rows
+from gangsched.replay.results.tables import Row
+from gangsched.replay.results.trees import whole_job_rows
 
 Value = str | float
 """A cell of the column ``by``. An empty cell is ''."""

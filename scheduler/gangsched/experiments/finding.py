@@ -8,7 +8,7 @@ from typing import TypedDict
 from gangsched.experiments.effects import change_text, evidence_text
 from gangsched.experiments.metrics import shown
 from gangsched.experiments.outcome import Outcome
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.tables import Row
 
 HEADLINE = "queued_mean"
 _MOST_RUNS_NAMED = 4

@@ -15,7 +15,7 @@ from gangsched.documents.errors import found, invalid
 from gangsched.experiments.inputs import is_path
 from gangsched.experiments.policies import listed
 from gangsched.replay.options import ReplayOptions
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.tables import Row
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.objects import Node
 

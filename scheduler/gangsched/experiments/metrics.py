@@ -8,12 +8,12 @@ from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
 from gangsched.documents.columns import duration
-from gangsched.replay.causes.result import DEFINITION
-from gangsched.replay.queue_summary import jain
-from gangsched.replay.result_tables import Row
-from gangsched.replay.spread import SLOWDOWN_BOUND, Spread
-from gangsched.replay.time_in_line import queued_column_in
-from gangsched.replay.trees import whole_job_rows
+from gangsched.replay.results.causes.result import DEFINITION
+from gangsched.replay.results.queue_summary import jain
+from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread
+from gangsched.replay.results.tables import Row
+from gangsched.replay.results.time_in_line import queued_column_in
+from gangsched.replay.results.trees import whole_job_rows
 
 Unit = Literal["count", "seconds", "part", "ratio", "index", "hours"]
 

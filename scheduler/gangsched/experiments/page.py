@@ -21,9 +21,9 @@ from gangsched.experiments.policies import Options, listed
 from gangsched.experiments.run import Run
 from gangsched.experiments.tables import Best, by_table, cause_cells, goal_lines, metric_cells
 from gangsched.extras import missing_extra
-from gangsched.replay.causes.model import MEANINGS
-from gangsched.replay.causes.text import LEGEND, SplitDocument, total_of
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.causes.model import MEANINGS
+from gangsched.replay.results.causes.text import LEGEND, SplitDocument, total_of
+from gangsched.replay.results.tables import Row
 from gangsched.replay.run import File
 
 _FEW_ROWS, _FEW_WARNINGS = 8, 2

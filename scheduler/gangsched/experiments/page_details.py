@@ -9,8 +9,8 @@ from gangsched.experiments import charts
 from gangsched.experiments.markup import folded, folded_chart, table, tag
 from gangsched.experiments.metrics import shown, size_unit
 from gangsched.experiments.run import Run
-from gangsched.replay.causes.text import LEGEND, cell, present, total_of
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.causes.text import LEGEND, cell, present, total_of
+from gangsched.replay.results.tables import Row
 
 MOST_ROWS = 1000
 

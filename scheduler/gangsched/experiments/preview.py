@@ -10,7 +10,7 @@ from gangsched.documents.errors import not_one_of
 from gangsched.experiments.inputs import is_path
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions
-from gangsched.replay.result_tables import names_in_results
+from gangsched.replay.results.tables import names_in_results
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.job_list import JobList

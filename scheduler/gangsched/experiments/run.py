@@ -16,12 +16,12 @@ from attrs import define, field
 
 from gangsched.experiments.metrics import measure, time_in_line
 from gangsched.experiments.policies import Options
-from gangsched.replay.causes.result import BIN_COLUMNS, SHARE_KEYS
-from gangsched.replay.records import Span
-from gangsched.replay.result_tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
+from gangsched.replay.results.causes.result import BIN_COLUMNS, SHARE_KEYS
+from gangsched.replay.results.records import Span
+from gangsched.replay.results.tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
+from gangsched.replay.results.time_in_line import PodTimes, length, spans_from_pods, spans_of_tree
+from gangsched.replay.results.trees import root_of
 from gangsched.replay.run import File, Replay
-from gangsched.replay.time_in_line import PodTimes, length, spans_from_pods, spans_of_tree
-from gangsched.replay.trees import root_of
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.errors import InputError, unreadable
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, DEFAULT_QUEUE

@@ -37,7 +37,7 @@ from gangsched.experiments.replays import process_count, replay_with_shares
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.tables import Row
 from gangsched_framework.errors import GangschedError
 
 AXES = ("trace", "policy", "nodes", "load")

@@ -11,8 +11,8 @@ from gangsched.experiments.figures import Value
 from gangsched.experiments.goals import Verdict
 from gangsched.experiments.metrics import GPU_TIME, METRICS, OF_JOBS, SIZE_UNITS, metric_named, shown
 from gangsched.experiments.outcome import Outcome
-from gangsched.replay.causes.text import SplitDocument, cell, hours, present, total_of
-from gangsched.replay.result_tables import Row
+from gangsched.replay.results.causes.text import SplitDocument, cell, hours, present, total_of
+from gangsched.replay.results.tables import Row
 
 Cells = list[list[str]]
 

@@ -1,4 +1,4 @@
-"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/guides/cluster.md)."""
+"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/guides/schedule.md)."""
 
 from importlib.util import find_spec
 
@@ -6,3 +6,6 @@ from gangsched.extras import missing_extra
 
 if find_spec("urllib3") is None:
     raise missing_extra("Reading a cluster", "cluster")
+
+DEFAULT_NAME = "gangsched"
+"""The ``schedulerName`` that ``gangsched schedule`` serves, unless it is given another."""

@@ -1,5 +1,5 @@
 """Replay: an event trace on a virtual clock.
 
-``open_trace`` reads a trace of any known format as a stream of events, ``Player`` plays it on an ``Engine``, the
-``Ledger`` records what happened. ``run.replay_trace`` puts them together.
+``run.replay_trace`` opens a trace and applies the options. ``playing`` plays it on an ``Engine``, or ``job_level``
+plays a plain job table without one. ``results`` turns the record of either into figures.
 """

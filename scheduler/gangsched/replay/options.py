@@ -18,8 +18,8 @@ from gangsched.config.plugin_loading import PluginSource
 from gangsched.documents.errors import closest, found, invalid, not_one_of, printable
 from gangsched.manifests.context import OperatorGangs
 from gangsched.notes import Note, print_note
-from gangsched.replay.evictions import Fate
-from gangsched.replay.player import Player
+from gangsched.replay.playing.evictions import Fate
+from gangsched.replay.playing.player import Player
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span

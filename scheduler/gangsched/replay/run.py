@@ -21,14 +21,7 @@ from gangsched.host.pools.members import grown_to
 from gangsched.manifests.marks import note_kueue
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
-from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
-from gangsched.replay.causes.model import History
-from gangsched.replay.causes.result import BIN_COLUMNS, Causes
-from gangsched.replay.caveats import caveats
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.evictions import Fate, default_fate
-from gangsched.replay.folder import CsvTable, RunFolder
 from gangsched.replay.job_level.allow_list import PRESETS, why_engine
 from gangsched.replay.job_level.player import JobPlayer
 from gangsched.replay.notes import Notes
@@ -40,13 +33,20 @@ from gangsched.replay.options import (
     merge_options,
 )
 from gangsched.replay.options import nanoseconds as nanoseconds
-from gangsched.replay.player import Player, ReadOnlyHook
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.evictions import Fate, default_fate
+from gangsched.replay.playing.player import Player, ReadOnlyHook
+from gangsched.replay.playing.recorded import for_engine, routing_of
+from gangsched.replay.playing.share_log import ShareLog
+from gangsched.replay.playing.share_series import ShareSeries
 from gangsched.replay.pools import pools_of
-from gangsched.replay.recorded import for_engine, routing_of
-from gangsched.replay.share_log import ShareLog
-from gangsched.replay.share_series import ShareSeries
-from gangsched.replay.summary import ReplaySummary, summarise, summarise_records
-from gangsched.replay.text import replay_text
+from gangsched.replay.results import tables
+from gangsched.replay.results.causes.model import History
+from gangsched.replay.results.causes.result import BIN_COLUMNS, Causes
+from gangsched.replay.results.caveats import caveats
+from gangsched.replay.results.folder import CsvTable, RunFolder
+from gangsched.replay.results.summary import ReplaySummary, summarise, summarise_records
+from gangsched.replay.results.text import replay_text
 from gangsched.traces.cluster import cluster_nodes, cluster_queues
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource, TraceHeader
@@ -64,7 +64,7 @@ from gangsched_framework.objects import Node, Pool, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
 if TYPE_CHECKING:
-    from gangsched.replay.causes.watch import CauseWatch
+    from gangsched.replay.results.causes.watch import CauseWatch
 
 LONG_REPLAY = 5000
 """For a table of at least this many jobs, a note says why the faster job-level path was not used."""
@@ -325,13 +325,13 @@ def _play_events(
 
 
 def _cause_watch(engine: Engine, player: Player) -> CauseWatch:
-    from gangsched.replay.causes.watch import CauseWatch
+    from gangsched.replay.results.causes.watch import CauseWatch
 
     return CauseWatch(engine, player.ledger)
 
 
 def _causes_of(history: History) -> Causes:
-    from gangsched.replay.causes.account import account_for
+    from gangsched.replay.results.causes.account import account_for
 
     return account_for(history)
 

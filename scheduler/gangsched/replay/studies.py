@@ -15,19 +15,18 @@ from gangsched.documents.errors import invalid, printable
 from gangsched.host.options import HostOptions
 from gangsched.manifests.pools import HOSTNAME
 from gangsched.notes import Tell
-from gangsched.replay.failures import Failures
 from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
-from gangsched.replay.player import ReplayResult
-from gangsched.replay.records import Records
+from gangsched.replay.playing.failures import Failures
+from gangsched.replay.playing.player import ReplayResult
+from gangsched.replay.results.records import Records
 from gangsched.traces.events import EventSource
 from gangsched.traces.outages import read_outages
 from gangsched.traces.tables.kueue_requests import KueueRequests
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.objects import HyperNode, Node, Queue
-from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO, PluginOption
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, NETWORK_TOPOLOGY_AWARE, VOLCANO, PluginOption
 
-TOPOLOGY_PLUGIN = "network-topology-aware"
 _DEFAULT_REPAIR = 3600 * SECOND
 _MOST_NAMED = 5
 
@@ -59,7 +58,7 @@ def config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig 
     if engine.config.volcano != DEFAULT_VOLCANO or not source.topology.labels:
         return None
     *first, last = DEFAULT_VOLCANO.tiers
-    volcano = evolve(DEFAULT_VOLCANO, tiers=(*first, (*last, PluginOption(TOPOLOGY_PLUGIN))))
+    volcano = evolve(DEFAULT_VOLCANO, tiers=(*first, (*last, PluginOption(NETWORK_TOPOLOGY_AWARE))))
     return evolve(engine.config, volcano=volcano)
 
 

@@ -1,5 +1,5 @@
-"""A released import path for ``gangsched.replay.summary``."""
+"""A released import path for ``gangsched.replay.results.summary``."""
 
-from gangsched.replay.summary import summarise
+from gangsched.replay.results.summary import summarise
 
 __all__ = ["summarise"]

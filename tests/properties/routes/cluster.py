@@ -6,9 +6,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from attrs import evolve
 
-from gangsched.live.record import Recorder
-from gangsched.live.reflector import Change
-from gangsched.live.resources import Ref
+from gangsched.live.client.reflector import Change
+from gangsched.live.client.resources import Ref
+from gangsched.live.recording.record import Recorder
 from tests.dump_manifests import condition, dumped
 from tests.kueue_manifests import GPU, HOST, RACK, kueue
 from tests.properties.routes.story import KINDS, POD_GPUS, VOLCANO_API, Work, manifest

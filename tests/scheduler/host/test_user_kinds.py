@@ -11,7 +11,7 @@ import yaml
 
 from gangsched import ConfigurationError, Engine, GangschedError, InputError, PluginError, replay_trace, sweep
 from gangsched.kinds import Gang, Reaction, WorkloadKind, as_gang
-from gangsched.live.snapshot import snapshot
+from gangsched.live.recording.snapshot import snapshot
 from gangsched_framework.testing import make_node, make_pod
 from tests import dump_manifests
 from tests.scheduler.cli.command import gangsched

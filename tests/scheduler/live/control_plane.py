@@ -12,9 +12,9 @@ from pathlib import Path
 
 import yaml
 
-from gangsched.live.client import ApiError
-from gangsched.live.kubeconfig import connect
-from gangsched.live.resources import collection_path
+from gangsched.live.client.api import ApiError
+from gangsched.live.client.kubeconfig import connect
+from gangsched.live.client.resources import collection_path
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO
 
 DEPLOY = Path(__file__).parents[3] / "deploy"

@@ -12,7 +12,9 @@ from collections import Counter, defaultdict
 from pathlib import Path
 
 from gangsched.cli.main import main
-from gangsched.live import cache, client, clock, setbacks
+from gangsched.live.client import api as client
+from gangsched.live.client import clock
+from gangsched.live.scheduling import cache, setbacks
 from tests.claim_manifests import node
 from tests.scheduler.live.control_plane import LEASES, PODS, path_of
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, job, owned, pod
@@ -24,7 +26,9 @@ _GRACE_PERIODS = (0, 1, 3, 6, 12)
 """In calls of ``tend``. A pod is replaced at once, so most replacements meet their predecessors."""
 _NEW_PROCESS = "--- a new process ---\n"
 _PROCESSES = multiprocessing.get_context("forkserver")  # a restart then costs no imports
-_PROCESSES.set_forkserver_preload([__name__, "gangsched.cli.live", "gangsched.live.serve", "structlog", "pytest"])
+_PROCESSES.set_forkserver_preload(
+    [__name__, "gangsched.cli.live", "gangsched.live.scheduling.serve", "structlog", "pytest"]
+)
 
 
 def _schedule(kubeconfig, log):

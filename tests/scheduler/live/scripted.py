@@ -10,16 +10,16 @@ from urllib3 import HTTPResponse
 
 from gangsched import default_config
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.live.client import Client
-from gangsched.live.clock import Clock
-from gangsched.live.host import LiveHost
-from gangsched.live.inbox import Inbox
-from gangsched.live.pacing import RateLimit
-from gangsched.live.profile import live_config, on_nodes
-from gangsched.live.reflector import Change
-from gangsched.live.resources import Ref
-from gangsched.live.setup import Setup
-from gangsched.live.writer import Lane, Writer
+from gangsched.live.client.api import Client
+from gangsched.live.client.clock import Clock
+from gangsched.live.client.inbox import Inbox
+from gangsched.live.client.pacing import RateLimit
+from gangsched.live.client.reflector import Change
+from gangsched.live.client.resources import Ref
+from gangsched.live.scheduling.host import LiveHost
+from gangsched.live.scheduling.profile import live_config, on_nodes
+from gangsched.live.scheduling.setup import Setup
+from gangsched.live.scheduling.writer import Lane, Writer
 from gangsched.traces.events import CLUSTER_WIDE
 
 _versions = count(1)

@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched import Engine
-from gangsched.live.writer import Lane
+from gangsched.live.scheduling.writer import Lane
 from tests.claim_manifests import manifest
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, gang, nodes, owned, pod
 from tests.scheduler.live.scripted import SteppedHost

@@ -5,11 +5,11 @@ import gc
 import pytest
 
 from gangsched import Engine, GangschedError, default_config
-from gangsched.live import cache, writer
-from gangsched.live.guard import MAX_PREEMPTIONS
-from gangsched.live.nodes import parse_selector
-from gangsched.live.resources import WATCHED
-from gangsched.live.writer import Lane
+from gangsched.live.client.resources import WATCHED
+from gangsched.live.scheduling import cache, writer
+from gangsched.live.scheduling.guard import MAX_PREEMPTIONS
+from gangsched.live.scheduling.nodes import parse_selector
+from gangsched.live.scheduling.writer import Lane
 from gangsched_framework.pod_spec import PodSpec
 from tests.claim_manifests import BASE, claim, gpus, manifest
 from tests.scheduler.live.objects import VOLCANO, gang, job, nodes, pod

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from gangsched import Engine, GangschedError
-from gangsched.live.lease import Lease
-from gangsched.live.profile import live_config
+from gangsched.live.scheduling.lease import Lease
+from gangsched.live.scheduling.profile import live_config
 from tests.claim_manifests import BASE, claim, gpus, pv, pvc, storage_class
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, gang, job, nodes, pod
 from tests.scheduler.live.scripted import ScriptedClient, SteppedHost, deleted, stored

@@ -13,21 +13,21 @@ from click.testing import CliRunner
 
 from gangsched import GangschedError, default_config
 from gangsched.cli.main import main
-from gangsched.live import kubeconfig, login
-from gangsched.live.client import ApiError
-from gangsched.live.inbox import Inbox
-from gangsched.live.informer import Informer
-from gangsched.live.lease import Lease
-from gangsched.live.pacing import RateLimit
-from gangsched.live.profile import live_config
-from gangsched.live.redact import redacted
-from gangsched.live.reflector import Reflector
-from gangsched.live.resources import RECORDED, SNAPSHOT, WATCHED
-from gangsched.live.serve import serve
-from gangsched.live.setup import Setup
-from gangsched.live.snapshot import snapshot
-from gangsched.live.transport import Transport
-from gangsched.live.writer import Lane, Writer
+from gangsched.live.client import kubeconfig, login
+from gangsched.live.client.api import ApiError
+from gangsched.live.client.inbox import Inbox
+from gangsched.live.client.informer import Informer
+from gangsched.live.client.pacing import RateLimit
+from gangsched.live.client.redact import redacted
+from gangsched.live.client.reflector import Reflector
+from gangsched.live.client.resources import RECORDED, SNAPSHOT, WATCHED
+from gangsched.live.client.transport import Transport
+from gangsched.live.recording.snapshot import snapshot
+from gangsched.live.scheduling.lease import Lease
+from gangsched.live.scheduling.profile import live_config
+from gangsched.live.scheduling.serve import serve
+from gangsched.live.scheduling.setup import Setup
+from gangsched.live.scheduling.writer import Lane, Writer
 from tests import claim_manifests
 from tests.claim_manifests import manifest, pv, storage_class
 from tests.scheduler.live.control_plane import DEPLOY
@@ -228,7 +228,7 @@ def test_preemption_does_not_start_without_the_priorities_of_groups(plural):
 
 @pytest.mark.parametrize("answer, attempts", [(429, 3), (503, 3), (403, 1), (ConnectionError(), 1)])
 def test_a_busy_server_is_asked_again_at_the_start(answer, attempts, monkeypatch):
-    monkeypatch.setattr("gangsched.live.serve.backoff", lambda *_: 0)
+    monkeypatch.setattr("gangsched.live.scheduling.serve.backoff", lambda *_: 0)
     client, setup = ScriptedClient(fallback=lambda _: answer), Setup(default_config(), print, print)
     with pytest.raises(ApiError):
         serve(client, setup, Lease(client, "kube-system", "gangsched", 15), RateLimit(1, 1), threading.Event())

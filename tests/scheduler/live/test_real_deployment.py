@@ -12,7 +12,7 @@ from tests.scheduler.live.objects import job
 
 IN_A_POD = """
 from gangsched.cli.main import main
-from gangsched.live import kubeconfig
+from gangsched.live.client import kubeconfig
 kubeconfig.SERVICE_ACCOUNT = "account"
 main()
 """

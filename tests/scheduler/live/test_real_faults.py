@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from gangsched.live.guard import MAX_PREEMPTIONS
+from gangsched.live.scheduling.guard import MAX_PREEMPTIONS
 from tests.scheduler.live.control_plane import eventually
 from tests.scheduler.live.faults import FaultRun
 

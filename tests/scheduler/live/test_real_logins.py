@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from gangsched import GangschedError
-from gangsched.live.kubeconfig import connect
+from gangsched.live.client.kubeconfig import connect
 from tests.scheduler.live.control_plane import PROGRAMS
 
 V1 = "client.authentication.k8s.io/v1"
@@ -166,7 +166,7 @@ def test_a_login_that_kubectl_refuses_is_explained_without_its_secret(logins, st
 
 
 def test_the_authority_is_read_again_when_its_file_changes(logins, monkeypatch):
-    monkeypatch.setattr("gangsched.live.login._REREAD_AUTHORITY_SECONDS", 0)
+    monkeypatch.setattr("gangsched.live.client.login._REREAD_AUTHORITY_SECONDS", 0)
     right, file = Path(logins.cluster["certificate-authority"]).read_text(), logins.folder / "ca.crt"
     file.write_text(logins.certificate("another")["clientCertificateData"])
     logins.cluster["certificate-authority"] = str(file)

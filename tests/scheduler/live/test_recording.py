@@ -10,7 +10,7 @@ import pytest
 
 from gangsched import GangschedError, compare, replay_trace
 from gangsched.cli.live import _stop_on_signal
-from gangsched.live.record import Recorder
+from gangsched.live.recording.record import Recorder
 from tests.claim_manifests import pv
 from tests.kueue_manifests import kueue, priority_class
 from tests.scheduler.live.objects import VOLCANO, gang, job, nodes, pod

@@ -3,12 +3,12 @@
 import pytest
 
 from gangsched import replay_trace
-from gangsched.live.client import ApiError
-from gangsched.live.informer import Informer
-from gangsched.live.record import Recorder
-from gangsched.live.replica_groups import ReplicaGroups
-from gangsched.live.resources import WATCHED
-from gangsched.live.snapshot import snapshot
+from gangsched.live.client.api import ApiError
+from gangsched.live.client.informer import Informer
+from gangsched.live.client.replica_groups import ReplicaGroups
+from gangsched.live.client.resources import WATCHED
+from gangsched.live.recording.record import Recorder
+from gangsched.live.recording.snapshot import snapshot
 from gangsched.notes import NoteLog
 from tests.claim_manifests import manifest
 from tests.scheduler.live.objects import nodes, pod

@@ -161,7 +161,7 @@ def test_a_pod_that_was_stuck_before_does_not_drive_a_preemptor_from_its_node():
 
 
 def test_a_preemptor_whose_dry_runs_get_no_answer_evicts_nobody_for_a_while(monkeypatch):
-    monkeypatch.setattr("gangsched.live.writer.backoff", lambda _: 0)
+    monkeypatch.setattr("gangsched.live.scheduling.writer.backoff", lambda _: 0)
     live = SteppedHost(*nodes(1), *running(1), *preemptor(1), preempt=True)
     live.fault = failing("binding", 503)
     assert (live.settle(8), live.evicted) == ({}, [])

@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from gangsched.cli.logs import ServiceLog
-from gangsched.live import writer as writers
-from gangsched.live.client import ApiError
-from gangsched.live.health import Health
-from gangsched.live.inbox import Inbox
-from gangsched.live.informer import Informer
-from gangsched.live.pacing import RateLimit
-from gangsched.live.resources import WATCHED
+from gangsched.live.client.api import ApiError
+from gangsched.live.client.inbox import Inbox
+from gangsched.live.client.informer import Informer
+from gangsched.live.client.pacing import RateLimit
+from gangsched.live.client.resources import WATCHED
+from gangsched.live.scheduling import writer as writers
+from gangsched.live.scheduling.health import Health
 from gangsched.notes import as_warning
 from tests.scheduler.live.control_plane import eventually
 from tests.scheduler.live.objects import nodes, pod

@@ -6,7 +6,7 @@ from typing import Any
 
 from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
-from gangsched.replay.player import Player, ReplayResult
+from gangsched.replay.playing.player import Player, ReplayResult
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched_framework.objects import Node

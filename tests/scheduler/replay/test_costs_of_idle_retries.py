@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gangsched.api import Engine
-from gangsched.replay.player import Player
+from gangsched.replay.playing.player import Player
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import nodes_of

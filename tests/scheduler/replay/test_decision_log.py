@@ -8,7 +8,7 @@ import json
 
 from gangsched.engine.model.decisions import Bind, Evict, Nominate, RecordEvent, SetCondition
 from gangsched.engine.model.report import CycleReport, PodVerdict, Refused
-from gangsched.replay.decision_log import DecisionHash, OutcomeLog
+from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
 from gangsched_framework.objects import Condition, EntityKey
 from gangsched_framework.status import SUCCESS, unschedulable
 

@@ -5,7 +5,7 @@ import random
 import numpy as np
 import pytest
 
-from gangsched.replay.deserved import deserved_over_time
+from gangsched.replay.playing.deserved import deserved_over_time
 from gangsched_plugins.fairshare.amounts import Amounts
 from gangsched_plugins.fairshare.deserved import Claim, divide
 

@@ -11,10 +11,10 @@ import pytest
 
 from gangsched import replay_trace
 from gangsched.api import Engine
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.player import Player, ReplayResult
-from gangsched.replay.summary import summarise
-from gangsched.replay.text import replay_text
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.player import Player, ReplayResult
+from gangsched.replay.results.summary import summarise
+from gangsched.replay.results.text import replay_text
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from tests.scheduler.cli.command import gangsched_json

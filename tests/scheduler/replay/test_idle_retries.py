@@ -12,8 +12,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gangsched.api import Engine
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.player import Player
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.player import Player
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import nodes_of

@@ -9,7 +9,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from gangsched.replay.ledger import Ledger, requested
+from gangsched.replay.playing.ledger import Ledger, requested
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.budget import examples

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from gangsched.replay.check import CheckFailed, check_bindings, is_placed
-from gangsched.replay.ledger import Ledger
+from gangsched.replay.playing.check import CheckFailed, check_bindings, is_placed
+from gangsched.replay.playing.ledger import Ledger
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.scheduler.replay.play import SECOND, moments, play, play_with_reports
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update, write

@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from gangsched import GangschedError, replay_trace
-from gangsched.replay import folder
+from gangsched.replay.results import folder
 
 
 def run(out, name="old", **options):

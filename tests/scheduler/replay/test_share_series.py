@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from gangsched import replay_trace
-from gangsched.replay.queue_summary import jain
-from gangsched.replay.share_log import MOST_SAMPLES
+from gangsched.replay.playing.share_log import MOST_SAMPLES
+from gangsched.replay.results.queue_summary import jain
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 HEADER = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gangsched.replay.spread import PERCENTS, Spread
+from gangsched.replay.results.spread import PERCENTS, Spread
 
 
 def test_a_hundred_values_are_their_own_percentiles() -> None:

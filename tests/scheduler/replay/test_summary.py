@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from gangsched.replay.summary import summarise
-from gangsched.replay.text import replay_text
+from gangsched.replay.results.summary import summarise
+from gangsched.replay.results.text import replay_text
 from tests.scheduler.replay.play import SECOND, play
 from tests.scheduler.replay.traces import add, delete, group, node, pod, write
 

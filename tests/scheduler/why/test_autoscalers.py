@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from gangsched.live.snapshot import snapshot
+from gangsched.live.recording.snapshot import snapshot
 from gangsched.why.whatif.comparison import compare
 from tests import pool_manifests
 from tests.scheduler.live.test_reading import forbidding

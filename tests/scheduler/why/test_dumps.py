@@ -4,7 +4,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.cli.inputs import apply_files
-from gangsched.live.snapshot import Snapshot, Unread
+from gangsched.live.recording.snapshot import Snapshot, Unread
 from gangsched.manifests.sources import Source
 from gangsched_framework.durations import DURATION, TIME_LIMIT
 from tests.scheduler.why.manifests import (

@@ -8,8 +8,8 @@ from click.testing import CliRunner
 
 from gangsched import Engine
 from gangsched.cli.why import why
-from gangsched.live.redact import redacted
-from gangsched.live.snapshot import _is_about_scheduling
+from gangsched.live.client.redact import redacted
+from gangsched.live.recording.snapshot import _is_about_scheduling
 from tests.scheduler.why.manifests import (
     as_list,
     dumped,

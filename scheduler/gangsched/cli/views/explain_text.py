@@ -8,7 +8,7 @@ from typing import Any
 from gangsched.cli.views.cycle_text import step_document, step_lines
 from gangsched.documents.columns import columns, duration
 from gangsched.engine.model.settings import SECOND
-from gangsched.replay.explained import Moment
+from gangsched.replay.playing.explained import Moment
 from gangsched.traces.times import seconds
 from gangsched.why.explain import Explanation, NodeExplanation
 from gangsched.why.waiting import Waiting

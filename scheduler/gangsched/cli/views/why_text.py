@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched.documents.columns import duration, fitted_columns
-from gangsched.replay.waits import Wait
+from gangsched.replay.playing.waits import Wait
 from gangsched.why.model import Answer
 
 _MOST_FAILURES = 20

@@ -13,7 +13,7 @@ from gangsched.config.policies import with_policy
 from gangsched.engine.inspection import Inspector
 from gangsched.replay.job_level.plain_key import reads_only_plain_fields
 from gangsched.replay.options import ReplayOptions
-from gangsched.replay.share_series import only_weighted
+from gangsched.replay.playing.share_series import only_weighted
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.durations import LATEST
 from gangsched_framework.gpus import GPU

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from functools import cache
 from typing import cast
 
-from gangsched.replay.causes import model
-from gangsched.replay.causes.model import ALWAYS, Cause, History, NodeChange, Stay, Wait
 from gangsched.replay.job_level.jobs import Job
 from gangsched.replay.job_level.shapes import Nodes, PodKind, Shape
+from gangsched.replay.results.causes import model
+from gangsched.replay.results.causes.model import ALWAYS, Cause, History, NodeChange, Stay, Wait
 from gangsched_framework.backfill import Need, Request
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node, PodSpec

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from attrs import define
 
 from gangsched.replay.job_level.shapes import Nodes, Shape, Shapes, arrange
-from gangsched.replay.records import JobRecord
+from gangsched.replay.results.records import JobRecord
 from gangsched.traces.tables.jobs import Size
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.durations import FOREVER

@@ -7,10 +7,10 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.replay.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.job_level.jobs import Job, Refusal
 from gangsched.replay.job_level.shapes import Shape
-from gangsched.replay.records import NeverPlaced, PodRun
+from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
+from gangsched.replay.results.records import NeverPlaced, PodRun
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.pod_spec import SAME_JOB

@@ -10,9 +10,6 @@ from operator import attrgetter
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
-from gangsched.replay.causes.model import History
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.job_level.backfill import BackfillScheduler
 from gangsched.replay.job_level.cluster import Cluster
 from gangsched.replay.job_level.history import history_of
@@ -21,8 +18,11 @@ from gangsched.replay.job_level.outputs import Decisions, JobPods
 from gangsched.replay.job_level.queues import FairScheduler, Queues
 from gangsched.replay.job_level.scheduler import JobScheduler
 from gangsched.replay.job_level.shapes import Shape, Shapes
-from gangsched.replay.ledger import Integrals, amounts, milli_gpus_in
-from gangsched.replay.records import Records
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.gpu_time import GpuTime
+from gangsched.replay.playing.ledger import Integrals, amounts, milli_gpus_in
+from gangsched.replay.results.causes.model import History
+from gangsched.replay.results.records import Records
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.fair_order import TenantSortPlugin

@@ -12,7 +12,7 @@ from gangsched.replay.job_level.cluster import Cluster
 from gangsched.replay.job_level.jobs import Job
 from gangsched.replay.job_level.scheduler import JobScheduler
 from gangsched.replay.job_level.shapes import Shape
-from gangsched.replay.share_log import Setting, ShareLog
+from gangsched.replay.playing.share_log import Setting, ShareLog
 from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, stored_amounts

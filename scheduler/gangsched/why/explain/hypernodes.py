@@ -10,8 +10,7 @@ from gangsched.engine.volcano.search import EVERYWHERE, Search
 from gangsched_framework.placement import Placement
 from gangsched_framework.status import Status, unschedulable
 from gangsched_framework.volcano import Session, TaskInfo
-
-_PLUGIN = "network-topology-aware"
+from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE
 
 
 def allowed_nodes(session: Session, search: Search, task: TaskInfo) -> tuple[Placement, Status | None]:
@@ -35,6 +34,8 @@ def allowed_nodes(session: Session, search: Search, task: TaskInfo) -> tuple[Pla
         else:
             explain_failure(session, search, job, sheet)
             if session.changed[job].shortfall is not None:
-                return Placement("", ()), unschedulable("node(s) in no HyperNode that holds the gang", plugin=_PLUGIN)
+                return Placement("", ()), unschedulable(
+                    "node(s) in no HyperNode that holds the gang", plugin=NETWORK_TOPOLOGY_AWARE
+                )
     sub_job.near = sub_job.hypernode
-    return within.placement, unschedulable(f"node(s) outside {within}", plugin=_PLUGIN)
+    return within.placement, unschedulable(f"node(s) outside {within}", plugin=NETWORK_TOPOLOGY_AWARE)

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from gangsched import Engine
-from gangsched.replay.decision_log import OutcomeLog
+from gangsched.replay.playing.decision_log import OutcomeLog
 from tests.budget import seeds
 from tests.properties.test_idle_retries import HOSTNAME, NEVER_WITH_X
 from tests.properties.test_repeated_failures import NoXOnFirstNode, compare, config

@@ -7,7 +7,7 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.engine.accel.retries.gang_failure import GangFailure
-from gangsched.replay.decision_log import OutcomeLog
+from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched_framework.testing import make_pod, make_pod_group
 from tests.budget import seeds
 from tests.scheduler.engine.accel.retries.test_skipper import ORDERS, SECOND

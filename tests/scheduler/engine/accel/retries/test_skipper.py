@@ -9,9 +9,9 @@ import pytest
 
 from gangsched import Engine
 from gangsched.engine.accel.retries.skipper import record_retries
-from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.player import Player
-from gangsched.replay.share_series import ShareSeries
+from gangsched.replay.playing.decision_log import OutcomeLog
+from gangsched.replay.playing.player import Player
+from gangsched.replay.playing.share_series import ShareSeries
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import nodes_of

@@ -1,0 +1,1 @@
+"""Reads a real cluster: the login, the requests, and the lists and watches that follow its objects."""

@@ -1,0 +1,73 @@
+"""``gangsched record``: writes a native trace line by line, so that a kill loses at most the last line."""
+
+from __future__ import annotations
+
+import errno
+import json
+import threading
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+from gangsched.live.client.api import Client, Manifest
+from gangsched.live.client.clock import Clock
+from gangsched.live.client.inbox import Inbox
+from gangsched.live.client.informer import Informer
+from gangsched.live.client.reflector import Change
+from gangsched.live.client.resources import RECORDED
+from gangsched.live.recording.demand import Demand
+from gangsched.notes import Tell
+from gangsched.traces.native import VERSION
+from gangsched_framework.errors import GangschedError
+
+
+class Recorder:
+    """Owns a new trace file."""
+
+    def __init__(self, path: Path, name: str, start: str, tell: Tell) -> None:
+        self._path, self.demand, self.events = path, Demand(tell), 0
+        try:
+            self._file = path.open("x", encoding="ascii", buffering=1)
+        except FileExistsError:
+            raise GangschedError(f"{path}: exists; a recording cannot be made again, so choose another name") from None
+        except OSError as problem:
+            raise GangschedError(f"{path}: cannot be written: {problem.strerror}") from None
+        self._append({"gangsched_trace": VERSION, "name": name, "start": start, "recorded": True})
+
+    def write(self, change: Change, milliseconds: int) -> None:
+        for verb, body in self.demand.events(change, milliseconds):
+            self._append({"t": milliseconds / 1000, verb: body})
+            self.events += 1
+
+    def _append(self, line: Manifest) -> None:
+        try:
+            self._file.write(json.dumps(line, separators=(",", ":")) + "\n")
+        except OSError as problem:
+            with suppress(OSError):  # closing tries to write the rest of the line once more
+                self._file.close()
+            is_full = problem.errno in (errno.ENOSPC, errno.EDQUOT)
+            cause = "the disk is full" if is_full else f"cannot be written: {problem.strerror}"
+            kept = f"its first {self.events:,} events can be replayed" if self.events else "it holds no event"
+            raise GangschedError(f"{self._path}: {cause}, so the recording has ended; {kept}") from None
+
+    def close(self) -> None:
+        self._file.close()
+
+
+def record(client: Client, path: Path, limit: int | None, stop: threading.Event, tell: Tell) -> dict[str, Any]:
+    """Record until ``stop``, or for ``limit`` nanoseconds. Returns a summary."""
+    client.tell = tell
+    informer, inbox = Informer(client, RECORDED, tell), Inbox()
+    present = list(informer.listed())  # first, so that a failed login leaves no file
+    clock = Clock()
+    with closing(Recorder(path, client.name, clock.timestamp(0), tell)) as recorder, closing(informer):
+        for change in present:
+            recorder.write(change, 0)
+        del present
+        informer.start(inbox, lambda change: recorder.write(change, clock.now() // 10**6 + 1))
+        tell(f"{client.name}: recording to {path}, from {recorder.events:,} objects; Ctrl-C ends it")
+        while not stop.is_set() and (limit is None or clock.now() < limit):
+            inbox.run(0.1)
+        inbox.run(0)
+        seconds, ended = round(clock.now() / 10**9, 3), recorder.demand.pods_ended
+    return {"trace": str(path), "seconds": seconds, "events": recorder.events, "pods_ended": ended}

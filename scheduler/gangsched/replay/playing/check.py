@@ -1,0 +1,73 @@
+"""``--check``: verifies two invariants for every binding, using only the ledger's records.
+
+No node is overcommitted, and no gang is bound below its minimum in the cycle that admits it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched.replay.playing.ledger import Ledger, PodRecord, amounts, requested
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import EntityKey, Group
+from gangsched_framework.resources import NOTHING
+from gangsched_framework.volcano.tiers import VOLCANO
+
+
+class CheckFailed(GangschedError):
+    """The engine violated an invariant. This is a bug in gangsched."""
+
+
+def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool = False) -> None:
+    """Raise CheckFailed unless both invariants hold for the pods that one cycle bound."""
+    for record in bound:
+        _check_node(ledger, record)
+        own = ledger.groups.get(record.pod.group_key) if record.pod.group_key else None
+        if (sessions and record.pod.scheduler_name == VOLCANO) or (own is not None and own.api_group == VOLCANO_API):
+            _check_volcano_gang(ledger, record)
+            continue
+        for group in _chain(ledger, record.pod.group_key):
+            if not is_placed(ledger, group.key):
+                raise CheckFailed(f"pod {record.pod.key} was bound although {group.key} is below its minimum")
+
+
+def _check_volcano_gang(ledger: Ledger, record: PodRecord) -> None:
+    """Check a Volcano gang's minimum. Volcano also counts members that have succeeded or request nothing."""
+    key = record.pod.group_key
+    if key is None or is_placed(ledger, key):
+        return
+    members = (ledger.pods[name] for name in ledger.members[key])
+    counted = sum(each.bound is not None or each.pod.incoming.requested == NOTHING for each in members)
+    if counted < ledger.groups[key].required:
+        raise CheckFailed(f"pod {record.pod.key} was bound although {key} is below its minimum")
+
+
+def is_placed(ledger: Ledger, key: EntityKey) -> bool:
+    """Whether enough pods of a leaf run, or enough children of a composite group are placed."""
+
+    def children(parent: Group) -> Iterator[Group]:
+        return (ledger.groups[child] for child in ledger.children.get(parent.key, ()))
+
+    return has_minimum(ledger.groups[key], children, lambda leaf: ledger.gangs[leaf.key].running)
+
+
+def _chain(ledger: Ledger, key: EntityKey | None) -> Iterator[Group]:
+    """The group of a pod and its ancestors."""
+    while key is not None and (group := ledger.groups.get(key)) is not None:
+        yield group
+        key = group.parent_key
+
+
+def _check_node(ledger: Ledger, record: PodRecord) -> None:
+    node = ledger.nodes.get(record.node)
+    if node is None:
+        raise CheckFailed(f"pod {record.pod.key} was bound to {record.node}, which does not exist")
+    capacity = amounts(node.allocatable)
+    used = ledger.on_node[record.node]
+    for name, amount in requested(record.pod).items():
+        offered = capacity.get(name, 0)
+        if amount and used[name] > offered:
+            fault = f"{name} {used[name]} of {offered}"
+            raise CheckFailed(f"node {record.node} is over-committed by pod {record.pod.key}: {fault}")

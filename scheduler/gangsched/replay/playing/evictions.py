@@ -1,0 +1,112 @@
+"""Records the victims of a replay, and what their evictions cost."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal
+
+from attrs import define, field, frozen
+
+from gangsched.api import Engine
+from gangsched.engine.model.decisions import Evict
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.observer import Observer
+from gangsched.replay.playing.gpu_time import GpuMeter, Loss
+from gangsched.replay.playing.ledger import Ledger, PodRecord
+from gangsched_framework.gpus import WHOLE_GPU
+from gangsched_framework.objects import Pod
+from gangsched_framework.state.hierarchy import Forest, HierarchyError
+
+Fate = Literal["restart", "resume", "lost"]
+"""What happens to a victim. With ``restart``, a new pod of the same name runs from the beginning.
+
+With ``resume``, the new pod runs only for the time that was left. With ``lost``, there is no new pod.
+"""
+
+
+def default_fate(engine: Engine) -> Fate:
+    """Victims restart, unless the policy assumes that they keep their progress."""
+    return "resume" if engine.lifecycle.clock.resumes else "restart"
+
+
+@frozen(eq=False)
+class Victim:
+    """An evicted pod. ``time`` is that of the decision, in engine nanoseconds.
+
+    ``priority`` is the priority by which it was chosen. For a member of a group, that is the group's.
+    """
+
+    record: PodRecord
+    priority: int
+    time: int
+    loss: Loss = field(factory=Loss)
+
+    @property
+    def lost(self) -> int:
+        """The GPU-nanoseconds of lost progress and restart cost.
+
+        A job's last victim carries the loss of all its pods.
+        """
+        return self.loss.amount // WHOLE_GPU
+
+
+@define(eq=False)
+class Evictions(Observer):
+    """The evictions of one replay.
+
+    A victim keeps running as a terminating pod for ``grace`` nanoseconds. ``count`` is the number of cycles that
+    evicted a pod. A pod that resumes spends ``restart_cost`` nanoseconds before it makes progress again.
+    """
+
+    engine: Engine
+    ledger: Ledger
+    fate: Fate = "restart"
+    grace: int = 0
+    count: int = 0
+    victims: list[Victim] = field(factory=list)
+    restart_cost: int = field(default=0, kw_only=True)
+    meter: GpuMeter = field(init=False)
+    _losses: dict[str, Loss] = field(init=False, factory=dict)  # of each pod's latest eviction
+
+    def __attrs_post_init__(self) -> None:
+        self.meter = GpuMeter(self.engine, self.ledger)
+
+    def evicting(self, victim: Pod) -> None:
+        core = self.engine.core
+        record = Victim(self.ledger.pods[victim.key], _priority(victim, core.world.forest), core.now)
+        self.victims.append(record)
+        self._losses[victim.key] = record.loss
+        self.meter.blame(victim.key, record.loss)
+
+    def taking_along(self, victim: Pod, pods: Sequence[Pod]) -> None:
+        if (loss := self._losses.get(victim.key)) is not None:
+            for pod in pods:
+                self.meter.blame_too(pod.key, loss)
+
+    def stopping(self, pods: Sequence[Pod]) -> None:
+        for pod in pods:  # what follows a node's failure is no cost of an earlier eviction
+            self._losses.pop(pod.key, None)
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        self.count += any(isinstance(decision, Evict) for decision in report.decisions)
+
+    def suspended(self, victims: Sequence[Pod]) -> None:
+        self.count += 1
+
+
+def _priority(pod: Pod, forest: Forest) -> int:
+    """The priority by which the pod was chosen as a victim.
+
+    It is that of the pod's highest ancestor with disruption mode ``all``. Without one, it is that of the pod's own
+    group, or else of the pod.
+    """
+    if pod.group_key is None:
+        return pod.priority
+    try:
+        chain = forest.chain(pod.group_key)
+    except HierarchyError:
+        own = forest.group(pod.group_key)
+        chain = [] if own is None else [own]
+    whole = [group for group in chain if group.disruption_mode == "all"]
+    deciding = whole[-1:] or chain[:1]
+    return deciding[0].effective_priority if deciding else pod.priority

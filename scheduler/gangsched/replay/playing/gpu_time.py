@@ -1,0 +1,187 @@
+"""Splits a replay's GPU time into useful, idle, held and lost. Amounts are milli-GPUs × nanoseconds."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from attrs import define, field, frozen
+
+from gangsched.api import Engine
+from gangsched.host.clock import Clock, Work
+from gangsched.replay.playing.ledger import Integrals, Ledger, PodRecord, milli_gpus_in
+from gangsched.traces.times import seconds
+from gangsched_framework.gpus import WHOLE_GPU
+
+
+@frozen
+class GpuTime:
+    """GPU time by use.
+
+    The four parts add up to ``capacity``. ``idle`` comes from the ledger, the others from the clock.
+    """
+
+    capacity: int
+    useful: int
+    idle: int
+    held: int = 0
+    lost: int = 0
+
+    @classmethod
+    def of(cls, whole: Integrals, useful: int, held: int = 0, lost: int = 0) -> GpuTime:
+        # A node lists its GPUs both whole and as fractions, so only the whole ones count as capacity.
+        capacity = WHOLE_GPU * sum(amount for name, amount in whole.offered.items() if name.endswith("/gpu"))
+        return cls(capacity, useful, capacity - milli_gpus_in(whole.served), held, lost)
+
+    @property
+    def parts(self) -> Mapping[str, int]:
+        return {"useful": self.useful, "idle": self.idle, "held": self.held, "lost": self.lost}
+
+    @property
+    def goodput(self) -> float | None:
+        return round(self.useful / self.capacity, 6) if self.capacity else None
+
+    def document(self) -> dict[str, float]:
+        return {name: gpu_seconds(amount) for name, amount in {"capacity": self.capacity, **self.parts}.items()}
+
+
+def gpu_seconds(amount: int) -> float:
+    return seconds(amount // WHOLE_GPU)
+
+
+@define(eq=False)
+class Loss:
+    """The cost of one eviction, or of all node failures: the lost progress plus the restart cost."""
+
+    amount: int = 0
+    decided: int = 0
+    """The time of the latest eviction or failure that is charged to this loss."""
+    in_grace: int = 0
+    """The GPU time that the work used between the time ``decided`` and its stop. ``amount`` does not include it."""
+
+
+class _Stretch(NamedTuple):
+    """A period in which work ran unchanged: its progress before and after, and the GPU time that it used."""
+
+    start: int
+    end: int
+    useful: int
+
+
+@define(eq=False)
+class _Account:
+    """The state of one ``Work`` when the clock last reported it."""
+
+    since: int = 0
+    milli_gpus: int = 0
+    progresses: bool = False
+    setup: int = 0
+    slowdown: tuple[int, int] = (1, 1)
+    done: int = 0
+    stretches: list[_Stretch] = field(factory=list)
+    threat: Loss | None = None
+    """The eviction or failure that is about to interrupt the work."""
+    cause: Loss = field(factory=Loss)
+    """The eviction or failure that last interrupted the work."""
+
+
+class GpuMeter:
+    """Measures GPU time. Running work counts as useful, and becomes lost if its progress is later discarded."""
+
+    def __init__(self, engine: Engine, ledger: Ledger) -> None:
+        self._engine, self._ledger = engine, ledger
+        self._accounts: dict[Work, _Account] = {}
+        self._untimed_victims: dict[PodRecord, Loss] = {}
+        self._useful = self._held = self._lost = 0
+        self._clock.on_settled.append(self._settled)
+
+    @property
+    def _clock(self) -> Clock:
+        """The engine's clock. It is not stored, because a replay's result is pickled and a clock alone cannot be."""
+        return self._engine.lifecycle.clock
+
+    def blame(self, pod: str, loss: Loss) -> None:
+        """Charge the cost to ``loss`` if the pod's work is interrupted when the pod leaves."""
+        self._clock.settle()
+        loss.decided = self._ledger.now
+        self.blame_too(pod, loss)
+
+    def blame_too(self, pod: str, loss: Loss) -> None:
+        """Like ``blame``, for a pod that stops because of an earlier decision."""
+        self._clock.settle()
+        work = self._clock.work_of(pod)
+        if work is None:
+            self._untimed_victims[self._ledger.pods[pod]] = loss
+        elif work in self._accounts:
+            self._accounts[work].threat = loss
+
+    def close(self, whole: Integrals) -> GpuTime:
+        """The totals at the end of the replay. A pod without a duration is useful, unless it had to start over."""
+        self._clock.settle()
+        end = whole.time
+        for account in self._accounts.values():
+            self._count(account, end)
+        for record in self._ledger.all_pods():
+            if record.bound is not None and record.timed != record.bound:
+                until = min(time for time in (record.timed, record.finished, record.gone, end) if time is not None)
+                ran = record.milli_gpus * (until - record.bound)
+                if record in self._untimed_victims and record.gone is not None and not self._clock.resumes:
+                    loss = self._untimed_victims[record]
+                    loss.amount += record.milli_gpus * (min(until, loss.decided) - record.bound)
+                    self._lost += ran
+                else:
+                    self._useful += ran
+        return GpuTime.of(whole, self._useful, self._held, self._lost)
+
+    def _settled(self, work: Work, progress_lost: int) -> None:
+        account, now = self._accounts.get(work), self._ledger.now
+        if account is None:
+            if not work.running:
+                return
+            account = self._accounts[work] = _Account()
+        if useful := self._count(account, now):
+            account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful))
+        if account.progresses and not work.rate[0]:
+            account.cause, account.threat = account.threat or Loss(decided=now), None
+            account.cause.in_grace = (now - account.cause.decided) * account.milli_gpus
+        if progress_lost:
+            self._discard(account, kept=work.done)
+        account.milli_gpus = 0
+        for record in filter(None, map(self._ledger.pods.get, work.running)):
+            account.milli_gpus += record.milli_gpus
+            if record.timed is None:
+                record.timed = now
+        account.progresses = work.rate[0] > 0
+        account.setup, account.slowdown, account.done = work.setup, work.slowdown, work.done
+        if not work.running and not work.setup:
+            del self._accounts[work]  # its progress is saved, and it owes no restart cost
+
+    def _count(self, account: _Account, now: int) -> int:
+        """Count the GPU time since the account's last change. Returns the useful part of that time."""
+        elapsed, account.since = max(0, now - account.since), now
+        if not account.progresses:
+            self._held += elapsed * account.milli_gpus
+            return 0
+        setup = min(account.setup, elapsed)
+        self._lose(account, setup * account.milli_gpus)
+        working = (elapsed - setup) * account.milli_gpus
+        slower, faster = account.slowdown
+        useful = working * faster // slower
+        self._useful += useful
+        self._lost += -(-working * (slower - faster) // slower)
+        return useful
+
+    def _discard(self, account: _Account, kept: int) -> None:
+        wasted = sum(
+            useful if start >= kept else useful * (end - kept) // (end - start)
+            for start, end, useful in account.stretches
+            if end > kept
+        )
+        self._useful -= wasted
+        self._lost += wasted
+        account.cause.amount += max(0, wasted - account.cause.in_grace)
+        account.stretches.clear()
+
+    def _lose(self, account: _Account, amount: int) -> None:
+        self._lost += amount
+        account.cause.amount += amount

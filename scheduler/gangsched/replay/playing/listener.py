@@ -1,0 +1,166 @@
+"""Listens to an engine, and writes what happens to the ledger, the decisions' hash and the decision log."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from gangsched.engine.model.decisions import Bind
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
+from gangsched.host.jobs import JobIndex
+from gangsched.host.observer import Observer
+from gangsched.replay.playing.check import check_bindings
+from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
+from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
+from gangsched_framework.durations import FOREVER, duration_of
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod
+
+
+class Listener(Observer):
+    """Records every object, whether the trace, a controller or a hook made it. It changes nothing in the engine.
+
+    With ``check``, it raises CheckFailed for a wrong binding.
+    """
+
+    def __init__(self, ledger: Ledger, jobs: JobIndex, digest: DecisionHash, log: OutcomeLog | None, check: bool):
+        self._ledger, self._jobs, self._hash, self._log, self._check = ledger, jobs, digest, log, check
+
+    # --- requests -----------------------------------------------------------------------------------------------------
+
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self._pod_applied(obj)
+        elif isinstance(obj, Group):
+            self._group_applied(obj)
+        elif isinstance(obj, Node):
+            self._ledger.node_updated(obj) if obj.name in self._ledger.nodes else self._ledger.node_added(obj)
+
+    def _pod_applied(self, pod: Pod) -> None:
+        ledger, duration = self._ledger, duration_of(pod)
+        if (record := ledger.pods.get(pod.key)) is not None and record.finished is None and record.gone is None:
+            if record.pod.uid == pod.uid:
+                ledger.pod_updated(pod, None if duration == FOREVER else duration)
+                return
+            self.deleted(record.pod)
+        if not pod.terminal:
+            self.note_gate_queue(ledger.pod_added(pod, None if duration == FOREVER else duration))
+
+    def _group_applied(self, group: Group) -> None:
+        ledger = self._ledger
+        if (known := ledger.groups.get(group.key)) is not None:
+            if known.uid == group.uid:
+                ledger.group_updated(group)
+                return
+            self.deleted(known)  # the host removed it when its job ended, and now the name is used again
+        ledger.group_added(group)
+
+    def deleted(self, obj: ClusterObject) -> None:
+        ledger = self._ledger
+        if isinstance(obj, Pod):
+            if obj.key in ledger.pods:
+                ledger.pod_deleted(obj.key)
+            self._forget(obj.entity_key)
+        elif isinstance(obj, Group) and obj.key in ledger.groups:
+            ledger.group_deleted(obj.key)
+            self._forget(obj.key)
+        elif isinstance(obj, Node) and obj.name in ledger.nodes:
+            ledger.node_deleted(obj.name)
+
+    def deleting(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Group):
+            self.note_queue_and_priority(self._ledger.gangs.get(obj.key))
+        elif isinstance(obj, Pod) and (record := self._ledger.pods.get(obj.key)) is not None and record.bound is None:
+            self.note_gate_queue(record)
+
+    # --- what becomes of pods -----------------------------------------------------------------------------------------
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        self._ledger.pod_restarted(new)
+        self.note_gate_queue(self._ledger.pods[new.key])
+        self._forget(old.entity_key)
+
+    def lost(self, pod: Pod) -> None:
+        self._ledger.pod_lost(pod.key)
+        self._forget(pod.entity_key)
+
+    def failed(self, pods: Sequence[Pod]) -> None:
+        self._ledger.job_failed(pod.key for pod in pods)
+
+    def unneeded(self, pod: Pod) -> None:
+        self._ledger.pod_unneeded(pod.key)
+        self._forget(pod.entity_key)
+
+    def succeeded(self, pod: Pod) -> None:
+        self._ledger.pod_finished(pod.key)
+        self._forget(pod.entity_key)
+
+    def _forget(self, key: EntityKey) -> None:
+        self._hash.forget(key)
+        if self._log is not None:
+            self._log.end(key)
+
+    # --- decisions ----------------------------------------------------------------------------------------------------
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        bound = []
+        for decision in report.decisions:
+            self._hash.add(report.time, decision)
+            if isinstance(decision, Bind):
+                bound.append(self._ledger.pod_bound(decision.pod, decision.node))
+        for record in bound:
+            self.note_gate_queue(record)
+            self.note_queue_and_priority(record.gang)
+        if self._check:
+            check_bindings(self._ledger, bound, sessions=report.jobs is not None)
+        if self._log is not None:
+            self._log.add(report)
+        self._note_refusals(report.groups, report.pods)
+
+    def skipped(self, retries: SkippedRetries) -> None:
+        """Record skipped retries in the same way as retries that ran."""
+        if self._log is not None:
+            self._log.repeat(retries.entity, retries.count, retries.last)
+        self._note_refusals(retries.groups, retries.pods)
+
+    def note_end(self) -> None:
+        """Read the queues of the jobs that still wait when the replay ends."""
+        for record in self._ledger.pods.values() if self._jobs.gates else ():
+            if record.bound is None and record.gone is None:
+                self.note_gate_queue(record)
+        for gang in self._ledger.gangs.values():
+            self.note_queue_and_priority(gang)
+
+    def note_gate_queue(self, record: PodRecord) -> None:
+        """Read it while the gate still knows the pod. A job may move to another queue until it starts."""
+        if self._jobs.gates and (queue := self._jobs.gate_queue_of(record.pod)) is not None:
+            record.gate_queue = queue
+            if (gang := record.gang) is not None and (gang.gate_queue is None or not gang.queue):
+                gang.gate_queue = queue
+
+    def note_queue_and_priority(self, gang: GangRecord | None) -> None:
+        """Read them from the job index, while it still has the gang's groups."""
+        if gang is not None and not gang.queue and gang.first_pod is not None:
+            jobs = self._jobs
+            gang.queue, gang.priority = jobs.scheduler_queue_of(gang.first_pod), jobs.priority_of(gang.first_pod)
+            root = jobs.root_of(gang.first_pod)
+            if root is not None and root != gang.group.key:
+                gang.root = self._ledger.tree_name(root)
+
+    def _note_refusals(self, groups: Mapping[EntityKey, GroupVerdict], pods: Mapping[str, PodVerdict]) -> None:
+        """Record why each gang waits: the reason of its last pod that plugins rejected, or else the group's reason."""
+        ledger = self._ledger
+        for key, verdict in groups.items():
+            gang = ledger.gangs.get(key)
+            if gang is not None and gang.placed is None and not verdict.status.ok:
+                gang.why = verdict.status.message
+        shared, message = None, ""  # most pods of a gang share one status
+        for key_of_pod, refused in pods.items():
+            if refused.status is None:
+                continue
+            if refused.status is not shared:
+                shared, message = refused.status, refused.status.message
+            if record := ledger.pods.get(key_of_pod):
+                record.why = message
+            if refused.plugins:
+                gang = ledger.gang_of(ledger.pods[key_of_pod].pod)
+                if gang is not None and gang.placed is None:
+                    gang.why = message

@@ -1,0 +1,351 @@
+"""Plays a trace: it moves an engine's clock from instant to instant, and delivers each event at its time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from attrs import define, evolve, field, frozen
+
+from gangsched.api import Engine
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.observer import Observer
+from gangsched.host.options import HostOptions
+from gangsched.host.playback import Playback
+from gangsched.replay.playing.client import Client
+from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
+from gangsched.replay.playing.evictions import Evictions, Fate
+from gangsched.replay.playing.failures import Failures
+from gangsched.replay.playing.gpu_time import GpuTime
+from gangsched.replay.playing.later_pods import LaterPods
+from gangsched.replay.playing.ledger import Ledger
+from gangsched.replay.playing.listener import Listener
+from gangsched.replay.playing.node_time import NodeTime
+from gangsched.traces.annotations import tidied
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import Identity, TraceEvent, TraceHeader
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import ClusterObject, Node, Pod
+from gangsched_framework.queue_state import QueueState
+
+
+@frozen
+class ReplayResult:
+    """The result of a replay. Times are in engine nanoseconds.
+
+    ``arrived`` is the time of the trace's last event. ``end`` is the time of the last change, or the time at which the
+    replay was cut off. ``tries`` counts cycles. ``waiting`` is the final state of the queue. ``evictions`` holds the
+    victims.
+    """
+
+    header: TraceHeader
+    ledger: Ledger
+    decisions_hash: str
+    decisions: int
+    tries: int
+    arrived: int
+    end: int
+    waiting: QueueState
+    events: int
+    skipped: int
+    first_skipped: str
+    evictions: Evictions
+    skipped_loops: bool = False
+    """Whether the replay has jumped over a part of an eviction loop, or has ended in one."""
+    gpu_time: GpuTime | None = None
+    failures: Failures | None = None
+    work_left: bool = False
+    """Whether some job was still making progress at the end."""
+    node_time: NodeTime | None = field(default=None, kw_only=True)
+
+    @property
+    def bindings(self) -> dict[str, str]:
+        """The node of every pod that was ever bound, including finished pods.
+
+        For a reused name, the last pod counts.
+        """
+        return {record.pod.key: record.node for record in self.ledger.all_pods() if record.bound is not None}
+
+
+class ReadOnlyHook:
+    """Marks an ``on_instant`` hook that changes nothing, and needs no call at an instant where retries only fail."""
+
+
+@define(eq=False)
+class Player(Observer):
+    """Plays one trace on one new engine. Call ``play`` only once.
+
+    Each instant has four steps. First, the pods that succeed and the victims whose ``grace`` (ns) is over are removed,
+    by ``namespace/name``. Then the trace's events are applied in file order. Then the due timers fire. Last, cycles run
+    until nothing is ready.
+
+    ``evicted`` says what happens to victims. ``until`` ends the replay after that time. ``watch`` is called after each
+    instant, and may change the cluster through ``engine``. With ``declare_queues``, a queue is created when it is first
+    named.
+
+    Raises InputError for a bad trace, and CheckFailed when ``check`` finds a wrong binding.
+    """
+
+    engine: Engine
+    header: TraceHeader
+    complaints: Complaints
+    check: bool = False
+    until: int | None = None
+    log: OutcomeLog | None = None
+    watch: Callable[[Player], None] | None = None
+    evicted: Fate = "restart"
+    grace: int = 0
+    declare_queues: bool = False
+    ledger: Ledger = field(factory=Ledger)
+    events: int = 0
+    tries: int = 0
+    arrived: int = 0
+    before_instant: Callable[[int], None] | None = field(default=None, kw_only=True)
+    """Is called with the time of the next instant, before the clock moves to it."""
+    restart_cost: int = field(default=0, kw_only=True)
+    failures: Failures | None = field(default=None, kw_only=True)
+    host_options: HostOptions = field(factory=HostOptions, kw_only=True)
+    """The host's options that the other fields do not set."""
+    takes_kueue_objects: bool = field(default=True, kw_only=True)
+    """Whether a Kueue policy follows the trace's own queues and flavors."""
+    _stream: Iterator[TraceEvent] = field(init=False)
+    _next_event: TraceEvent | None = None
+    # The four fields of type object are unused. They keep the positional arguments of 0.1.0 in their positions.
+    _end: object = None
+    _hash: DecisionHash = field(factory=DecisionHash)
+    _departures: object = None
+    _known: dict[Identity, ClusterObject] = field(factory=dict)
+    _tried: object = None
+    _retries_before: object = None
+    _playback: Playback = field(init=False)
+    _evictions: Evictions = field(init=False)
+    _node_time: NodeTime = field(init=False)
+    _client: Client = field(init=False)
+    _listener: Listener = field(init=False)
+    _requests_seen: int = field(default=0, init=False)
+    _later_pods: LaterPods = field(factory=LaterPods, init=False)
+
+    def play(self, stream: Iterator[TraceEvent], present: Sequence[ClusterObject] = ()) -> ReplayResult:
+        """Play ``stream`` to its end. ``present`` holds the nodes and queues that exist before its first event."""
+        self._connect(present)
+        self.engine.api_server.request(lambda: self._add_all(present))
+        self._requests_seen = self.engine.api_server.requests
+        self._stream = stream
+        self._next_event = next(stream, None)
+        while (time := self._next_instant()) is not None:
+            self._instant(time)
+        return self._result()
+
+    def _connect(self, present: Sequence[ClusterObject]) -> None:
+        """Start the observers, tell them what the engine has already, and give the host its options."""
+        engine, api = self.engine, self.engine.api_server
+        self._listener = Listener(self.ledger, api.jobs, self._hash, self.log, self.check)
+        self._client = Client(engine, self.complaints, self._known)
+        self._client.declares_queues = self.declare_queues
+        self._client.takes_kueue_objects = self.takes_kueue_objects and api.queues_in_kueue
+        self._client.down = () if self.failures is None else self.failures.down
+        self._evictions = Evictions(engine, self.ledger, self.evicted, self.grace, restart_cost=self.restart_cost)
+        self._playback, self._node_time = Playback(engine, has_end=self.until is not None), NodeTime(self.ledger)
+        engine.on_skipped.append(self._listener.skipped)
+        replaced = set(map(Identity.of, present))
+        earlier = [obj for obj in api.objects() if Identity.of(obj) not in replaced]
+        for observer in (self._listener, self._client, self._evictions, self._node_time, self):
+            api.watch(observer)
+            for obj in earlier:
+                observer.applied(obj)
+        api.configure(self._options())
+
+    def _options(self) -> HostOptions:
+        return evolve(
+            self.host_options,
+            # A trace seldom names its pods' controllers, so `evicted` applies to every victim.
+            returning="none" if self.evicted == "lost" else "all",
+            jobs_may_fail=self.host_options.jobs_may_fail and self.evicted == "restart",
+            resumes=self.evicted == "resume",
+            restart_cost=self.restart_cost,
+            grace=self.grace,
+            listed_pods_exist=True,
+            start=self.header.start,
+        )
+
+    def _add_all(self, objects: Sequence[ClusterObject]) -> None:
+        for obj in objects:
+            self._client.add(Identity.of(obj), obj)
+
+    # --- time -------------------------------------------------------------------------------------------------------
+
+    def _next_instant(self) -> int | None:
+        if self.failures is not None and self.failures.is_hopeless:
+            return None
+        arrival = None if self._next_event is None else self._next_event.time
+        coming = [time for time in (arrival, self._next_outage()) if time is not None]
+        time = self._playback.next_instant(min(coming, default=None))
+        return None if time is None or (self.until is not None and time > self.until) else time
+
+    def _next_outage(self) -> int | None:
+        """The time of the next failure or repair. None once no job can be affected, as random outages never run out."""
+        if self.failures is None:
+            return None
+        engine = self.engine
+        has_work_ahead = self._next_event is not None or engine.lifecycle.clock.next_due() is not None
+        waits_for_repair = not has_work_ahead and self.failures.awaits_repair(engine.now) and self._has_waiting_pods()
+        if has_work_ahead or waits_for_repair or self._playback.next_instant() is not None:
+            return self.failures.next_time()
+        return None
+
+    def _has_waiting_pods(self) -> bool:
+        pods = self.engine.core.world.pods.values()
+        return bool(self.engine.lifecycle.admission.held) or any(not (pod.node_name or pod.terminal) for pod in pods)
+
+    def _instant(self, time: int) -> None:
+        if self.before_instant is not None:
+            self.before_instant(time)
+        self._playback.pass_time(time)
+        self.ledger.advance(time)
+        self.engine.run_until(time, self._send_events, jump=True)
+        if self.watch is not None:
+            self._requests_seen = self.engine.api_server.requests
+            self.watch(self)
+            self.catch_up()
+
+    def catch_up(self) -> None:
+        """If ``watch`` has changed the cluster, run the cycles that follow from that, in the same instant."""
+        api = self.engine.api_server
+        if api.requests != self._requests_seen:
+            self._playback.changed()
+            self.engine.run_until(self.engine.now, jump=True)
+            self._requests_seen = api.requests
+
+    # --- arrivals and outages ---------------------------------------------------------------------------------------
+
+    def _send_events(self) -> None:
+        """The events of one instant are one request, so that no controller acts on a part of them."""
+        time, failures = self.engine.now, self.failures
+        has_event = self._next_event is not None and self._next_event.time == time
+        if has_event or (failures is not None and failures.next_time() == time):
+            self.engine.api_server.request(self._deliver_due)
+
+    def _deliver_due(self) -> None:
+        time, before = self.engine.now, self.events
+        while self._next_event is not None and self._next_event.time == time:
+            self._deliver(self._next_event)
+            self._next_event = next(self._stream, None)
+        if self.events > before:
+            self._note_arrival()
+        if self.failures is not None:
+            for name in self.failures.take_due(time):
+                self._follow_outage(name, self.failures)
+
+    def _note_arrival(self) -> None:
+        self.arrived = self.engine.now
+        self.ledger.mark_arrival()
+        self._playback.changed()
+        if self.failures is not None:
+            self.failures.progressed()
+
+    def _deliver_next_pod(self, ended: Pod) -> None:
+        """A recorded Job's next pod arrives before any controller acts on the end, so the Job keeps its quota."""
+        if (event := self._later_pods.take_next(ended, self.engine.now)) is not None:
+            self._deliver(event)
+            self._note_arrival()
+
+    def _deliver(self, event: TraceEvent) -> None:
+        if event.after_pod_of:
+            self._later_pods.hold(event)
+            return
+        try:
+            self.events += self._client.send(event)
+        except GangschedError as problem:
+            # A history's owner cannot correct it. With `lenient`, the fault is counted as in any trace.
+            only_warns = event.optional or (self.header.recorded and not self.complaints.lenient)
+            self.complaints.add(event.line, problem, optional=only_warns)
+
+    def _follow_outage(self, name: str, failures: Failures) -> None:
+        node = self._known.get(Identity("Node", "", name))
+        if not isinstance(node, Node):
+            failures.unknown_nodes[name] = None
+            return
+        self.ledger.keep_integrals_at(self._playback.last_change)
+        self._playback.try_again()
+        if name in failures.down and name in self.ledger.nodes:
+            self.engine.api_server.fail_node(node)
+        elif name not in failures.down and name not in self.ledger.nodes:
+            self.engine.api_server.put(node)
+
+    # --- what the host tells ----------------------------------------------------------------------------------------
+
+    def applied(self, obj: ClusterObject) -> None:
+        if self.failures is not None and isinstance(obj, Node):
+            self.failures.node_joined(obj.name, self.ledger.now)
+            if self.engine.lifecycle.acting is not None:
+                self.failures.node_provisioned(obj.name)
+
+    def deleted(self, obj: ClusterObject) -> None:
+        if self.failures is not None and isinstance(obj, Node) and self.engine.lifecycle.acting is not None:
+            self.failures.node_released(obj.name)
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        self.tries += 1
+
+    def stopping(self, pods: Sequence[Pod]) -> None:
+        if self.failures is not None:
+            self.failures.jobs_stopped += 1
+            for pod in pods:
+                self._evictions.meter.blame(pod.key, self.failures.loss)
+
+    def lost(self, pod: Pod) -> None:
+        if not self.engine.lifecycle.victims.has_ended(pod):
+            self._deliver_next_pod(pod)
+
+    def succeeded(self, pod: Pod) -> None:
+        if self.failures is not None:
+            self.failures.progressed()
+        self._deliver_next_pod(pod)
+        gang = self.ledger.gang_of(pod)
+        if gang is not None and gang.finished is not None and gang.gone is None and tidied(gang.group):
+            for record in self.ledger.members[gang.group.key].values():
+                self._known.pop(Identity.of(record.pod), None)
+            self.engine.api_server.remove(gang.group)
+
+    # --- the end ----------------------------------------------------------------------------------------------------
+
+    def _waits_past_the_cut(self) -> bool:
+        """Whether a job still waits for a repair, or for a timer of Kueue, when no more instants are played."""
+        lifecycle = self.engine.lifecycle
+        awaits_repair = self.failures is not None and self.failures.awaits_repair(self.engine.now)
+        awaits_timer = lifecycle.next_timer() is not None and lifecycle.loops.current is None
+        return (awaits_repair or awaits_timer) and self._has_waiting_pods()
+
+    def _result(self) -> ReplayResult:
+        end = self._playback.last_change
+        work_left = self.engine.lifecycle.clock.next_due() is not None
+        has_timer = self.engine.lifecycle.next_timer(awaited_only=True) is not None
+        is_cut = self._next_event is not None or work_left or has_timer or self._waits_past_the_cut()
+        if self.failures is not None and self.failures.is_hopeless:
+            end = self.engine.now if work_left else end
+        elif self.until is not None and is_cut:
+            end = self.until
+            if self.engine.now < end:
+                self._instant(end)  # counts the skipped retries and the shares up to the cut
+        self._listener.note_end()
+        waiting = self.engine.queue_state()
+        if self.log is not None:
+            self.log.close()
+        return ReplayResult(
+            self.header,
+            self.ledger,
+            self._hash.hex,
+            self._hash.count,
+            self.tries + self.engine.core.idle_retries,
+            self.arrived,
+            end,
+            waiting,
+            self.events,
+            self.complaints.skipped,
+            self.complaints.first,
+            self._evictions,
+            self._playback.skipped_loops,
+            gpu_time=self._evictions.meter.close(self.ledger.integrals_at(end)),
+            failures=self.failures,
+            work_left=work_left,
+            node_time=self._node_time,
+        )

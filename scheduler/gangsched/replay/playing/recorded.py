@@ -1,0 +1,117 @@
+"""Adapts the events of a trace, mainly a recording, to the scheduler that replays them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from attrs import evolve
+
+from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
+from gangsched.host.options import Routing
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched.manifests.workloads.gangs import total_requests
+from gangsched.traces.admissions import with_new_pod
+from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, recorded_wait_of
+from gangsched.traces.events import EventSource, Identity, TraceEvent
+from gangsched.traces.history import OWNERS_MIN_MEMBER, controller_key
+from gangsched_framework.hypernodes import NetworkTopology
+from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
+from gangsched_framework.volcano.tiers import VOLCANO
+
+_INHERITED = (QUEUE_NAME, "volcano.sh/preemptable")
+"""Volcano copies these annotations from a pod to the PodGroup that it creates. Only modelled ones are listed."""
+
+
+def routing_of(source: EventSource, engine: Engine, policy: str | None) -> Routing | None:
+    """Which scheduler gets the pods. A recording is always adapted, and another native trace only if a policy is named.
+
+    With a policy or a Volcano configuration, all pods go to that scheduler. Otherwise a pod keeps its schedulerName if
+    the engine serves it, and the other pods go to the first profile.
+    """
+    if not (source.header.recorded or (policy and source.header.format == "native")):
+        return None
+    if engine.config.volcano is not None and policy in (None, VOLCANO):
+        return Routing(VOLCANO, (VOLCANO,))
+    served = (*Inspector(engine.core).profiles, *(() if policy else (VOLCANO,)))
+    return Routing(engine.config.profiles[0].scheduler_name, served)
+
+
+def for_engine(source: EventSource, routing: Routing | None, *, in_kueue: bool = False) -> Iterator[TraceEvent]:
+    """The events to replay. ``in_kueue`` says that Kueue admits every job."""
+    if in_kueue and source.header.format == "native" and not source.header.recorded:
+        return map(with_new_pod, source.events())  # its author may have copied the pods from a cluster
+    if not source.header.recorded or routing is None:
+        return source.events()
+    events = (
+        evolve(each, obj=routing.routed(each.obj)) if isinstance(each.obj, Pod) else each for each in source.events()
+    )
+    adapted = _with_group_waits(list(_grouped_for_volcano(events)))
+    if in_kueue:
+        from gangsched.replay.playing.kueue_jobs import with_jobs_named  # most replays have no Kueue
+
+        return with_jobs_named(list(adapted), source.decoder.context.kinds)
+    return adapted
+
+
+def _grouped_for_volcano(events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
+    """Put the ungrouped Volcano pods of each controller in one PodGroup, as Volcano's podgroup controller does."""
+    names: dict[str, str] = {}
+    for event in events:
+        pod = event.obj
+        if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO and not pod.group_name:
+            if controller := controller_key(pod):
+                if controller not in names:
+                    group = _controllers_group(pod, controller)
+                    names[controller] = group.name
+                    yield TraceEvent(event.time, event.line, "add", Identity.of(group), group)
+                event = evolve(event, obj=evolve(pod, group_name=names[controller]))
+        yield event
+
+
+def _controllers_group(first: Pod, controller: str) -> PodGroup:
+    """The PodGroup that Volcano builds from a controller's first pod (buildPodGroupFromPod).
+
+    Volcano names the group after its owner's uid. If that is unknown, the owner's kind and name are used.
+    """
+    _, kind, name, uid = controller.rsplit("/", 3)
+    asked = first.annotations.get(OWNERS_MIN_MEMBER, "")
+    minimum = int(asked) if asked.isascii() and asked.isdigit() and len(asked) < 10 else 1
+    inherited = {key: first.annotations[key] for key in _INHERITED if key in first.annotations}
+    return PodGroup(
+        namespace=first.namespace,
+        name=f"podgroup-{uid or f'{kind.lower()}-{name}'}",
+        uid=f"PodGroup|{controller}",
+        annotations={**inherited, JOB_NAME: name},
+        creation_timestamp=first.creation_timestamp,
+        api_group=VOLCANO_API,
+        minimum=minimum or None,
+        min_resources={resource: amount * minimum for resource, amount in total_requests([first]).items()},
+        priority=first.priority,
+        priority_class_name=first.priority_class_name,
+        network_topology=NetworkTopology.of_pod(first.annotations),
+        workload=first.workload,
+    )
+
+
+def _with_group_waits(events: Sequence[TraceEvent]) -> Iterator[TraceEvent]:
+    """Annotate each PodGroup with its recorded wait, which ended when its minimum number of pods was bound."""
+    starts_of_name: dict[EntityKey, list[int]] = {}
+    starts_of_group: dict[str, list[int]] = {}  # by uid, since a name may be used again
+    for event in events:
+        obj = event.obj
+        if event.verb == "delete" and event.identity.kind == "PodGroup":
+            starts_of_name.pop(PodGroup(namespace=event.identity.namespace, name=event.identity.name, uid="").key, None)
+        elif event.verb == "add" and isinstance(obj, PodGroup):
+            starts_of_group[obj.uid] = starts_of_name.setdefault(obj.key, [])
+        elif event.verb == "add" and isinstance(obj, Pod) and obj.group_key and not event.after_pod_of:
+            if (wait := recorded_wait_of(obj)) is not None:
+                starts_of_name.setdefault(obj.group_key, []).append(event.time + wait)
+    for event in events:
+        group = event.obj
+        if event.verb == "add" and isinstance(group, PodGroup):
+            starts, needed = sorted(starts_of_group[group.uid]), max(1, group.required)
+            if len(starts) >= needed:
+                annotations = {**group.annotations, RECORDED_WAIT: str(max(0, starts[needed - 1] - event.time))}
+                event = evolve(event, obj=evolve(group, annotations=annotations))
+        yield event

@@ -1,0 +1,223 @@
+"""Records each queue's allocated, deserved and requested amounts during a replay.
+
+A replay only logs the queues that changed. Deserved amounts and integrals are then computed for a whole batch of
+instants at once. Nothing changes between two instants, so the integrals are exact.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from copy import copy
+from typing import Any, NamedTuple
+
+import numpy as np
+from attrs import define, field
+from numpy.typing import NDArray
+
+from gangsched.replay.playing.deserved import Array, deserved_over_time
+from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.resources import MEMORY, PODS
+from gangsched_plugins.fairshare.amounts import EPSILON, UNLIMITED
+from gangsched_plugins.fairshare.capacity_tree import UNLIMITED_SCALAR
+
+MOST_SAMPLES = 2000
+"""The most samples to keep. Beyond that, every other sample is dropped, so the rest stay evenly spread over time."""
+_BATCH_CELLS = 8192
+"""The size of a batch, as instants × queues. Its arrays then fit in the CPU's cache."""
+_BATCH_QUEUES = 64
+"""At most this many queues count towards a batch's size, because short batches cost Python work for every queue."""
+
+Row = tuple[int, str, str, float, float]
+"""Time (ns), queue, resource, allocated, deserved."""
+
+
+@define(eq=False)
+class QueueHistory:
+    """One queue's integrals over time. Times are in nanoseconds, and amounts in natural units × nanoseconds.
+
+    ``contending`` is the time during which it requested more than it held. ``share_contending`` is the integral of its
+    share over that time.
+    """
+
+    name: str
+    allocated: dict[str, float] = field(factory=dict)
+    deserved: dict[str, float] = field(factory=dict)
+    contending: int = 0
+    share_contending: float = 0.0
+    waits: list[int] = field(factory=list)
+
+
+class Setting(NamedTuple):
+    """The resources, the cluster's total of each, and the weight of each queue.
+
+    ``weights`` is None if weights alone do not decide what queues deserve. The replay then logs the deserved amounts
+    too.
+    """
+
+    resources: tuple[str, ...]
+    total: Vector
+    weights: Mapping[str, int] | None
+
+
+@define(eq=False)
+class _Sample:
+    """One sample.
+
+    ``instant`` is its position in its batch. ``amounts`` has allocated and deserved, by queue and resource.
+    """
+
+    time: int
+    instant: int
+    queues: Sequence[str] = ()
+    resources: Sequence[str] = ()
+    amounts: Array | None = None
+
+
+class ShareLog:
+    """After each instant of a replay call ``instant``, and then ``change`` for each queue that changed."""
+
+    def __init__(self) -> None:
+        self.now = 0
+        self._histories: dict[str, QueueHistory] = {}
+        self._setting = Setting((), (), {})
+        self._latest: dict[str, Sequence[float]] = {}
+        self._times: list[int] = []
+        self._changes: list[tuple[int, str, Sequence[float]]] = []
+        self._samples: list[_Sample] = []
+        self._distance = 0
+
+    def instant(self, now: int, setting: Setting | None = None) -> None:
+        """Begin the instant ``now``.
+
+        Pass ``setting`` if the resources, totals or weights have changed. Every queue then counts as empty until
+        ``change`` is called for it.
+        """
+        if setting is not None or len(self._times) * min(len(self._latest) + 1, _BATCH_QUEUES) > _BATCH_CELLS:
+            self._compute(now)
+        if setting is not None:
+            self._setting, self._latest, self._changes = setting, {}, []
+        self.now = now
+        self._times.append(now)
+        if not self._samples or now - self._samples[-1].time >= self._distance:
+            self.sample(now)
+
+    def change(self, queue: str, amounts: Sequence[float]) -> None:
+        """Log a queue's new amounts.
+
+        ``amounts`` holds the allocated vector, then the requested vector. If ``Setting.weights`` is None, it also holds
+        the deserved vector and then the share.
+        """
+        self._latest[queue] = amounts
+        self._changes.append((len(self._times) - 1, queue, amounts))
+
+    def waited(self, queue: str, wait: int) -> None:
+        self._history(queue).waits.append(wait)
+
+    @property
+    def next_sample(self) -> int:
+        """The earliest time after this instant at which a sample is due."""
+        return max(self.now + 1, self._samples[-1].time + max(1, self._distance))
+
+    def sample(self, time: int) -> None:
+        """Add a sample with the timestamp ``time`` and the state of the latest instant."""
+        self._samples.append(_Sample(time, len(self._times) - 1))
+        if len(self._samples) > MOST_SAMPLES:
+            self._samples = self._samples[::2]
+            self._distance = max(1, 2 * self._distance, (time - self._samples[0].time) // MOST_SAMPLES)
+
+    # --- results ------------------------------------------------------------------------------------------------------
+
+    def histories(self, end: int) -> dict[str, QueueHistory]:
+        """The integrals up to ``end``, the time of the last change.
+
+        The log may go further, as waiting jobs are retried.
+        """
+        self._catch_up()
+        if end >= self.now:
+            return self._histories
+        earlier = copy(self)
+        earlier._histories = {name: copy(history) for name, history in self._histories.items()}
+        earlier._compute(end)  # a span of negative length subtracts the time after `end`
+        return earlier._histories
+
+    def rows(self) -> Iterator[Row]:
+        """The samples, the last instant included."""
+        last = self._catch_up()
+        for sample in self._samples + ([last] if self._samples and self._samples[-1].time != self.now else []):
+            for queue, amounts in zip(
+                sample.queues, [] if sample.amounts is None else sample.amounts.tolist(), strict=True
+            ):
+                for resource, held, deserved in sorted(zip(sample.resources, *amounts, strict=True)):
+                    if held or deserved:
+                        held = int(held) if resource in (MEMORY, PODS) else held or 0
+                        yield sample.time, queue, resource, held, deserved or 0
+
+    def _catch_up(self) -> _Sample:
+        """Compute everything up to now, and return a sample of the latest instant."""
+        self._samples.append(_Sample(self.now, len(self._times) - 1))
+        self._compute(self.now)
+        self._times.append(self.now)
+        return self._samples.pop()
+
+    def _history(self, queue: str) -> QueueHistory:
+        return self._histories.get(queue) or self._histories.setdefault(queue, QueueHistory(queue))
+
+    # --- one batch ----------------------------------------------------------------------------------------------------
+
+    def _compute(self, end: int) -> None:
+        """Compute the batch's deserved amounts, integrals and samples. Its last instant lasts until ``end``."""
+        queues, resources = sorted(self._latest), self._setting.resources
+        amounts = np.zeros((0, len(self._times) + 1))
+        if queues:
+            held, requested, deserved, share = self._series(queues)
+            amounts = np.stack([held, deserved], axis=1)
+            amounts[(amounts < EPSILON) | (amounts >= min(UNLIMITED, UNLIMITED_SCALAR))] = 0
+            amounts /= np.array([[1 if name in (MEMORY, PODS) else 1000] for name in resources])
+            spans = np.diff(np.array([*self._times, end], object))  # times may exceed 64 bits
+            self._integrate(queues, amounts, share, (held != requested).any(axis=1), spans.astype(np.int64))
+        for sample in reversed(self._samples):
+            if sample.amounts is not None:
+                break
+            sample.queues, sample.resources, sample.amounts = queues, resources, amounts[..., sample.instant].copy()
+        self._latest = {queue: latest for queue, latest in self._latest.items() if any(latest)}
+        self._times, self._changes = [], [(0, queue, latest) for queue, latest in self._latest.items()]
+
+    def _series(self, queues: list[str]) -> tuple[Array, Array, Array, Array]:
+        """Allocated, requested and deserved by queue, resource and instant; and the share by queue and instant."""
+        resources, total, weights = self._setting
+        instants, names, changes = zip(*self._changes, strict=True)
+        rows = {name: row for row, name in enumerate(queues)}
+        latest = np.zeros((len(queues), len(self._times)), np.intp)
+        np.maximum.at(latest, ([rows[name] for name in names], instants), np.arange(1, len(changes) + 1))
+        table = np.array([[0] * len(changes[0]), *changes], np.float64).T
+        series = table.take(np.maximum.accumulate(latest, axis=1), 1).swapaxes(0, 1)
+        held, requested, rest = np.split(series, [len(resources), 2 * len(resources)], axis=1)
+        if weights is None:
+            return held, requested, rest[:, :-1], rest[:, -1]
+        own = np.array([weights.get(name, 0) for name in queues], np.float64)
+        deserved = deserved_over_time(np.array(total, np.float64), np.array(resources) != PODS, own, requested)
+        return held, requested, deserved, (held / np.where(deserved >= EPSILON, deserved, np.inf)).max(axis=1)
+
+    def _integrate(
+        self, queues: list[str], amounts: Array, share: Array, contends: NDArray[np.bool_], spans: NDArray[np.int64]
+    ) -> None:
+        resources, contended = self._setting.resources, contends * spans
+        histories = [self._histories.get(name) or QueueHistory(name) for name in queues]
+        so_far = [
+            [[part.get(name, 0.0) for name in resources] for part in (h.allocated, h.deserved)] for h in histories
+        ]
+        integrals = _sum_in_order(so_far, amounts * spans)
+        shares = _sum_in_order([history.share_contending for history in histories], share * contended)
+        for history, parts, own, time in zip(histories, integrals, shares, contended.sum(axis=1).tolist(), strict=True):
+            history.allocated, history.deserved = (
+                {name: amount for name, amount in zip(resources, part, strict=True) if amount > 0} for part in parts
+            )
+            history.contending, history.share_contending = history.contending + time, own
+            if history.allocated or history.deserved or history.contending:
+                self._histories[history.name] = history
+
+
+def _sum_in_order(start: list[Any], terms: Array) -> list[Any]:
+    """Sum ``terms`` in time order, so that the rounding does not depend on where batches begin."""
+    terms[..., 0] += start
+    return list(np.add.accumulate(terms, axis=-1)[..., -1].tolist())

@@ -1,0 +1,129 @@
+"""Follows the accounts of an engine during a replay, and writes them to a ``ShareLog``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.api import Engine
+from gangsched.engine.model.decisions import Bind
+from gangsched.engine.model.report import CycleReport
+from gangsched.replay.playing.player import Player
+from gangsched.replay.playing.share_log import Row, Setting, ShareLog
+from gangsched_framework.accounting.account import JobAccount, TenantAccount
+from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.objects import Pod, Queue
+
+
+def only_weighted(queue: Queue) -> bool:
+    """Whether its weight alone decides what the queue deserves under Proportion."""
+    return queue.weight > 0 and not queue.guarantee and not queue.capability
+
+
+class ShareSeries:
+    """Logs the shares of ``engine``. Call it with that engine's player after each instant."""
+
+    def __init__(self, engine: Engine) -> None:
+        self.log = ShareLog()
+        self._watch = engine.share_watch()
+        self._core = engine.core
+        self._setting: Setting | None = None
+        self._changed: dict[str, None] = {}
+        self._had_pods: dict[str, None] = {}
+        self._waited: dict[str, None] = {}
+        self._bound: list[str] = []
+        engine.on_report.append(self._on_report)
+        self._admission = engine.api_server.admission
+        self._held = self._admission.held
+        self._admission.on_change.append(self._count_held)
+        accounts = self._watch.accounts
+        self._jobs = engine.api_server.jobs
+        if engine.config.queues_in_kueue and not engine.shares_fairly:  # no scheduler reads these accounts
+            accounts.tenant_override = self._cluster_queue_of
+        accounts.on_requested.append(self._on_change)
+        accounts.on_allocated.append(self._on_change)
+        accounts.on_total.append(self._on_setting)
+        accounts.on_queue.append(self._on_setting)
+
+    def __call__(self, player: Player) -> None:
+        player.before_instant = self._sample_skipped_retries
+        tenants, changed, self._changed = self._watch.accounts.tenants, self._changed, {}
+        for name in changed if self._watch.accounts.tenant_override else ():
+            if name in tenants and tenants[name].queue is None:
+                self._watch.accounts.set_queue(name, Queue(name))  # without a Queue, it would deserve nothing
+        if self._setting is None:
+            self._setting, changed = self._new_setting(), dict.fromkeys(tenants)
+            self.log.instant(player.ledger.now, self._setting)
+        else:
+            self.log.instant(player.ledger.now)
+        self._had_pods.update({name: None for name in changed if name in tenants and tenants[name].pods})
+        in_bulk = self._setting.weights is not None
+        for name in changed if in_bulk or not changed else self._had_pods:
+            tenant = tenants.get(name) or TenantAccount(name)
+            amounts = self._padded(tenant.allocated) + self._padded(tenant.request)
+            self.log.change(
+                name, amounts if in_bulk else (*amounts, *self._watch.deserved(name), self._watch.share(tenant))
+            )
+        self._note_waits(player)
+
+    def rows(self) -> Iterator[Row]:
+        return self.log.rows()
+
+    def _cluster_queue_of(self, pod: Pod) -> str | None:
+        """The name under which the pod's share counts. A queue that leads to no ClusterQueue stands for itself."""
+        queue = self._jobs.gate_queue_of(pod)
+        return None if queue is None else queue.cluster_queue or str(queue)
+
+    def _on_change(self, job: JobAccount, _grew: bool = False) -> None:
+        self._changed[job.tenant.name] = None
+
+    def _count_held(self, key: str) -> None:
+        """Count a held pod towards its queue's request, although admission has not created the pod yet."""
+        self._watch.accounts.drop(key)
+        if key in self._held and not self._admission.is_suspended(self._held[key]):
+            self._watch.accounts.add(self._held[key])
+
+    def _on_setting(self) -> None:
+        self._setting = None
+
+    def _new_setting(self) -> Setting:
+        accounts = self._watch.accounts
+        queues = [tenant.queue for tenant in accounts.tenants.values() if tenant.queue is not None]
+        in_bulk = self._watch.policy != "Capacity" and all(map(only_weighted, queues))
+        weights = {queue.name: queue.weight for queue in queues} if in_bulk else None
+        return Setting(tuple(accounts.names), self._padded(accounts.total), weights)
+
+    def _padded(self, vector: Vector) -> Vector:
+        return vector + (0,) * (len(self._watch.accounts.names) - len(vector))
+
+    # --- waiting times ------------------------------------------------------------------------------------------------
+
+    def _on_report(self, report: CycleReport) -> None:
+        self._bound += [decision.pod for decision in report.decisions if isinstance(decision, Bind)]
+
+    def _note_waits(self, player: Player) -> None:
+        """Log the waits that ended: a gang's when it is placed, and a plain pod's when it is first bound."""
+        bound, self._bound = self._bound, []
+        for key in bound:
+            record = player.ledger.pods.get(key)
+            if record is None:
+                continue
+            gang = player.ledger.gang_of(record.pod)
+            start = (record.bound if gang is None else gang.placed) if not record.restarts else None
+            subject = f"{record.pod.uid}" if gang is None else str(gang.group.uid)
+            if start is None or subject in self._waited:
+                continue
+            tenant = self._watch.accounts.tenant_name(record.pod)
+            if tenant is not None:
+                self._waited[subject] = None
+                arrived = record.arrived if gang is None else gang.arrived
+                self.log.waited(tenant, start - arrived)
+
+    # --- samples ------------------------------------------------------------------------------------------------------
+
+    def _sample_skipped_retries(self, until: int) -> None:
+        """Sample the instants of skipped retries too, so that the series does not depend on which retries ran."""
+        while (earliest := self.log.next_sample) < until:
+            time = self._core.next_skipped(earliest)
+            if time is None or time >= until:
+                return
+            self.log.sample(time)

@@ -1,0 +1,132 @@
+"""``replay --why``: splits the time until a job first starts by the cause that ``gangsched why`` would have given."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from itertools import islice
+from typing import Any
+
+from attrs import define, field
+
+from gangsched.engine.inspection import Inspector
+from gangsched.host.names import Name, means, names_of
+from gangsched.replay.playing.player import Player, ReadOnlyHook
+from gangsched.traces.annotations import source_of
+from gangsched.traces.times import seconds
+from gangsched.why.diagnosis import diagnose
+from gangsched.why.state.cluster import Cluster
+from gangsched_framework.objects import POD, EntityKey, Group, Pod
+
+BACKOFF = "backoff"
+"""The job would fit, and the scheduler has not tried it again yet."""
+
+
+@define(eq=False)
+class Wait:
+    """One job's wait.
+
+    ``changes`` lists each time at which the cause changed. ``examples`` has a summary for each cause.
+    """
+
+    job: EntityKey
+    end: int = 0
+    outcome: str = "still waiting"
+    changes: list[tuple[int, str]] = field(factory=list)
+    examples: dict[str, str] = field(factory=dict)
+
+    def by_cause(self) -> list[tuple[str, int]]:
+        """The nanoseconds spent waiting for each cause, the longest first."""
+        total: Counter[str] = Counter()
+        end = self.end
+        for start, cause in reversed(self.changes):
+            if start < end:
+                total[cause] += end - start
+                end = start
+        return total.most_common()
+
+    def document(self) -> dict[str, Any]:
+        total = sum(time for _, time in self.by_cause())
+        causes = [
+            {"cause": cause, "seconds": seconds(time), "share": time / total, "example": self.examples[cause]}
+            for cause, time in self.by_cause()
+        ]
+        return {"job": str(self.job), "outcome": self.outcome, "waitSeconds": seconds(total), "causes": causes}
+
+
+class WaitWatch(ReadOnlyHook):
+    """Records why the jobs in ``names`` wait. Pass it to ``replay_trace`` as ``on_instant``.
+
+    ``waits`` has an entry for each of those names that the trace contains.
+
+    A name is a table's job name or ``[KIND/][NAMESPACE/]NAME``. If several jobs have it, the first counts. The cause is
+    diagnosed again after each change to the cluster, but at most once in ``every`` nanoseconds.
+    """
+
+    def __init__(self, names: Iterable[str], every: int = 0) -> None:
+        self.waits: dict[str, Wait] = {}
+        self._unseen, self._every = list(dict.fromkeys(names)), every
+        self._open: list[Wait] = []
+        self._gangs = self._pods = self._due = 0
+        self._version = (-1, -1)
+
+    def __call__(self, player: Player) -> None:
+        if self._unseen:
+            self._find_arrivals(player)
+        now = player.engine.now
+        for wait in self._open:
+            wait.end, wait.outcome = now, _outcome(player, wait.job)
+        self._open = [wait for wait in self._open if wait.outcome == "still waiting"]
+        version = player.events, Inspector(player.engine.core).version
+        if self._open and version != self._version and now >= self._due:
+            self._version, self._due = version, now + self._every
+            cluster = Cluster(player.engine)
+            for wait in self._open:
+                _note_cause(cluster, wait)
+
+    def close(self, end: int) -> None:
+        """End the open waits at ``end``, the end of the replay. Retries after it do not count as waiting."""
+        for wait in self._open:
+            wait.end = end
+
+    def _find_arrivals(self, player: Player) -> None:
+        gangs, pods, forest = player.ledger.gangs, player.ledger.pods, Inspector(player.engine.core).forest
+        new: list[Pod | Group] = [each.pod for each in islice(reversed(pods.values()), len(pods) - self._pods)]
+        for gang in islice(reversed(gangs.values()), len(gangs) - self._gangs):
+            new += forest.climb(gang.group.key, 4) or [gang.group]
+        self._gangs, self._pods = len(gangs), len(pods)
+        for obj in reversed(new):
+            names = names_of(obj)
+            for text in [text for text in self._unseen if _is_named(text, obj, names)]:
+                self._unseen.remove(text)
+                self.waits[text] = Wait(obj.entity_key if isinstance(obj, Pod) else obj.key)
+                self._open.append(self.waits[text])
+                self._due = 0
+
+
+def _is_named(text: str, obj: Pod | Group, names: list[Name]) -> bool:
+    return text == source_of(obj)[0] or any(means(text, name) for name in names)
+
+
+def _outcome(player: Player, key: EntityKey) -> str:
+    ledger, forest = player.ledger, Inspector(player.engine.core).forest
+    if key.kind == POD:
+        record = ledger.pods[key.full_name]
+        started, exists = record.bound is not None or record.restarts > 0, record.gone is None
+    else:  # a tree binds pods only when it has its minimum
+        leaves = [key] if key in ledger.gangs else forest.leaves_below(key)
+        started = any(leaf in ledger.gangs and ledger.gangs[leaf].placed is not None for leaf in leaves)
+        exists = forest.group(key) is not None
+    return "started" if started else "still waiting" if exists else "deleted"
+
+
+def _note_cause(cluster: Cluster, wait: Wait) -> None:
+    jobs, key = cluster.jobs, wait.job
+    job = jobs.of_pod(cluster.pods[key.full_name]) if key.kind == POD else jobs.of_group(key)
+    goal = jobs.goal(job, key)
+    if goal.pending or goal.group:
+        finding = diagnose(cluster, goal)
+        cause = finding.cause or BACKOFF
+        wait.examples.setdefault(cause, finding.summary)
+        if not wait.changes or wait.changes[-1][1] != cause:
+            wait.changes.append((cluster.core.now, cause))

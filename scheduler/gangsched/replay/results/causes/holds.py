@@ -1,0 +1,240 @@
+"""Finds what keeps a job on the engine from nodes on which it fits."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from functools import lru_cache, partial
+from heapq import heappop, heappush
+
+from attrs import define, field
+
+from gangsched.api import Engine
+from gangsched.host.admission import Rules
+from gangsched.replay.playing.ledger import Ledger
+from gangsched.replay.results.causes.lacking import Lack
+from gangsched.replay.results.causes.model import ALWAYS, Cause, Hold
+from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.fair_order import FairOrder, TenantLimitPlugin
+from gangsched_framework.framework import Framework
+from gangsched_framework.gpus import GPU
+from gangsched_framework.objects import EntityKey, Pod, PodSpec
+from gangsched_framework.pod_spec import JOB_PORT
+from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE, VOLCANO
+from gangsched_plugins import names
+
+_SHARES = frozenset({names.PROPORTION, names.CAPACITY, "proportion", "capacity"})
+_LIMITS = _SHARES | {"overcommit", "resourcequota"}
+_RESERVATIONS = frozenset({names.EASY_BACKFILL, names.CONSERVATIVE_BACKFILL, names.NO_BACKFILL})
+_SEEN_ON_NODES = frozenset(
+    {
+        *(names.NODE_RESOURCES_FIT, names.NODE_AFFINITY, names.TAINT_TOLERATION, names.NODE_UNSCHEDULABLE),
+        *(names.NODE_NAME, names.GANG_SCHEDULING, names.TOPOLOGY_PLACEMENT_GENERATOR, "predicates"),
+        NETWORK_TOPOLOGY_AWARE,
+    }
+)
+"""The plugins whose refusals the first three causes explain already."""
+_OF_OBSTACLE = {"quota": Cause.QUEUE, "ordered": Cause.ORDER}
+
+
+def cause_of_refusal(plugins: tuple[str, ...], pod: Pod) -> Cause | None:
+    """The cause that these plugins' refusal stands for. None if the pod only lacked room."""
+    return _cause_of_plugins(plugins, _has_real_ports(pod.spec))
+
+
+@lru_cache(256)
+def _cause_of_plugins(plugins: tuple[str, ...], has_real_ports: bool) -> Cause | None:
+    others = set(plugins) - _SEEN_ON_NODES - (set() if has_real_ports else {names.NODE_PORTS})
+    if others & _LIMITS:
+        return Cause.QUEUE
+    if others & _RESERVATIONS:
+        return Cause.ORDER
+    if others == {names.GPU_SHARING}:
+        return Cause.FRAGMENTATION
+    return Cause.OTHER if others else None
+
+
+def _has_real_ports(spec: PodSpec) -> bool:
+    return bool(spec.host_ports) and any(protocol != JOB_PORT for _, protocol, _ in spec.host_ports)
+
+
+@define(eq=False)
+class _Question:
+    """Jobs that get the same answer, each with the function that asks for it. Each wants at least ``gpus``."""
+
+    gpus: int
+    hold: Hold = field(factory=lambda: Hold([0], [Cause.QUEUE]))
+    askers: dict[EntityKey, Callable[[], Cause]] = field(factory=dict)
+
+
+class Holds:
+    """Chooses the ``Hold`` of each waiting job.
+
+    A scheduler does not report every job that it passes over. Where a limit or the order may do that, one of the jobs
+    that are alike is asked about after each instant.
+    """
+
+    def __init__(self, engine: Engine, ledger: Ledger) -> None:
+        self._engine, self._ledger, self._admission = engine, ledger, engine.api_server.admission
+        self._rules: Rules | None = None
+        self._questions: dict[Hashable, _Question] = {}
+        self._open: dict[_Question, None] = {}
+        self._question_of: dict[EntityKey, _Question] = {}
+        self._backoffs: list[tuple[int, EntityKey]] = []
+        """A heap of the times at which Kueue queues an evicted job again."""
+        self._between_sessions = Hold([0], [Cause.QUEUE])
+        """Volcano's timer while a change awaits its session. After that session, only a share can hold a job."""
+        self._had_session = False
+        self._before_session: dict[EntityKey, None] = {}
+        self._seen_by_session: dict[EntityKey, None] = {}
+        orders = (profile.fair_order for profile in engine.core.frameworks.values())
+        self._with_limits = {
+            order for order in orders if order and any(isinstance(each, TenantLimitPlugin) for each in order.plugins)
+        }
+        tiers = () if engine.config.volcano is None else engine.config.volcano.tiers
+        self._sessions_have_shares = any(plugin.name in _SHARES for tier in tiers for plugin in tier)
+
+    def session_ended(self) -> Iterable[EntityKey]:
+        """Returns the jobs that were waiting for it, and so need another hold."""
+        jobs, self._before_session, self._had_session = self._before_session, {}, True
+        self._seen_by_session |= jobs
+        return jobs
+
+    def backoffs_ended(self, now: int) -> Iterator[EntityKey]:
+        """The jobs that need another hold because of that."""
+        while self._backoffs and self._backoffs[0][0] <= now:
+            yield heappop(self._backoffs)[1]
+
+    def end_instant(self, now: int) -> None:
+        if (volcano := self._engine.core.volcano) is not None:
+            awaits_session = volcano.has_work and not self._had_session
+            self._between_sessions.note(now, Cause.ORDER if awaits_session else Cause.QUEUE)
+        self._rules, self._had_session = None, False
+        if self._open:
+            free_gpus = self._ledger.capacity.get(GPU, 0) - self._ledger.used.get(GPU, 0)
+            for question in self._open:
+                if question.gpus <= free_gpus or not question.gpus:  # otherwise the cause is capacity anyway
+                    question.hold.note(now, next(iter(question.askers.values()))())
+
+    def forget(self, job: EntityKey) -> None:
+        """The job is no longer in line, or has moved on in it."""
+        self._stop_asking(job)
+        self._seen_by_session.pop(job, None)
+        self._before_session.pop(job, None)
+
+    def of(self, job: EntityKey, lack: Lack, refusal: Cause | None) -> Hold:
+        """``refusal`` is the cause of the job's last rejection."""
+        self._stop_asking(job)
+        if not lack.quorum or not lack.pods or any(pod.scheduling_gates for pod in lack.pods):
+            return ALWAYS[Cause.OTHER]
+        held = self._admission.held
+        if held and (pod := next((pod for pod in lack.pods if pod.key in held), None)) is not None:
+            return self._before_creation(job, lack, pod)
+        scheduler = lack.pods[0].scheduler_name
+        if scheduler == VOLCANO and self._engine.core.volcano is not None:
+            return self._in_sessions(job, lack, refusal)
+        profile = self._engine.core.frameworks.get(scheduler)
+        return ALWAYS[Cause.OTHER] if profile is None else self._in_cycles(job, lack, refusal, profile)
+
+    # --- asking -----------------------------------------------------------------------------------------------------
+
+    def _ask(self, job: EntityKey, lack: Lack, alike: Hashable, ask: Callable[[], Cause]) -> Hold:
+        gpus = sum(pod.spec.requests.requested.get(GPU) for pod in lack.pods)
+        if (question := self._questions.get((alike, gpus))) is None:
+            question = self._questions[alike, gpus] = _Question(gpus)
+        question.askers[job] = ask
+        self._question_of[job], self._open[question] = question, None
+        return question.hold
+
+    def _stop_asking(self, job: EntityKey) -> None:
+        if (question := self._question_of.pop(job, None)) is not None:
+            del question.askers[job]
+            if not question.askers:
+                del self._open[question]
+
+    # --- before the scheduler -----------------------------------------------------------------------------------------
+
+    def _before_creation(self, job: EntityKey, lack: Lack, pod: Pod) -> Hold:
+        self._rules = self._rules or self._admission.rules()
+        obstacle = self._rules.obstacle(pod)
+        if obstacle is None:
+            return ALWAYS[Cause.ORDER]
+        if obstacle.kind == "kueue":
+            return self._in_kueue(job, lack, pod)
+        if obstacle.kind == "enqueue":
+            if job in self._seen_by_session or self._had_session:
+                return self._between_sessions
+            self._before_session[job] = None
+            return ALWAYS[Cause.ORDER]
+        return ALWAYS[_OF_OBSTACLE.get(obstacle.kind, Cause.OTHER)]
+
+    def _in_kueue(self, job: EntityKey, lack: Lack, pod: Pod) -> Hold:
+        from gangsched.why.evidence.kueue_quota import Waits  # most replays have no Kueue
+
+        kueue = self._engine.api_server.kueue
+        assert kueue is not None
+        workload, _ = kueue.members.of_pod[pod.key]
+        has_slices = any(each.topology and each.topology.slices for each in workload.pod_sets)  # a Shape has none
+
+        def ask() -> Cause:
+            if (queue := kueue.queues.route(workload)[0]) is None:
+                return Cause.QUEUE
+            if kueue.assigner.can_admit(workload, queue):
+                return Cause.ORDER
+            wait = Waits(kueue).of(workload) if has_slices else None
+            return Cause.QUEUE if wait is None or wait.unplaced is None else Cause.TOPOLOGY
+
+        if workload.admitted_by:  # with only some of its pods
+            return ALWAYS[Cause.QUEUE]
+        if not workload.is_active:
+            return ALWAYS[Cause.OTHER]
+        if workload.timer is not None:
+            heappush(self._backoffs, (workload.timer, job))
+            return ALWAYS[Cause.ORDER]
+        queue = kueue.queues.route(workload)[0]
+        if queue is None:
+            return ALWAYS[Cause.QUEUE]
+        roots = kueue.queues.placing if queue.root in kueue.queues.placing else [queue.root]
+        keeps_order = any(each.spec.is_strict for root in roots for each in root.queues())
+        if keeps_order or kueue.config.blocks_admission or has_slices:
+            return self._ask(job, lack, (queue.name, workload.shape()), ask)
+        return ALWAYS[Cause.QUEUE]
+
+    # --- in the scheduler ---------------------------------------------------------------------------------------------
+
+    def _in_sessions(self, job: EntityKey, lack: Lack, refusal: Cause | None) -> Hold:
+        """A session reports only the jobs that have changed, so a lack of room is no news of what holds a job now."""
+        if refusal is not None:
+            return ALWAYS[refusal]
+        if job not in self._seen_by_session:
+            self._before_session[job] = None
+            return ALWAYS[Cause.ORDER]
+        specs = {pod.spec for pod in lack.pods}
+        if any(
+            spec.has_affinity or spec.has_claims or spec.topology_spread_constraints or _has_real_ports(spec)
+            for spec in specs
+        ):
+            return ALWAYS[Cause.OTHER]
+        return self._between_sessions if self._sessions_have_shares else ALWAYS[Cause.ORDER]
+
+    def _in_cycles(self, job: EntityKey, lack: Lack, refusal: Cause | None, profile: Framework) -> Hold:
+        has_timers = self._engine.config.retry != "on-release"
+        if refusal is not None and refusal is not Cause.QUEUE:
+            cause = refusal
+        elif has_timers or profile.profile.points.get("backfill") or self._engine.core.nominator.nodes():
+            cause = Cause.ORDER
+        else:
+            # It is tried whenever room is freed. If it fits and waits, the scheduler's own choices left a pod no node.
+            cause = Cause.TOPOLOGY if lack.shape.has_topology() else Cause.FRAGMENTATION
+        order = profile.fair_order
+        account = order.accounts.job_of(lack.pods[0].key) if order is not None else None
+        if order is None or account is None or not (order in self._with_limits or order.passes_over(account.tenant)):
+            return ALWAYS[refusal if refusal is Cause.QUEUE else cause]
+        request: Vector = ()
+        for pod in lack.pods:
+            request = plus(request, order.accounts.vector(pod))
+        alike = order, account.tenant.name, request, account.priority, cause
+        return self._ask(job, lack, alike, partial(_beyond_share, *alike))
+
+
+def _beyond_share(order: FairOrder, tenant: str, request: Vector, priority: int, otherwise: Cause) -> Cause:
+    return Cause.QUEUE if order.holds_back(order.account(tenant), request, priority) else otherwise

@@ -1,0 +1,206 @@
+"""Writes the ``History`` of a replay on the engine. It looks only at the jobs and nodes that have changed."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Hashable, Iterator, Sequence
+from functools import cache
+from operator import attrgetter
+from typing import NamedTuple
+
+from gangsched.api import Engine
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.observer import Observer
+from gangsched.replay.playing.ledger import Ledger
+from gangsched.replay.results.causes.holds import Holds, cause_of_refusal
+from gangsched.replay.results.causes.lacking import Domain, Lacking
+from gangsched.replay.results.causes.model import ABSENT, ALWAYS, Cause, History, Hold, NodeChange, Shape, Stay, Wait
+from gangsched.replay.results.records import JobRecord, Records
+from gangsched.replay.results.time_in_line import InLine
+from gangsched.why.state.nodes import broken_rules
+from gangsched_framework.backfill import Need, Request, request_of
+from gangsched_framework.objects import POD_GROUP, ClusterObject, EntityKey, Group, HyperNode, Node, Pod
+
+
+class _Note(NamedTuple):
+    """What a job lacks, and what holds it, from ``time`` on."""
+
+    time: int
+    shape: Shape
+    hold: Hold
+
+
+_UNKNOWN = _Note(0, Shape(), ALWAYS[Cause.OTHER])
+
+
+class CauseWatch(Observer):
+    """Call ``end_instant`` after each instant, and ``history`` at the end. It changes nothing in the engine."""
+
+    def __init__(self, engine: Engine, ledger: Ledger) -> None:
+        self._engine, self._ledger = engine, ledger
+        self._lacking, self._holds = Lacking(engine, ledger), Holds(engine, ledger)
+        self._changed_jobs: dict[EntityKey, None] = {}
+        self._changed_nodes: dict[str, None] = {}
+        self._refusals: dict[EntityKey, Cause] = {}
+        self._notes: dict[str, list[_Note]] = {}
+        self._versions: dict[int, tuple[int, Node]] = {}  # by identity, so a repaired node is no new version
+        self._node_changes: list[NodeChange] = []
+        self._orders: list[NodeChange] = []
+        self._hypernodes: dict[str, HyperNode] = {}
+        api = engine.api_server
+        api.watch(self)
+        api.admission.on_change.append(self._held_or_released)
+        for obj in api.objects():
+            self.applied(obj)
+
+    # --- what the host tells ----------------------------------------------------------------------------------------
+
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self._touch(obj)
+        elif isinstance(obj, Group):
+            self._changed_jobs[obj.key] = None
+        elif isinstance(obj, Node):
+            self._changed_nodes[obj.name] = None
+        elif isinstance(obj, HyperNode):
+            self._hypernodes[obj.name] = obj
+
+    def deleted(self, obj: ClusterObject) -> None:
+        self.applied(obj)
+
+    def node_ordered(self, node: Node) -> None:
+        self._orders.append(NodeChange(self._ledger.now, node.name, self._number_of(node)))
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        self._touch(new)
+
+    def lost(self, pod: Pod) -> None:
+        self._touch(pod)
+
+    def succeeded(self, pod: Pod) -> None:
+        self._touch(pod)
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        if report.jobs is not None:
+            self._changed_jobs.update(dict.fromkeys(self._holds.session_ended()))
+        pods, last_plugins, last_job = self._ledger.pods, None, None
+        for key, verdict in report.pods.items():
+            if verdict.status is None:
+                self._touch(pods[key].pod)
+            elif verdict.plugins and key in pods:
+                pod = pods[key].pod
+                job = pod.group_key or pod.entity_key
+                if verdict.plugins != last_plugins or job != last_job:
+                    last_plugins, last_job = verdict.plugins, job
+                    self._note_refusal(self._lacking.root_of(job), cause_of_refusal(verdict.plugins, pod))
+
+    def _note_refusal(self, job: EntityKey, cause: Cause | None) -> None:
+        if cause is not self._refusals.pop(job, None):
+            self._changed_jobs[job] = None
+        if cause is not None:
+            self._refusals[job] = cause
+
+    def _held_or_released(self, key: str) -> None:
+        if (record := self._ledger.pods.get(key)) is not None:
+            self._touch(record.pod)
+            self._holds.forget(self._lacking.root_of(record.pod.group_key or record.pod.entity_key))
+
+    def _touch(self, pod: Pod) -> None:
+        self._changed_jobs[pod.group_key or pod.entity_key] = None
+
+    # --- after each instant -----------------------------------------------------------------------------------------
+
+    def end_instant(self) -> None:
+        now = self._ledger.now
+        if self._changed_nodes:
+            self._node_changes += [NodeChange(now, name, self._version_of(name)) for name in self._changed_nodes]
+            self._changed_nodes = {}
+        for job in self._holds.backoffs_ended(now):
+            self._changed_jobs[job] = None
+        if self._changed_jobs:
+            changed, self._changed_jobs = self._changed_jobs, {}
+            for job in dict.fromkeys(map(self._lacking.root_of, changed)):
+                self._look_at(job, now)
+        self._holds.end_instant(now)
+
+    def _version_of(self, name: str) -> int:
+        node = self._ledger.nodes.get(name)
+        return ABSENT if node is None else self._number_of(node)
+
+    def _number_of(self, node: Node) -> int:
+        return self._versions.setdefault(id(node), (len(self._versions), node))[0]
+
+    def _look_at(self, job: EntityKey, now: int) -> None:
+        lack = self._lacking.of(job)
+        if not lack.pods and lack.quorum:
+            self._holds.forget(job)
+            self._refusals.pop(job, None)
+            return
+        note = _Note(now, lack.shape, self._holds.of(job, lack, self._refusals.get(job)))
+        notes = self._notes.setdefault(job, [])
+        if not notes or notes[-1][1:] != note[1:]:
+            notes.append(note)
+
+    # --- the end ----------------------------------------------------------------------------------------------------
+
+    def history(self, records: Records) -> History:
+        self.end_instant()
+        nodes = [node for _, node in self._versions.values()]
+        latest = sorted({node.name: node for node in nodes}.values(), key=attrgetter("name"))
+
+        def accepts(need: Need) -> list[bool]:
+            return [not any(broken_rules(need.spec, node)) for node in nodes]
+
+        def domains(domain: Hashable) -> Sequence[Sequence[str]]:
+            assert isinstance(domain, Domain)
+            sets = node_sets(Domain(domain.label, domain.network))
+            return [names for names in sets if not domain.beside or domain.beside in names]
+
+        @cache
+        def node_sets(domain: Domain) -> list[list[str]]:
+            return domain.node_sets(latest, self._hypernodes.values())
+
+        return History(
+            end=records.end,
+            nodes=nodes,
+            node_changes=self._node_changes,
+            stays=list(self._stays(records.end)),
+            waits=list(self._waits(records)),
+            accepts=accepts,
+            domains=domains,
+            orders=self._orders,
+        )
+
+    def _stays(self, end: int) -> Iterator[Stay]:
+        requests: dict[int, Request] = {}  # by identity, as the pods of a template share their Resources
+        for record in self._ledger.all_pods():
+            if record.bound is not None:
+                asks = record.pod.incoming.requested
+                request = requests.get(id(asks)) or requests.setdefault(id(asks), request_of(asks))
+                left = record.gone if record.finished is None else record.finished
+                yield Stay(record.bound, end if left is None else left, record.node, request)
+
+    def _waits(self, records: Records) -> Iterator[Wait]:
+        """Cut each job's time in line where its notes change. So the causes add up to that time, whatever they are."""
+        jobs = [job for job in records.jobs if job.kind != "orphan"]
+        in_line, trees = InLine(jobs, records.end), set()
+        for job in jobs:
+            if job.root in trees or not in_line.total(job):
+                continue
+            if job.root:
+                trees.add(job.root)
+            notes = self._notes.get(_root_key(job), [])
+            for number, (start, end) in enumerate(in_line.spans(job)):
+                at = bisect_right(notes, start, key=attrgetter("time"))
+                while start < end:
+                    _, shape, hold = notes[at - 1] if at else _UNKNOWN
+                    until = min(end, notes[at].time) if at < len(notes) else end
+                    if start < until:
+                        yield Wait(start, until, shape, hold, job, after_eviction=number > 0)
+                    start, at = until, at + 1
+
+
+def _root_key(job: JobRecord) -> str:
+    if job.root:
+        return job.root.partition("#")[0]  # see Ledger.tree_name
+    return f"{POD_GROUP}/{job.key}" if job.kind == "gang" else job.key

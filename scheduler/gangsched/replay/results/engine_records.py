@@ -1,0 +1,209 @@
+"""Turns the ledger of a replay on the engine into plain records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import zip_longest
+from typing import TYPE_CHECKING
+
+from attrs import frozen
+
+from gangsched.host.controller import GateQueue
+from gangsched.host.jobs import workload_name
+from gangsched.host.needs import NEEDS
+from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
+from gangsched.replay.playing.player import ReplayResult
+from gangsched.replay.results.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
+from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods
+from gangsched.replay.results.unplaced import Reasons
+from gangsched.traces.annotations import JOB_NAME, recorded_wait_of, source_of
+from gangsched_framework.job_columns import columns_of
+from gangsched_framework.job_rules import queue_of
+from gangsched_framework.objects import QUEUE_NAME
+
+_QueueNames = Mapping[GateQueue | None, str]
+
+if TYPE_CHECKING:
+    from gangsched.host.pools.deadlocks import Deadlock
+
+
+def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Records:
+    """The records of a replay. ``extra_columns`` are a job table's other columns; annotations may add more."""
+    ledger, reasons, names = result.ledger, Reasons(result), _queue_names(result.ledger)
+    alone = [record for record in ledger.all_pods() if record.gang is None]
+    last_run = {(record.pod.key, record.arrived): record for record in alone if record.restarts}
+    cells = [*(gang.columns for gang in ledger.all_gangs()), *(columns_of(record.pod) for record in alone)]
+    columns = tuple(dict.fromkeys([*extra_columns, *(name for each in cells for name in each)]))
+    jobs = [_gang(gang, columns, reasons, names) for gang in ledger.all_gangs()]
+    firsts = (record for record in alone if not record.restarts)
+    runs = ((first, last_run.get((first.pod.key, first.arrived), first)) for first in firsts)
+    jobs += [_pod(first, last, columns, reasons, names) for first, last in runs]
+    assert result.gpu_time is not None
+    assert result.node_time is not None
+    api = result.evictions.engine.api_server
+    _note_spans_in_line(jobs, result)
+    return Records(
+        path="engine",
+        header=result.header,
+        jobs=jobs,
+        extra_columns=columns,
+        pods=_LedgerPods(result, reasons, names),
+        capacity=ledger.capacity,
+        whole=ledger.integrals_at(result.end),
+        busy=ledger.arrived,
+        arrived=result.arrived,
+        end=result.end,
+        events=result.events,
+        skipped=result.skipped,
+        first_skipped=result.first_skipped,
+        cycles=result.tries,
+        decisions=result.decisions,
+        decisions_hash=result.decisions_hash,
+        gpu_time=result.gpu_time,
+        deadlock=() if result.work_left else tuple(_stuck(result)),
+        failed=ledger.failed_jobs,
+        node_time=result.node_time.total(result.end),
+        pools=result.node_time.of_pools(api.autoscaler.counts() if api.autoscaler else (), result.end),
+        pool_deadlocks=_pool_deadlocks(result),
+    )
+
+
+def _queue_names(ledger: Ledger) -> _QueueNames:
+    """A name for each queue of a gate. A name that was ambiguous at any time has its namespace in all rows."""
+    queues = {record.gate_queue for record in ledger.all_pods() if record.gate_queue is not None}
+    ambiguous = {queue.name for queue in queues if queue.is_ambiguous}
+    return {queue: str(queue._replace(is_ambiguous=queue.name in ambiguous)) for queue in queues}
+
+
+def _note_spans_in_line(jobs: Sequence[JobRecord], result: ReplayResult) -> None:
+    """Set ``in_line`` for each job that had a pod removed before its end. ``jobs`` begins with the ledger's gangs."""
+    ledger = result.ledger
+
+    def owner(record: PodRecord) -> object:
+        return record.gang or (str(record.pod.entity_key), record.arrived)
+
+    pods: dict[object, list[PodTimes]] = {owner(each): [] for each in ledger.all_pods() if each.gone is not None}
+    if not pods:
+        return
+    for record in ledger.all_pods():
+        if (own := pods.get(owner(record))) is not None:
+            own.append(PodTimes(record.bound, record.finished, record.gone))
+    for job, gang in zip_longest(jobs, ledger.all_gangs()):
+        if own := pods.get(gang or (job.key, job.created)):
+            end = result.end if job.deleted is None else job.deleted
+            job.in_line = spans_from_pods(job.created, job.placed, job.minimum, own, end)
+
+
+def _pool_deadlocks(result: ReplayResult) -> Sequence[Deadlock]:
+    api = result.evictions.engine.api_server
+    if result.work_left or api.autoscaler is None:
+        return ()
+    from gangsched.host.pools.deadlocks import deadlocks  # most replays have no pool
+
+    return deadlocks(api.autoscaler, api)
+
+
+def _stuck(result: ReplayResult) -> Iterator[Stuck]:
+    """The jobs that hold nodes but are below their minimum.
+
+    Call this only if no running job will end and free room.
+    """
+    ledger = result.ledger
+    for key, gang in ledger.gangs.items():
+        if gang.running and NEEDS in gang.group.annotations and not ledger.has_minimum(gang):
+            held = sum(record.gpus for record in ledger.members[key].values() if record.running)
+            yield Stuck(key.full_name, gang.name, gang.running, gang.minimum, held)
+
+
+def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
+    group, of_gate = gang.group, names.get(gang.gate_queue)
+    return JobRecord(
+        kind="gang",
+        key=group.key.full_name,
+        name=group.annotations.get(JOB_NAME, "") if gang.name == group.name else gang.name,
+        row=gang.row,
+        queue=of_gate or gang.queue or queue_of(group),
+        own_queue=of_gate or group.annotations.get(QUEUE_NAME),
+        priority=group.effective_priority if gang.priority is None else gang.priority,
+        pods=gang.pods,
+        minimum=gang.minimum,
+        gpus=gang.gpus,
+        milli_cpu=gang.milli_cpu,
+        duration=gang.duration,
+        recorded_wait=gang.recorded_wait,
+        extra=_cells(gang.columns, columns),
+        created=gang.created,
+        placed=gang.placed,
+        finished=gang.finished,
+        deleted=gang.gone,
+        why=reasons.of_gang(gang) if gang.placed is None else None,
+        root=gang.root,
+        failed=gang.failed is not None,
+        cluster_queue=gang.gate_queue.cluster_queue if gang.gate_queue else "",
+        workload=workload_name(gang.first_pod or group),
+    )
+
+
+def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
+    pod, of_gate = first.pod, names.get(first.gate_queue)
+    return JobRecord(
+        kind="orphan" if pod.group_name else "pod",
+        key=str(pod.entity_key),
+        name=pod.annotations.get(JOB_NAME, ""),
+        row=source_of(pod)[1],
+        queue=of_gate or queue_of(pod),
+        own_queue=of_gate or pod.annotations.get(QUEUE_NAME),
+        priority=pod.priority,
+        pods=1,
+        minimum=1,
+        gpus=first.gpus,
+        milli_cpu=pod.incoming.requested.milli_cpu,
+        duration=first.duration,
+        recorded_wait=recorded_wait_of(pod),
+        extra=_cells(columns_of(pod), columns),
+        created=first.created,
+        placed=first.bound,
+        finished=last.finished,
+        deleted=last.gone,
+        why=reasons.of_pod(first) if first.bound is None else None,
+        failed=last.failed,
+        cluster_queue=first.gate_queue.cluster_queue if first.gate_queue else "",
+        workload=workload_name(pod),
+    )
+
+
+def _cells(cells: Mapping[str, str], columns: Sequence[str]) -> tuple[str, ...]:
+    return tuple(cells.get(name, "") for name in columns)
+
+
+@frozen
+class _LedgerPods:
+    """Implements ``Pods``."""
+
+    _result: ReplayResult
+    _reasons: Reasons
+    _queue_names: _QueueNames
+
+    def runs(self) -> Iterator[PodRun]:
+        for record in self._result.ledger.all_pods():
+            pod, times = record.pod, (record.created, record.bound, record.finished, record.gone)
+            group = pod.group_key.full_name if pod.group_key else None
+            job = group if record.gang is not None else str(pod.entity_key)
+            why = self._reasons.of_pod(record) if record.bound is None else None
+            queue = self._queue_names.get(record.gate_queue) or pod.annotations.get(QUEUE_NAME)
+            yield PodRun(pod.key, group, record.node or None, *times, queue, job, record.gpus, why)
+
+    def bindings(self) -> dict[str, str]:
+        return self._result.bindings
+
+    def counts(self) -> tuple[int, int, int]:
+        pods = list(self._result.ledger.all_pods())
+        first = [record for record in pods if not record.restarts]
+        return len(first), sum(pod.bound is not None for pod in first), sum(pod.finished is not None for pod in pods)
+
+    def never_placed(self) -> tuple[NeverPlaced, ...]:
+        return tuple(
+            NeverPlaced(each.pod.key, each.created, self._reasons.of_pod(each), each.pod.annotations.get(JOB_NAME, ""))
+            for each in self._result.ledger.all_pods()
+            if each.bound is None and not each.unneeded and (each.gang is None or each.gang.placed is not None)
+        )

@@ -1,0 +1,303 @@
+"""The summary of a replay: every figure with its definition."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from attrs import asdict, evolve, field, frozen
+
+from gangsched.manifests.context import SkippedWorkload
+from gangsched.replay.playing.evictions import Evictions
+from gangsched.replay.playing.gpu_time import gpu_seconds
+from gangsched.replay.playing.ledger import Integrals, gpus_in
+from gangsched.replay.playing.player import ReplayResult
+from gangsched.replay.playing.share_log import ShareLog
+from gangsched.replay.playing.share_series import ShareSeries
+from gangsched.replay.results import queue_summary
+from gangsched.replay.results.causes.result import DEFINITION, Causes
+from gangsched.replay.results.engine_records import records_of
+from gangsched.replay.results.match import match_sentence
+from gangsched.replay.results.queue_summary import QueuesSummary
+from gangsched.replay.results.records import JobRecord, NeverPlaced, Records
+from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, spread_of_ratios
+from gangsched.replay.results.time_in_line import InLine
+from gangsched.replay.results.trees import whole_jobs
+from gangsched.traces.times import SECOND, seconds
+from gangsched_framework.resources import CPU, MEMORY
+
+DEFINITIONS = {
+    "gangs": "PodGroups of the trace. placed: as many pods as the group requires ran at one time. "
+    "finished: all its pods succeeded. never_placed: not placed when the replay ended, or deleted before",
+    "pods": "pods of the trace, members and plain pods, however often they restart. placed: bound to a node. "
+    "finished: succeeded",
+    "failed": "jobs that an eviction or a node's failure ended for good. A workload or a tree counts once",
+    "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
+    "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
+    "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
+    "queued": "time in line, of all jobs: all time between arrival and end in which a job lacks its minimum, so also "
+    "after an eviction or a failure. For a job that never starts, it lasts until its deletion or the replay's end",
+    "causes": DEFINITION,
+    "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
+    "of finished plain pods, from arrival to end",
+    "recorded": "the waits that the trace itself recorded, of all jobs that arrived in the replay and have one",
+    "bounded_slowdown": f"of finished jobs, max(1, completion / max(duration, {SLOWDOWN_BOUND} s))",
+    "percentiles": "nearest rank: the smallest value that so many percent of all do not exceed",
+    "gpu_utilisation": "GPUs requested by running pods, integrated over time, divided by the integral of the "
+    "allocatable GPUs, from time 0 to the last thing that happened; resources named */gpu count",
+    "gpu_utilisation_until_last_arrival": "the same up to the last event of the trace, without the tail in which "
+    "the cluster empties",
+    "gpu_seconds": "where the capacity went. useful: progress that was kept, finished or not. idle: no pod had the "
+    "GPU. held: its job lacked its minimum; this is held_idle_gpu_seconds too. lost: progress that was thrown away, "
+    "restart costs and slowdown. A node that is down is no capacity",
+    "goodput": "useful GPU seconds divided by the capacity",
+    "failures": "outages: of nodes, until the end. jobs_stopped: how often a failure stopped a job. lost_gpu_seconds: "
+    "the progress that they threw away, and the restart costs",
+    "deadlock": "the jobs that hold nodes without their minimum when no running job is left to end",
+    "node_seconds": "the time of all nodes together, each from its order to its removal or the replay's end. A node "
+    "counts while it boots and while it is down",
+    "pools": "added and removed: nodes. evicted: pods, to remove their nodes. peak: the most nodes at one time. "
+    "idle_node_seconds: the part of node_seconds in which a node ran no pod but those of DaemonSets",
+    "pool_deadlocks": "the jobs that wait at the end for a pool that waits for them, or that keeps idle nodes for them",
+    "main_resource": "what the jobs ask for: cpu if over ten times as many ask for CPUs as for GPUs, else gpu, else "
+    "memory. main_utilisation is defined for it as gpu_utilisation is for GPUs",
+    "path": "engine, or job-level if the replay kept one record for each job and no pods; the results are equal",
+    "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
+    "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
+    "lost_gpu_seconds: the part of gpu_seconds.lost that evictions caused, on all pods of the victims' jobs. "
+    "A gang keeps its time of placement; one that lost a pod for good never finishes, unless it runs as a whole "
+    "and keeps its minimum",
+    "decisions_hash": "SHA-256 chain over bindings, nominations, evictions and condition transitions with their "
+    "time, in the order of decision; equal for equal inputs on every machine and Python",
+}
+
+
+@frozen
+class PreemptionSummary:
+    """The evictions of a replay.
+
+    It counts the cycles that evicted, the victims, the victims that still finished, and the GPU-nanoseconds lost. The
+    victims are also counted by priority, lowest first.
+    """
+
+    cycles: int
+    victims: int
+    finished: int
+    lost: int
+    by_priority: Mapping[int, int]
+
+    @classmethod
+    def of(cls, evictions: Evictions) -> PreemptionSummary | None:
+        """None when nobody was evicted."""
+        victims = evictions.victims
+        if not victims:
+            return None
+        return cls(
+            evictions.count,
+            len(victims),
+            sum(victim.record.finished is not None for victim in victims),
+            sum(victim.lost for victim in victims),
+            dict(sorted(Counter(victim.priority for victim in victims).items())),
+        )
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "cycles": self.cycles,
+            "victims": self.victims,
+            "finished": self.finished,
+            "lost_gpu_seconds": seconds(self.lost),
+            "victims_by_priority": {str(priority): count for priority, count in self.by_priority.items()},
+        }
+
+
+@frozen
+class ReplaySummary:
+    """The figures of one replay.
+
+    Times are in nanoseconds. A share is from 0 to 1, or None if no node has the resource.
+    """
+
+    records: Records
+    gangs_submitted: int
+    gangs_placed: int
+    gangs_finished: int
+    pods_submitted: int
+    pods_placed: int
+    pods_finished: int
+    waiting: Spread
+    completion: Spread
+    recorded_waiting: Spread
+    bounded_slowdown: Mapping[str, float]
+    main_resource: str | None
+    gpu_utilisation: float | None
+    gpu_utilisation_until_last_arrival: float | None
+    utilisation: Mapping[str, float]
+    never_placed: tuple[NeverPlaced, ...]
+    queues: QueuesSummary | None = None
+    never_placed_pods: tuple[NeverPlaced, ...] = ()
+    left_out: Mapping[str, int] = {}
+    skipped: tuple[SkippedWorkload, ...] = ()
+    preemption: PreemptionSummary | None = None
+    result: ReplayResult | None = None
+    """The player's result, if the replay ran on the engine."""
+    warnings: tuple[str, ...] = ()
+    """Warnings about the limits of a job table's result."""
+    failures: Mapping[str, Any] | None = None
+    queued: Spread = field(default=Spread.of(()), kw_only=True)
+    """The time in line."""
+    causes: Causes | None = field(default=None, kw_only=True)
+
+    def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
+        """The utilisation of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
+        if resource == "gpu":
+            return self.gpu_utilisation, self.gpu_utilisation_until_last_arrival
+        return _share(self.records.whole, resource or ""), _share(self.records.busy, resource or "")
+
+    def document(self) -> dict[str, Any]:
+        """For JSON: everything but the bindings, with the definitions."""
+        result, main = self.records, self.utilisation_of(self.main_resource)
+        recorded = {"waiting_seconds": self.recorded_waiting.document(), "match": match_sentence(result.jobs)}
+        return {
+            "trace": {
+                "format": result.header.format,
+                "name": result.header.name,
+                "events": result.events,
+                "skipped": result.skipped,
+                "first_skipped": result.first_skipped or None,
+                "left_out": dict(self.left_out),
+                **({"recorded": True} if result.header.recorded else {}),
+            },
+            "end_seconds": seconds(result.end),
+            "last_arrival_seconds": seconds(result.arrived),
+            "path": result.path,
+            "cycles": result.cycles,
+            "gangs": {
+                "submitted": self.gangs_submitted,
+                "placed": self.gangs_placed,
+                "finished": self.gangs_finished,
+                "never_placed": len(self.never_placed),
+            },
+            "pods": {
+                "submitted": self.pods_submitted,
+                "placed": self.pods_placed,
+                "finished": self.pods_finished,
+            },
+            "failed": result.failed,
+            "waiting_seconds": self.waiting.document(),
+            "queued_seconds": self.queued.document(),
+            **(self.causes.document() if self.causes is not None else {}),
+            "completion_seconds": self.completion.document(),
+            "bounded_slowdown": dict(self.bounded_slowdown),
+            **({"recorded": recorded} if self.recorded_waiting.count else {}),
+            "main_resource": self.main_resource,
+            "main_utilisation": main[0],
+            "main_utilisation_until_last_arrival": main[1],
+            "gpu_utilisation": self.gpu_utilisation,
+            "gpu_utilisation_until_last_arrival": self.gpu_utilisation_until_last_arrival,
+            "utilisation": dict(self.utilisation),
+            "goodput": result.gpu_time.goodput,
+            "gpu_seconds": result.gpu_time.document(),
+            "held_idle_gpu_seconds": gpu_seconds(result.gpu_time.held),
+            "node_seconds": seconds(result.node_time),
+            **({"pools": [pool.document() for pool in result.pools]} if result.pools else {}),
+            **(
+                {"pool_deadlocks": [each.document() for each in result.pool_deadlocks]} if result.pool_deadlocks else {}
+            ),
+            **({"failures": dict(self.failures)} if self.failures is not None else {}),
+            **({"deadlock": [asdict(job) for job in result.deadlock]} if result.deadlock else {}),
+            "never_placed": [
+                {"gang": gang.gang, "since_seconds": seconds(gang.since), "why": gang.why} for gang in self.never_placed
+            ],
+            "never_placed_pods": [
+                {"pod": pod.gang, "since_seconds": seconds(pod.since), "why": pod.why} for pod in self.never_placed_pods
+            ],
+            **({"skipped": [asdict(workload) for workload in self.skipped]} if self.skipped else {}),
+            **({"preemption": self.preemption.document()} if self.preemption is not None else {}),
+            **(self.queues.document() if self.queues is not None else {}),
+            **({"warnings": list(self.warnings)} if self.warnings else {}),
+            "decisions": result.decisions,
+            "decisions_hash": result.decisions_hash,
+            "definitions": self._definitions(),
+        }
+
+    def _definitions(self) -> dict[str, str]:
+        applies = {"preemption": self.preemption is not None, "recorded": self.recorded_waiting.count > 0}
+        applies |= {"failures": self.failures is not None, "deadlock": bool(self.records.deadlock)}
+        applies["causes"] = self.causes is not None
+        applies |= {"pools": bool(self.records.pools), "pool_deadlocks": bool(self.records.pool_deadlocks)}
+        own = {name: text for name, text in DEFINITIONS.items() if applies.get(name, True)}
+        return own | (queue_summary.DEFINITIONS if self.queues is not None else {})
+
+
+def summarise(
+    result: ReplayResult,
+    series: ShareSeries | None = None,
+    left_out: Mapping[str, int] | None = None,
+    extra_columns: Sequence[str] = (),
+) -> ReplaySummary:
+    """Compute all figures of a replay.
+
+    Queue figures need ``series``. ``left_out`` counts a table's skipped rows by reason.
+    """
+    summary = summarise_records(records_of(result, extra_columns), None if series is None else series.log, left_out)
+    failures = None if result.failures is None else result.failures.document(result.end)
+    return evolve(summary, preemption=PreemptionSummary.of(result.evictions), result=result, failures=failures)
+
+
+def summarise_records(records: Records, shares: ShareLog | None, left_out: Mapping[str, int] | None) -> ReplaySummary:
+    jobs, whole = [job for job in records.jobs if job.kind != "orphan"], records.whole
+    gangs = [job for job in jobs if job.kind == "gang"]
+    unplaced = tuple(NeverPlaced(job.key, job.created, job.why or "", job.name) for job in gangs if job.placed is None)
+    in_line = InLine(jobs, records.end)
+    jobs = whole_jobs(jobs)
+    return ReplaySummary(
+        records,
+        len(gangs),
+        len(gangs) - len(unplaced),
+        sum(gang.finished is not None for gang in gangs),
+        *records.pods.counts(),
+        waiting=Spread.of([job.placed - job.created for job in jobs if job.placed is not None]),
+        queued=Spread.of(map(in_line.total, jobs)),
+        completion=Spread.of([job.finished - job.created for job in jobs if job.finished is not None]),
+        recorded_waiting=Spread.of([job.recorded_wait for job in jobs if job.recorded_wait is not None]),
+        bounded_slowdown=spread_of_ratios(_slowdowns(jobs)),
+        main_resource=_main_resource(records),
+        gpu_utilisation=_gpu_share(whole),
+        gpu_utilisation_until_last_arrival=_gpu_share(records.busy),
+        utilisation={name: share for name in _used(whole) if (share := _share(whole, name)) is not None},
+        never_placed=unplaced,
+        queues=None if shares is None else QueuesSummary.of(shares, records.end),
+        never_placed_pods=records.pods.never_placed(),
+        left_out=dict(left_out or {}),
+    )
+
+
+def _slowdowns(jobs: Sequence[JobRecord]) -> Iterator[float]:
+    bound = SLOWDOWN_BOUND * SECOND
+    for job in jobs:
+        if job.finished is not None and job.placed is not None:
+            ran = job.finished - job.placed if job.duration is None else job.duration
+            yield max(1.0, (job.finished - job.created) / max(ran, bound))
+
+
+def _main_resource(records: Records) -> str | None:
+    gpus, cpus = sum([job.gpus > 0 for job in records.jobs]), sum([job.milli_cpu > 0 for job in records.jobs])
+    return CPU if cpus > 10 * gpus else "gpu" if gpus else MEMORY if records.whole.served.get(MEMORY) else None
+
+
+def _gpu_share(integrals: Integrals) -> float | None:
+    """The GPU utilisation. Fractional GPUs count as used but not as offered, since a node lists its GPUs both ways."""
+    offered = sum(amount for name, amount in integrals.offered.items() if name.endswith("/gpu"))
+    return round(gpus_in(integrals.served) / offered, 6) if offered else None
+
+
+def _used(integrals: Integrals) -> list[str]:
+    """The names of the resources that any pod used, sorted. Only CPU, memory and extended resources count."""
+    served = (name for name, amount in integrals.served.items() if amount)
+    return sorted(name for name in served if name in (CPU, MEMORY) or "/" in name)
+
+
+def _share(integrals: Integrals, name: str) -> float | None:
+    offered = integrals.offered.get(name, 0)
+    return round(integrals.served.get(name, 0) / offered, 6) if offered else None

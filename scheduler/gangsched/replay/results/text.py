@@ -1,0 +1,154 @@
+"""The summary of a replay as a table for people."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from textwrap import fill
+
+from gangsched.documents.columns import columns, duration, grouped
+from gangsched.replay.playing.node_time import PoolSummary
+from gangsched.replay.results.causes.text import causes_text
+from gangsched.replay.results.match import match_sentence
+from gangsched.replay.results.queue_summary import queues_text
+from gangsched.replay.results.records import JobRecord, NeverPlaced, Stuck
+from gangsched.replay.results.spread import PERCENTS, Spread
+from gangsched.replay.results.summary import PreemptionSummary, ReplaySummary
+from gangsched.replay.results.trees import whole_jobs
+from gangsched.traces.times import seconds
+
+_MOST_REASONS = 10
+_TITLES = {"gpu": "GPU", "cpu": "CPU", "memory": "memory"}
+
+
+def replay_text(summary: ReplaySummary) -> str:
+    """The table ``gangsched replay`` prints; no bindings."""
+    result = summary.records
+    counts = [
+        ("", "SUBMITTED", "PLACED", "FINISHED"),
+        *_whole_job_counts(result.jobs),
+        ("gangs", *map(grouped, (summary.gangs_submitted, summary.gangs_placed, summary.gangs_finished))),
+        ("pods", *map(grouped, (summary.pods_submitted, summary.pods_placed, summary.pods_finished))),
+    ]
+    spreads = [
+        ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX"),
+        ("waiting", *_spread(summary.waiting)),
+        *([("recorded waiting", *_spread(summary.recorded_waiting))] if summary.recorded_waiting.count else []),
+        *([("in line", *_spread(summary.queued))] if summary.queued != summary.waiting else []),
+        ("completion", *_spread(summary.completion)),
+        ("bounded slowdown", *_ratios(summary.bounded_slowdown)),
+    ]
+    used = (name for name in _TITLES if summary.utilisation_of(name)[0])
+    asked = dict.fromkeys([summary.main_resource or "gpu", *used])
+    facts = [
+        ("virtual time", f"{duration(result.end)} (last arrival at {duration(result.arrived)})"),
+        ("cycles", grouped(result.cycles)),
+        *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
+        *_gpu_time(summary),
+        ("node hours", _hours(result.node_time)),
+        ("decisions", grouped(result.decisions)),
+        ("decisions_hash", result.decisions_hash),
+    ]
+    if result.skipped:
+        facts.insert(0, ("skipped", f"{grouped(result.skipped)}, first: {result.first_skipped}"))
+    parts = [columns(counts, right=(1, 2, 3)), columns(spreads, right=(1, 2, 3, 4, 5)), columns(facts)]
+    if match := match_sentence(result.jobs):
+        parts.insert(2, fill(match, 100))
+    if summary.causes is not None:
+        causes = summary.causes.document()
+        parts.append(causes_text(causes["causes"], causes["causes_by_queue"]))
+    if result.pools:
+        parts.append(_pools(result.pools))
+    if summary.preemption is not None:
+        parts.append(_preemption(summary.preemption))
+    if result.deadlock:
+        parts.append(_deadlock(result.deadlock))
+    if summary.queues is not None:
+        parts.append(queues_text(summary.queues))
+    if unplaced := summary.never_placed + summary.never_placed_pods:
+        parts.append(_never_placed(unplaced))
+    return "\n\n".join(parts)
+
+
+def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]:
+    """The row that counts whole jobs. It is left out if there are no trees, since each gang is then a job."""
+    if any(record.root for record in records):
+        jobs = whole_jobs(record for record in records if record.kind != "orphan")
+        placed = sum(job.placed is not None for job in jobs)
+        finished = sum(job.finished is not None for job in jobs)
+        yield "jobs", *map(grouped, (len(jobs), placed, finished))
+
+
+def _spread(spread: Spread) -> list[str]:
+    if not spread.count:
+        return ["-"] * (len(PERCENTS) + 2)
+    return [duration(value) for value in (spread.mean, *spread.percentiles, spread.maximum)]
+
+
+def _ratios(spread: Mapping[str, float]) -> list[str]:
+    return [f"{value:,.2f}" if spread["count"] else "-" for name, value in spread.items() if name != "count"]
+
+
+def _utilisation(summary: ReplaySummary, resource: str) -> str:
+    whole, until = summary.utilisation_of(resource)
+    if whole is None:
+        offered = any(amount for name, amount in summary.records.capacity.items() if name.split("/")[-1] == resource)
+        return "- (no time passed)" if offered else f"- (no node has {_TITLES[resource]}{'s' * (resource != 'memory')})"
+    return f"{whole:.1%}" + ("" if until is None else f" ({until:.1%} until the last arrival)")
+
+
+def _gpu_time(summary: ReplaySummary) -> Iterator[tuple[str, str]]:
+    """The rows for goodput and outages. Goodput is left out if no GPU time was held or lost."""
+    time, failures = summary.records.gpu_time, summary.failures
+    if time.capacity and (time.held or time.lost):
+        rest = (f"{time.parts[name] / time.capacity:.1%} {name}" for name in ("idle", "held", "lost"))
+        yield "goodput", f"{time.goodput:.1%} of the GPU time ({', '.join(rest)})"
+    if failures is not None:
+        cost = "jobs stopped: {jobs_stopped:,}; GPU seconds lost: {lost_gpu_seconds:,.0f}".format(**failures)
+        yield "outages", f"{grouped(failures['outages'])} ({cost})"
+
+
+def _hours(node_time: int) -> str:
+    return f"{seconds(node_time) / 3600:,.2f}"
+
+
+def _pools(pools: Sequence[PoolSummary]) -> str:
+    rows: list[tuple[str, ...]] = [("POOL", "PEAK", "ADDED", "REMOVED", "EVICTED", "NODE HOURS", "IDLE")]
+    for pool in pools:
+        counts = map(grouped, (pool.peak, pool.added, pool.removed, pool.evicted))
+        rows.append((pool.name, *counts, _hours(pool.node_time), _hours(pool.idle_time)))
+    return columns(rows, right=(1, 2, 3, 4, 5, 6))
+
+
+def _deadlock(jobs: Sequence[Stuck]) -> str:
+    rows = [("DEADLOCK", "PODS BOUND", "GPUS HELD")]
+    rows += [
+        (f"{job.job} ({job.name})", f"{job.pods_bound:,} of {job.pods_needed:,}", f"{job.gpus_held:g}")
+        for job in jobs[:_MOST_REASONS]
+    ]
+    if len(jobs) > _MOST_REASONS:
+        rows.append((f"and {grouped(len(jobs) - _MOST_REASONS)} more", "", ""))
+    return columns(rows, right=(1, 2))
+
+
+def _preemption(preemption: PreemptionSummary) -> str:
+    of_them = f" ({grouped(preemption.finished)} finished within their grace)" if preemption.finished else ""
+    rows = [
+        ("preemptions", grouped(preemption.cycles)),
+        ("victims", grouped(preemption.victims) + of_them),
+        *((f"  of priority {priority}", grouped(count)) for priority, count in preemption.by_priority.items()),
+        ("lost GPU time", f"{seconds(preemption.lost):,} GPU seconds"),
+    ]
+    return columns(rows)
+
+
+def _never_placed(gangs: tuple[NeverPlaced, ...]) -> str:
+    """A table of the reasons why gangs were never placed, the most frequent first, each with an example."""
+    examples: dict[str, list[str]] = {}
+    for gang in gangs:
+        examples.setdefault(gang.why, []).append(f"{gang.gang} ({gang.name})" if gang.name else gang.gang)
+    ordered = sorted(examples.items(), key=lambda item: (-len(item[1]), item[0]))
+    rows = [("NEVER PLACED", "FIRST", "WHY")]
+    rows += [(grouped(len(names)), names[0], why) for why, names in ordered[:_MOST_REASONS]]
+    if len(ordered) > _MOST_REASONS:
+        rows.append((grouped(sum(len(names) for _, names in ordered[_MOST_REASONS:])), "", "other reasons"))
+    return columns(rows)
