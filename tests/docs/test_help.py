@@ -24,7 +24,7 @@ def test_the_questions_about_a_cluster_share_their_options(verb):
     assert options >= {"--policy", "--plugin", "--config", "--nodes", "--group-scheduling", "--kubeconfig"}
 
 
-@pytest.mark.parametrize("verb", ["replay", "compare", "sweep"])
+@pytest.mark.parametrize("verb", ["run", "why", "whatif", "explain", "top", "replay", "compare", "sweep", "schedule"])
 def test_long_lists_of_options_are_grouped(verb):
     text = gangsched(verb, "--help").stdout
     assert re.findall(r"--[\w-]+", text.partition("Other options:")[2]) == ["--help"]

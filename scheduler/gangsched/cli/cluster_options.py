@@ -6,6 +6,7 @@ import click
 from attrs import define
 
 from gangsched.api import Engine
+from gangsched.cli.grouped_help import SCHEDULING, GroupedHelp
 from gangsched.cli.inputs import apply_files
 from gangsched.cli.options import (
     Command,
@@ -23,6 +24,20 @@ from gangsched.engine.inspection import Inspector
 from gangsched.manifests.context import OperatorGangs
 from gangsched.notes import print_note
 from gangsched_framework.objects import ClusterObject
+
+_GROUPS = {
+    "Cluster": "--filename --kubeconfig --context --nodes --operator-gangs",
+    "Changes to try": "--add --add-nodes --delete --drain --with-config --fit",
+    "Namespace": "--namespace --all-namespaces",
+    "Scheduling": f"{SCHEDULING} --once --no-run",
+    "Results": "--fail-on --output --trace --verbose",
+}
+
+
+class ClusterCommand(GroupedHelp):
+    """A command that takes ``cluster_options``."""
+
+    headings = _GROUPS
 
 
 def cluster_options(command: Command) -> Command:

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import (
     Words,
@@ -28,7 +28,7 @@ _KINDS = {
 }
 
 
-@click.command()
+@click.command(cls=ClusterCommand)
 @click.argument("what", metavar="pod/NAME|podgroup/NAME")
 @cluster_options
 @click.option("-n", "--namespace", help="Namespace of the pod or group.  [default: that of the context, else default]")

@@ -16,6 +16,7 @@ from typing import Any
 import click
 
 from gangsched.api import Engine
+from gangsched.cli.grouped_help import SCHEDULING, GroupedHelp
 from gangsched.cli.logs import ServiceLog
 from gangsched.cli.options import (
     Words,
@@ -67,7 +68,19 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
         print_text("{trace}: {events:,} events in {seconds:,.0f} s; pods that ended: {pods_ended:,}".format(**summary))
 
 
-@click.command()
+_GROUPS = {
+    "Cluster": "--kubeconfig --context --in-cluster",
+    "What it may change": "--scheduler-name --node-selector --allow-preemption --dry-run",
+    "Scheduling": SCHEDULING,
+    "Running as a service": "--lease-namespace --lease-seconds --qps --burst --metrics-address --output",
+}
+
+
+class _Service(GroupedHelp):
+    headings = _GROUPS
+
+
+@click.command(cls=_Service)
 @kubeconfig_options
 @click.option("--in-cluster", is_flag=True, help="Use the cluster and the ServiceAccount of the pod that this runs in.")
 @click.option("--node-selector", metavar="SELECTOR", help="Bind only to nodes with these labels, such as pool=gpu.")

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, get_args
 import click
 
 from gangsched.api import Engine
+from gangsched.cli.grouped_help import SCHEDULING, GroupedHelp
 from gangsched.cli.inputs import warn
 from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
@@ -76,7 +77,7 @@ class PodKey(click.ParamType[str]):
 _GROUPS = {
     "Reading the trace": "--format --columns --pod-per-gpu --operator-gangs --lenient --load --seed --seeds --resample",
     "Cluster": "--nodes --queues --pool --boot --scale-down-after",
-    "Scheduling": "--policy --retry --config --plugin --feature-gates --group-scheduling",
+    "Scheduling": SCHEDULING,
     "Gangs, racks and failures": "--gangs --topology --slowdown --failures --mtbf --repair --checkpoint",
     "Time and evictions": "--until --evicted --restart-cost --grace",
     "Results": "--by --require --output --per-run --out --report",
@@ -85,18 +86,10 @@ _GROUPS = {
 }
 
 
-class Grouped(Reporting):
+class Grouped(GroupedHelp, Reporting):
     """A command whose help lists the options under the headings of ``_GROUPS``."""
 
-    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        options = [each for each in self.get_params(ctx) if isinstance(each, click.Option)]
-        records = {each.opts[-1]: record for each in options if (record := each.get_help_record(ctx))}
-        for title, flags in _GROUPS.items():
-            if rows := [records.pop(flag) for flag in flags.split() if flag in records]:
-                with formatter.section(title):
-                    formatter.write_dl(rows)
-        with formatter.section("Other options"):
-            formatter.write_dl(list(records.values()))
+    headings = _GROUPS
 
 
 @click.command(cls=Grouped)

@@ -8,7 +8,7 @@ import click
 from attrs import asdict
 
 from gangsched.api import Engine
-from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
@@ -29,7 +29,7 @@ from gangsched.why.wording import with_caveats
 _OUTPUTS = ("table", "wide", "json", "yaml")
 
 
-@click.command()
+@click.command(cls=ClusterCommand)
 @cluster_options
 @click.option("--once", is_flag=True, help="One scheduling cycle only.")
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import (
     Words,
@@ -21,7 +21,7 @@ from gangsched.report.share_metrics import metrics_text
 _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 
 
-@click.command()
+@click.command(cls=ClusterCommand)
 @click.argument("what", type=Words(["queues", "jobs"]), metavar="queues|jobs")
 @cluster_options
 @click.option("--no-run", is_flag=True, help="Show the state the files describe, before any cycle.")

@@ -9,7 +9,7 @@ import click
 from attrs import asdict, evolve
 
 from gangsched.api import Engine
-from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
@@ -37,7 +37,7 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
     return [Words(CHECKS).convert(word.strip(), option, context) for text in texts for word in text.split(",")]
 
 
-@click.command()
+@click.command(cls=ClusterCommand)
 @cluster_options
 @click.option("--add", multiple=True, metavar="FILE", help="Create or update these objects.")
 @click.option("--add-nodes", multiple=True, metavar="N|NxNODE|NxSHAPE|FILE", help="Like 2, 2xgpu-7 or 2x8gpu.")

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.views.why_text import failures_text, waiting_text
@@ -17,7 +17,7 @@ from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.wording import with_caveats
 
 
-@click.command()
+@click.command(cls=ClusterCommand)
 @click.argument("name", required=False, metavar="[KIND/NAME]")
 @cluster_options
 @click.option("-n", "--namespace", help="Look only in this namespace.  [default: that of the context, else all]")
