@@ -34,7 +34,7 @@ _LEFT_OUT_OF_KUEUE = "some features of Kueue are not modelled, such as admission
 NO_KUEUE_QUEUES = "Kueue's queues are not in the input"
 _KUEUE_OUTSIDE_ENGINE = (
     "Kueue's objects are skipped here, and its jobs are read as admitted, "
-    "unless a replay has --policy kueue and those objects in --queues"
+    "unless a replay has --policy kueue and those objects in its trace or in --queues"
 )
 
 _PROJECTS = {

@@ -72,7 +72,7 @@ def test_a_trace_says_that_it_skips_kueues_objects_even_if_they_are_invalid(tmp_
     result = gangsched("replay", str(tmp_path / "t.jsonl"))
     assert result.exit_code == 0
     assert "Kueue's objects are skipped here" in result.stderr
-    assert "--policy kueue and those objects in --queues; not heeded: Cohort, ClusterQueue" in result.stderr
+    assert "those objects in its trace or in --queues; not heeded: Cohort, ClusterQueue" in result.stderr
 
 
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
