@@ -54,6 +54,7 @@ nav:
   - docs/guides/benchmarking.md
 - Concepts:
   - docs/concepts/jobs.md
+  - docs/concepts/schedulers.md
   - docs/concepts/policies.md
   - docs/concepts/fairshare.md
   - docs/concepts/gpu-sharing.md
@@ -66,6 +67,7 @@ nav:
   - docs/reference/comparisons.md
   - docs/reference/losses.md
   - docs/reference/causes.md
+  - docs/reference/jobs.md
   - docs/reference/volcano.md
   - docs/reference/kueue.md
   - docs/reference/kueue-topology.md

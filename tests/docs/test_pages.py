@@ -36,11 +36,8 @@ def test_the_transcripts_of_the_readme(monkeypatch):
 @pytest.mark.parametrize(
     "page",
     [
-        "reference/choices",
         "reference/claims",
-        "concepts/gpu-sharing",
         "reference/inputs",
-        "concepts/policies",
         "guides/kinds",
         "guides/volcano-plugins",
         "guides/what-happened",

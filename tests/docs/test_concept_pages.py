@@ -1,0 +1,57 @@
+"""The concept pages and the reference of the schedulers print what they show."""
+
+import runpy
+from pathlib import Path
+
+import pytest
+
+from gangsched import replay_trace
+from tests.docs.pages import ROOT, assert_shown, follow
+
+
+@pytest.fixture(autouse=True)
+def empty_folder(tmp_path, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "120")
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.parametrize(
+    "page",
+    [
+        pytest.param("concepts/schedulers", marks=pytest.mark.slow),
+        "concepts/policies",
+        "concepts/gpu-sharing",
+        "reference/choices",
+    ],
+)
+def test_the_transcripts_of_a_page(page):
+    steps = list(follow(f"docs/{page}.md"))
+    assert steps
+    for step in steps:
+        assert_shown(*step)
+
+
+@pytest.mark.parametrize(
+    "policy, starts",
+    [
+        ("kube", [("sweep-3", 60), ("release", 120)]),
+        ("volcano", [("release", 60), ("sweep-3", 90)]),
+        ("kueue", [("release", 20), ("sweep-2", 50), ("sweep-3", 60)]),
+    ],
+)
+def test_the_story_of_each_scheduler(policy, starts):
+    """The page says which job starts next, which its transcript does not show."""
+    page = (ROOT / "docs/concepts/schedulers.md").read_text(encoding="utf-8")
+    Path("teams.csv").write_text(page.split("```csv\n")[1].split("```")[0], encoding="utf-8")
+
+    played = replay_trace("teams.csv", "2x8gpu", policy=policy, quiet=True)
+
+    names = {job["job"]: job["name"] for job in played.jobs}
+    runs = sorted((pod["bound"] // 60, names[pod["job"]]) for pod in played.pods)
+    assert [(name, minute) for minute, name in runs if minute > 0] == starts
+
+
+def test_the_example_of_kueue(capsys):
+    runpy.run_path(str(ROOT / "examples/kueue/borrow_and_reclaim.py"))
+    printed = capsys.readouterr().out
+    assert f"borrow_and_reclaim.py\n{printed}```" in (ROOT / "docs/reference/kueue.md").read_text(encoding="utf-8")
