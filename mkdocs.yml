@@ -68,6 +68,7 @@ nav:
   - docs/reference/losses.md
   - docs/reference/causes.md
   - docs/reference/jobs.md
+  - docs/reference/policies.md
   - docs/reference/volcano.md
   - docs/reference/kueue.md
   - docs/reference/kueue-topology.md

@@ -51,5 +51,6 @@ def test_a_column_of_the_table_is_what_its_replay_says(tmp_path: Path, column: i
 
 
 def test_the_configuration_in_the_docs_loads_as_a_file(tmp_path):
-    (tmp_path / "c.yaml").write_text(PAGE.split("```yaml")[1].split("```")[0], encoding="utf-8")
+    section = (ROOT / "docs/reference/policies.md").read_text(encoding="utf-8").partition("## Fair-share plugins")[2]
+    (tmp_path / "c.yaml").write_text(section.split("```yaml")[1].split("```")[0], encoding="utf-8")
     assert "Proportion" in gangsched("config", "view", "-c", str(tmp_path / "c.yaml")).stdout

@@ -1,0 +1,34 @@
+"""Each group scheduling option changes the decisions on the example trace, as docs/reference/choices.md says."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.budget import first
+from tests.scheduler.cli.command import gangsched, gangsched_json
+
+TRACE = str(Path(__file__).resolve().parents[3] / "examples" / "debated-choices.jsonl.gz")
+HASHES = {
+    "": "c80bff54",
+    "evaluation=doubleRun": "f4094b39",
+    "childOrder=creation": "d1659c3d",
+    "childOrder=smallest": "5d2ef455",
+    "childOrder=hardest": "dc9ab124",
+    "preCheck=false": "bcca9bf9",
+    "extraPodPreemption=anyFailed": "30c408d2",
+    "evaluation=doubleRun,childOrder=hardest": "af119d18",
+}
+
+
+@pytest.mark.parametrize("choice", first(1, list(HASHES)))
+def test_the_decisions_under_a_choice(choice):
+    digest = gangsched_json("replay", TRACE, "--group-scheduling", choice)["decisions_hash"][:8]
+    assert [each for each, pinned in HASHES.items() if pinned == digest] == [choice]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice, attempts", [("preCheck=false", 11_877), ("", 10_706)])
+def test_the_pre_check_saves_attempts_at_pods(choice, attempts):
+    traced = gangsched("replay", TRACE, "--trace", "--group-scheduling", choice).stdout
+    assert len(re.findall(r"^ +pod ", traced, re.MULTILINE)) == attempts
