@@ -148,6 +148,20 @@ def few_files_know_the_plugins(root: Path) -> list[str]:
     return complaints
 
 
+def only_the_engine_and_the_host_reach_the_lifecycle(root: Path) -> list[str]:
+    """Everyone else sends requests to the ``ApiServer``, and reads what it shows."""
+    complaints = []
+    for path in python_files(root / "scheduler"):
+        name = path.relative_to(root / "scheduler").as_posix()
+        if name == "gangsched/api.py" or name.startswith("gangsched/host/"):
+            continue
+        nodes = nodes_of(path.read_text(encoding="utf-8"))
+        lines = {node.lineno for node in nodes if isinstance(node, ast.Attribute) and node.attr == "lifecycle"}
+        lines |= {line for line, module in imported_modules(path) if module.startswith("gangsched.host.lifecycle")}
+        complaints += [f"scheduler/{name}:{line}: uses the lifecycle" for line in sorted(lines)]
+    return complaints
+
+
 def decisions_come_from_inputs_alone(root: Path) -> list[str]:
     """No clock, thread, socket or global randomness; a `random.Random` may be handed in."""
     complaints = []
@@ -200,6 +214,7 @@ GUARDS: list[Guard] = [
     every_room_has_a_readme,
     plugins_never_import_each_other,
     few_files_know_the_plugins,
+    only_the_engine_and_the_host_reach_the_lifecycle,
     decisions_come_from_inputs_alone,
     readme_commands_stand_alone,
     import_contracts_hold,
@@ -338,6 +353,13 @@ BROKEN = [
         f"{SCHEDULER}/configure.py",
         "import gangsched_plugins\n",
         "configure.py:1",
+    ),
+    Broken(
+        "a replay sets the lifecycle's clock",
+        only_the_engine_and_the_host_reach_the_lifecycle,
+        f"{SCHEDULER}/replay/clock.py",
+        "engine.lifecycle.clock.resumes = True\n",
+        "replay/clock.py:1: uses the lifecycle",
     ),
     Broken(
         "the engine reads the clock",

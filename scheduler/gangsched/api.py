@@ -116,7 +116,7 @@ class Engine:
         self._build(config, settings, registry)
         self.decoder.context.operator_gangs = operator_gangs
         if finish_by_duration:
-            self.lifecycle.clock.switch_on()
+            self.api_server.start_clock()
         self.api_server.update_kueue()
 
     def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
@@ -200,8 +200,10 @@ class Engine:
         # The conditions of skipped retries are written first, or they would replace those of this cycle.
         late = self._settle() if self._settings.idle else ()
         report = self.core.step()
-        if report is None:
-            return None
+        return None if report is None else self._carry_out(report, late)
+
+    def _carry_out(self, report: CycleReport, late: tuple[Decision, ...] = ()) -> CycleReport:
+        """Apply a cycle's decisions and tell everyone. ``late`` decisions were applied before, and join its report."""
         report = report.with_decisions(late + self.host.carry_out(report.decisions))
         self._report_skipped()
         self.lifecycle.end_cycle(report)
@@ -539,9 +541,9 @@ class Engine:
         return [
             *(watch.warnings() if watch else ()),
             *(self.core.volcano.surprises() if self.core.volcano else ()),
-            *self.lifecycle.victims.failed.values(),
+            *self.api_server.eviction_effects.failed.values(),
             *(text for controller in self.lifecycle.controllers for text in controller.surprises()),
-            *self.lifecycle.victims.caveat_lines(),
+            *self.api_server.eviction_effects.caveat_lines(),
             *(f"eviction loop: {loop}" for loop in self.lifecycle.loops.seen.values()),
         ]
 

@@ -87,10 +87,7 @@ class Simulation(Engine):
         cycle.decide()
         if self._mid_cycle:
             self.observer.arrived_during_cycle(self._add_mid_cycle())
-        report = cycle.submit()
-        report = report.with_decisions(self.host.carry_out(report.decisions))
-        self.lifecycle.end_cycle(report)
-        return report
+        return self._carry_out(cycle.submit())
 
     def _add_mid_cycle(self) -> Sequence[ClusterObject]:
         entries, self._mid_cycle = self._mid_cycle, ()
@@ -122,7 +119,7 @@ class Simulation(Engine):
         if manifests := [entry.manifest for entry in entries if _is_kept_as_manifest(entry)]:
             before: list[ClusterObject] = [*self.cluster.groups.values(), *self.cluster.pods.values()]
             self.delete(manifests)
-            ended += [obj for obj in before if self.lifecycle.admission.known(obj) is None]
+            ended += [obj for obj in before if self.api_server.admission.known(obj) is None]
         return ended
 
     def _decode(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:

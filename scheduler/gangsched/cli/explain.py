@@ -64,7 +64,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         print_text(tree.text()) if output == "table" else print_document(tree.document(), output)
         return
     key = subject.full_name
-    admission = engine.lifecycle.admission
+    admission = engine.api_server.admission
     if key in engine.evicted and admission.pod(key) is None:
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
     if key in admission.held and (obstacle := admission.rules().obstacle(admission.held[key])) is not None:

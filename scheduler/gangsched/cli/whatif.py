@@ -91,7 +91,7 @@ def whatif(
         rules.append("a PodDisruptionBudget covers drained pods, and may delay the drain")
     stranded, unjudged = stranded_jobs(unchanged, changed, evicted) if "stranded" in fail_on else ([], [])
     effects = compare(unchanged, changed, evicted)
-    rules += [*changed.lifecycle.victims.caveat_lines(), *disagreements(unchanged), *unjudged]
+    rules += [*changed.api_server.eviction_effects.caveat_lines(), *disagreements(unchanged), *unjudged]
     document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
     if workload is not None:
         found = fit(changed, workload)

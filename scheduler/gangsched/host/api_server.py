@@ -17,6 +17,7 @@ from attrs import evolve
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.decisions import Evict
 from gangsched.host.batches import Batch, planning
+from gangsched.host.clock import Progress
 from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
@@ -62,6 +63,8 @@ class ApiServer:
             self.lifecycle.workloads,
             self.lifecycle.jobs,
         )
+        self.progress: Progress = self.lifecycle.clock
+        self.eviction_effects = self.lifecycle.victims.effects
         self.targets = Targets(self._core, decoder, self.workloads, self.admission)
         self.lifecycle.start_next_completions = self._end_request
         self.daemon_sets = DaemonSets(self)
@@ -92,6 +95,14 @@ class ApiServer:
         if options.start:
             context.defaults = evolve(context.defaults, start=options.start)
 
+    def start_clock(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
+        """End work by its duration from now on. ``start_of`` says when each bound one of ``pods`` has started."""
+        self.lifecycle.clock.switch_on(pods, start_of)
+
+    def stop_clock(self) -> None:
+        """No work ends by itself from now on."""
+        self.lifecycle.clock.switch_off()
+
     def watch(self, observer: Observer) -> None:
         self.lifecycle.observers.append(observer)
 
@@ -105,6 +116,11 @@ class ApiServer:
     def has_controllers(self) -> bool:
         """False if somebody else's controllers act, and ours must not."""
         return self._host.controllers.enabled
+
+    @property
+    def is_controller_acting(self) -> bool:
+        """Whether the current request comes from an autoscaler or a user's controller."""
+        return self.lifecycle.acting is not None
 
     def update_kueue(self, *, start: bool = False) -> None:
         """Start Kueue when it is first needed, and pass it the changes to its objects."""
@@ -181,6 +197,10 @@ class ApiServer:
         self._remove([obj])
         self._end_request()
 
+    def end_at(self, pod: Pod, time: int) -> None:
+        """Let a running pod end at ``time``, whatever its duration is. The clock must be on."""
+        self.lifecycle.clock.end_at(pod, time)
+
     def announce(self, node: Node) -> None:
         """Say that a node is ordered. ``put`` follows when it has booted."""
         for observer in self.lifecycle.observers:
@@ -205,6 +225,10 @@ class ApiServer:
         self._remove([pod for pod in pods if pod.deleting and pod.key not in self.lifecycle.victims])
         self.evict((pod for pod in pods if not pod.deleting), EntityKey(f"node/{node.name}"))
         return pods
+
+    def replacement_for(self, pod: Pod) -> Pod:
+        """The pending pod that its controller would create if ``pod`` were evicted. Changes nothing."""
+        return self.lifecycle.victims.replacement(pod)
 
     def fail_node(self, node: Node) -> None:
         """Delete the node, and stop each job that has a pod on it."""

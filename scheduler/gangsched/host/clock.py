@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from fractions import Fraction
 from heapq import heappop, heappush
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from attrs import asdict, define, evolve, field
 
@@ -64,6 +64,22 @@ class Departure(NamedTuple):
     keys: list[str]
     victim_uid: str = ""
     root: EntityKey | None = None
+
+
+class Progress(Protocol):
+    """What code outside the host may read of the ``Clock``."""
+
+    @property
+    def enabled(self) -> bool: ...
+    @property
+    def resumes(self) -> bool: ...
+    @property
+    def on_settled(self) -> list[Callable[[Work, int], None]]: ...
+    def settle(self) -> None: ...
+    def work_of(self, key: str) -> Work | None: ...
+    def job_of(self, key: str) -> EntityKey | None: ...
+    def end_of(self, key: str) -> int: ...
+    def next_due(self) -> int | None: ...
 
 
 class Clock:

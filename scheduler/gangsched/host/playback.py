@@ -11,7 +11,7 @@ from typing import Protocol
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.api_server import ApiServer
 from gangsched.host.observer import Observer
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 
@@ -24,7 +24,7 @@ Most loops end sooner, when a job ends or arrives.
 
 class _Engine(Protocol):
     core: Scheduler
-    lifecycle: Lifecycle
+    api_server: ApiServer
     on_skipped: list[Callable[[SkippedRetries], None]]
 
     def has_untried(self, tried: Container[EntityKey]) -> bool: ...
@@ -39,8 +39,8 @@ class Playback(Observer):
     def __init__(self, engine: _Engine, *, has_end: bool = False) -> None:
         """``has_end`` is True if the caller stops at a time of its own."""
         self._has_end = has_end
-        engine.lifecycle.check_timers(has_end=True)
-        self._engine, self._core, self._lifecycle = engine, engine.core, engine.lifecycle
+        self._engine, self._core, self._lifecycle = engine, engine.core, engine.api_server.lifecycle
+        self._lifecycle.check_timers(has_end=True)
         self.last_change = engine.core.now
         self.skipped_loops = False
         """Whether time has jumped over a part of an eviction loop, or the simulation has ended in one."""
@@ -50,7 +50,7 @@ class Playback(Observer):
         self._loop_evictions = 0
         self._has_just_looped = False
         self._is_only_retrying = False  # whether `try_again` was called since the last change
-        engine.lifecycle.observers.append(self)
+        engine.api_server.watch(self)
         engine.on_skipped.append(self._note_skipped)
 
     def close(self) -> None:
@@ -85,6 +85,14 @@ class Playback(Observer):
         if (coming or self._has_untried()) and (due := self._core.next_due()) is not None:
             coming.append(due)
         return min(coming, default=None)
+
+    def awaits_timer(self) -> bool:
+        """Whether a timer is ahead that the simulation must not end before, such as a node's boot."""
+        return self._lifecycle.next_timer(awaited_only=True) is not None
+
+    def timer_may_start_a_job(self) -> bool:
+        """Whether any timer is ahead, Kueue's included. Those of an eviction loop lead nowhere."""
+        return self._lifecycle.next_timer() is not None and self._lifecycle.loops.current is None
 
     def pass_time(self, time: int) -> None:
         """Call this before the instant at ``time``. If time skips over an eviction loop, the timers in between fire."""

@@ -8,10 +8,11 @@ from typing import NamedTuple
 from attrs import evolve, frozen
 
 from gangsched.host.daemon_sets import pinned
+from gangsched.host.eviction_effects import EvictionEffects, Removal, holder_of
 from gangsched.host.jobs import JobIndex
 from gangsched.host.options import Returning
 from gangsched.host.owners import owner_chain, top_owner_key
-from gangsched.host.reactions import Reactions, caveat_line
+from gangsched.host.reactions import Reactions
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.facts import OF_DUMPED, stands_for_dumped
 from gangsched.manifests.workloads.daemon_set import is_daemon
@@ -49,18 +50,6 @@ class _Timeout(NamedTuple):
     node_failed: bool
 
 
-class Removal(NamedTuple):
-    """The latest time that the simulation has taken a pod from its node."""
-
-    time: int
-    node: str
-    by: str
-    """The preemptor, ``node/NAME`` for a drain, or a LocalQueue. '' if the pod's node has failed."""
-    is_suspended: bool
-    rule: str = ""
-    reaction: str = ""
-
-
 class Victims:
     """Tracks each victim from the eviction until it has left its node, which a custom ``Host.evict`` may delay."""
 
@@ -69,16 +58,7 @@ class Victims:
         self.returning: Returning = "controlled"
         self.jobs_may_fail = True
         self.count = 0
-        self.failed: dict[str, str] = {}
-        """The workloads that an eviction has ended, each with a sentence that says why."""
-        self.restarted: dict[str, str] = {}
-        """The workloads that have restarted more than a victim, each with a sentence on the latest time."""
-        self.explanations: dict[str, str] = {}
-        """For the workloads of ``failed`` and ``restarted``, what their rule says."""
-        self.caveats: dict[str, str] = {}
-        """The workloads that have lost a pod and may really react in another way, each with the reason."""
-        self.removals: dict[str, dict[str, Removal]] = {}
-        """By ``holder_of`` the pod, and then by the pod's key. ``why`` tells from them what happened."""
+        self.effects = EvictionEffects(workloads)
         self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # by pod key: the victim and its preemptor
         self._gone: dict[str, None] = {}
         self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
@@ -98,7 +78,7 @@ class Victims:
 
     def _note_removal(self, pod: Pod, by: str, *, is_suspended: bool = False) -> None:
         removal = Removal(self._jobs.core.now, pod.node_name, by, is_suspended)
-        self.removals.setdefault(holder_of(pod), {})[pod.key] = removal
+        self.effects.removals.setdefault(holder_of(pod), {})[pod.key] = removal
 
     def note_left(self, key: str) -> None:
         """Note that a pod has left its node. It need not be a victim."""
@@ -111,9 +91,8 @@ class Victims:
         self._gone.pop(key, None)
 
     def forget_workload(self, key: str) -> None:
-        for table in (self._reactions.used, self.failed, self.restarted, self.explanations, self.caveats):
-            table.pop(key, None)
-        self.removals.pop(key, None)
+        self._reactions.used.pop(key, None)
+        self.effects.forget_workload(key)
 
     def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
         """Yield the victims that have left their nodes, sorted by name, each with its preemptor."""
@@ -156,13 +135,13 @@ class Victims:
     ) -> Outcome:
         """The outcome that the rules of the victim's workload give."""
         key, reaction = self._reactions.ask(victim, node_failed=node_failed, timed_out=timed_out)
-        removals = self.removals.get(holder_of(victim), {})
+        removals = self.effects.removals.get(holder_of(victim), {})
         if victim.key in removals and (self.jobs_may_fail or not reaction.fails):
             removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
         if self.returning == "controlled":  # a trace need not hold the workloads of its pods
-            self.caveats.update(self._reactions.unread(victim, key))
+            self.effects.caveats.update(self._reactions.unread(victim, key))
         if reaction.caveat and self.jobs_may_fail:
-            self.caveats[key] = reaction.caveat
+            self.effects.caveats[key] = reaction.caveat
         cause = f"{key}: the {'loss' if node_failed else 'eviction'} of {victim.name}"
         if reaction.fails and self.jobs_may_fail:
             # A job that runs as a whole would never end without its lost pod.
@@ -174,10 +153,10 @@ class Victims:
             self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed)
         others = [pod for pod in reaction.restarts if pod.key != victim.key]
         if others:
-            self.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
-            self.explanations[key] = reaction.text
+            self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
+            self.effects.explanations[key] = reaction.text
             if self._workloads.has_succeeded_pods(key):
-                self.caveats.setdefault(key, _REPEATS_FINISHED_PODS)
+                self.effects.caveats.setdefault(key, _REPEATS_FINISHED_PODS)
         return Outcome(replaced=[victim, *others], readmitted=victim.group_key if reaction.recreates_group else None)
 
     def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
@@ -192,19 +171,19 @@ class Victims:
         return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[root.key])
 
     def _failure(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
-        pods, had_failed = self._pods_of(victim, key), key in self.failed
+        pods, had_failed = self._pods_of(victim, key), key in self.effects.failed
         self._workloads.finished(key)
-        self.failed[key] = f"{cause} ends it ({reaction.rule}), so no pod of it returns"
-        self.explanations[key] = reaction.text
-        self.restarted.pop(key, None)
+        self.effects.failed[key] = f"{cause} ends it ({reaction.rule}), so no pod of it returns"
+        self.effects.explanations[key] = reaction.text
+        self.effects.restarted.pop(key, None)
         roots = dict.fromkeys(root for root in map(self._jobs.root_of, pods) if root is not None)
         return Outcome(lost=pods, ends_job=True, ended_roots=list(roots), had_failed=had_failed)
 
     def _failure_of_one_pod(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
-        had_failed = key in self.failed
+        had_failed = key in self.effects.failed
         self._workloads.succeeded(victim)  # like a pod that has succeeded, it is not created again
-        self.failed[key] = f"{cause} fails it ({reaction.rule}); that pod does not return, and the others stay"
-        self.explanations[key] = reaction.text
+        self.effects.failed[key] = f"{cause} fails it ({reaction.rule}); that pod does not return, and the others stay"
+        self.effects.explanations[key] = reaction.text
         return Outcome(lost=[victim], ends_job=True, had_failed=had_failed)
 
     def _pods_of(self, victim: Pod, key: str) -> list[Pod]:
@@ -260,24 +239,6 @@ class Victims:
             self.count += 1  # the count makes the replacements' uids unique
             yield pod, self._by_rules(pod, runs_as_a_whole=False, node_failed=node_failed, timed_out=True)
 
-    # --- what answers say ---------------------------------------------------------------------------------------------
-
-    def keys_of(self, pods: Iterable[Pod]) -> list[str]:
-        """The keys under which ``failed``, ``restarted`` and ``caveats`` may have the workloads of these pods."""
-        has_any = self.failed or self.restarted or self.caveats
-        return list(dict.fromkeys(key for pod in pods for key in owner_chain(pod))) if has_any else []
-
-    def has_ended(self, pod: Pod) -> bool:
-        """Whether the pod's workload has failed, and starts no more pods."""
-        return any(key in self.failed and self._workloads.is_finished(key) for key in self.keys_of([pod]))
-
-    def caveat_lines(self, pods: Iterable[Pod] | None = None) -> list[str]:
-        """One line for each caveat, with the workloads that it is about. ``pods`` limits it to their workloads."""
-        keys_by_caveat: dict[str, list[str]] = {}
-        for key in self.caveats if pods is None else filter(self.caveats.__contains__, self.keys_of(pods)):
-            keys_by_caveat.setdefault(self.caveats[key], []).append(key)
-        return [caveat_line(keys, caveat) for caveat, keys in keys_by_caveat.items()]
-
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
@@ -285,36 +246,23 @@ class Victims:
             "returning": self.returning,
             "jobs_may_fail": self.jobs_may_fail,
             "count": self.count,
-            "failed": self.failed.copy(),
             "leaving": self._leaving.copy(),
             "gone": self._gone.copy(),
             "suspended": self._suspended.copy(),
             "evictions": self._reactions.used.copy(),
-            "restarted": self.restarted.copy(),
-            "explanations": self.explanations.copy(),
-            "caveats": self.caveats.copy(),
-            "removals": [(key, pod, *each) for key, pods in self.removals.items() for pod, each in pods.items()],
+            **self.effects.export_state(),
             "timeouts": {key: tuple(timeout) for key, timeout in self._timeouts.items()},
         }
 
     def restore_state(self, state: State) -> None:
         self.returning, self.count = state["returning"], state["count"]
-        self.failed, self.restarted = dict(state["failed"]), dict(state.get("restarted", {}))
-        self.explanations, self.caveats = dict(state.get("explanations", {})), dict(state.get("caveats", {}))
+        self.effects.restore_state(state)
         # A checkpoint of 0.3.0 has one count for each workload.
         counts = state["evictions"].items()
         self._reactions.used = {key: {RETRIES: used} if isinstance(used, int) else used for key, used in counts}
         self._timeouts = {key: _Timeout(*fields) for key, fields in state.get("timeouts", {}).items()}
-        self.removals = {}
-        for key, pod, *fields in state.get("removals", ()):
-            self.removals.setdefault(key, {})[pod] = Removal(*fields)
         self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
         self._suspended, self.jobs_may_fail = dict(state.get("suspended", {})), state.get("jobs_may_fail", True)
-
-
-def holder_of(pod: Pod) -> str:
-    """The key of the pod's highest owner, or its own key ``Pod/namespace/name``."""
-    return top_owner_key(pod) or f"Pod/{pod.key}"
 
 
 def has_controller(pod: Pod) -> bool:

@@ -316,7 +316,7 @@ def _play_events(
     figures = evolve(summarise(result, series, *of_table), skipped=skipped)
     if causes is not None:
         figures = evolve(figures, causes=_causes_of(causes.history(figures.records)))
-    for text in studies.warnings(result, figures.records):
+    for text in studies.warnings(result, figures.records, options):
         complaints.tell(as_warning(text))
     return Replay(figures, None if series is None else series.log)
 

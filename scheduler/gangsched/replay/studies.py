@@ -105,7 +105,7 @@ def _time(time: Time | None, name: str) -> int:
     return 0 if time is None else nanoseconds(time, name)
 
 
-def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
+def warnings(result: ReplayResult, records: Records, options: ReplayOptions) -> Iterator[str]:
     if stuck := [printable(job.name) for job in records.deadlock]:
         names = listed(stuck, _MOST_NAMED)
         if len(stuck) > 1:
@@ -114,7 +114,7 @@ def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
             yield f"deadlock: {names} holds its nodes for ever, because the rest of its pods do not fit"
     yield from map(str, records.pool_deadlocks)
     nodes = result.ledger.nodes.values()
-    for label in result.evictions.engine.lifecycle.clock.slowdowns:
+    for label in slowdowns(options.slowdown):
         if nodes and not any(label in node.labels for node in nodes):
             yield f"--slowdown: no node has the label {printable(label)}, so it slows no job"
     if result.failures is not None and result.failures.unknown_nodes:

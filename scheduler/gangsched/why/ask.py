@@ -96,7 +96,7 @@ def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:
 
 
 def _named_without_pods(given: Cluster, text: str, namespace: str | None) -> Answer | None:
-    question, removals = Question(given), given.engine.lifecycle.victims.removals
+    question, removals = Question(given), given.engine.api_server.eviction_effects.removals
     gone = (*question.dumped.gone_pods(), *(f"Pod/{pod}" for pods in removals.values() for pod in pods))
     keys = dict.fromkeys((*podless.workload_keys(given), *given.facts.ended, *gone))
     named = (key for key in keys if means(text, name_of_key(key), namespace))

@@ -162,16 +162,17 @@ class _Run(Observer):
         self._given, self._ends, self._goal = given, ends, goal
         self._engine = given.engine.fork()
         self._engine.reconfigure(self._engine.config, idle=True)
-        self._clock, self._pods = self._engine.lifecycle.clock, Inspector(self._engine.core).pods
-        self._engine.api_server.watch(self)
+        self._api, self._pods = self._engine.api_server, Inspector(self._engine.core).pods
+        self._progress = self._api.progress
+        self._api.watch(self)
         self._ended: list[tuple[int, Pod]] = []
         self._own = {pod.key for pod in goal.pending}
         self._started = False
         self.cycles = 0
-        knows_ends = self._clock.enabled
-        self._clock.switch_on(given.pods.values(), ends.start_of)
+        knows_ends = self._progress.enabled
+        self._api.start_clock(given.pods.values(), ends.start_of)
         for pod in self._pods.values():
-            if pod.node_name and not (knows_ends and self._clock.end_of(pod.key) != FOREVER):
+            if pod.node_name and not (knows_ends and self._progress.end_of(pod.key) != FOREVER):
                 self._plan_end(pod)
 
     def play(self) -> int | None:
@@ -198,15 +199,15 @@ class _Run(Observer):
         return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
 
     def _plan_end(self, pod: Pod) -> None:
-        if self._clock.job_of(pod.key) is not None and not pod.deleting:
+        if self._progress.job_of(pod.key) is not None and not pod.deleting:
             return  # it ends with its job
-        if (end := self._ends.of(pod)) != self._clock.end_of(pod.key):
-            self._clock.end_at(pod, end)
+        if (end := self._ends.of(pod)) != self._progress.end_of(pod.key):
+            self._api.end_at(pod, end)
 
     def succeeded(self, pod: Pod) -> None:
         self._ended.append((self._engine.now, pod))
         if self._engine.now >= self._ends.of_workload(pod):  # a Job that is past its deadline starts no further pod
-            self._engine.lifecycle.workloads.finished(workload_key(pod))
+            self._api.workloads.finished(workload_key(pod))
 
     def cycle_ended(self, report: CycleReport) -> None:
         self.cycles += 1
@@ -216,4 +217,4 @@ class _Run(Observer):
         if not self._started and not self._own.isdisjoint(bound):
             ended = {pod.key for _, pod in self._ended}
             goal = evolve(self._goal, pending=[pod for pod in self._goal.pending if pod.key not in ended])
-            self._started = goal.is_met(self._engine.lifecycle.jobs)
+            self._started = goal.is_met(self._api.jobs)

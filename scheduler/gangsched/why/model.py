@@ -14,7 +14,7 @@ from gangsched.documents.columns import duration
 from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
-from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.loops import EvictionLoop
 from gangsched.manifests import Decoder
 from gangsched.why.documents import manifest_of, patch_entry, reference
 from gangsched.why.wording import fitted, listed, not_modelled_text
@@ -73,7 +73,6 @@ class Simulator(Protocol):
     registry: Registry
     decoder: Decoder
     api_server: ApiServer
-    lifecycle: Lifecycle
     on_report: list[Callable[[CycleReport], None]]
     on_skipped: list[Callable[[SkippedRetries], None]]
 
@@ -85,6 +84,8 @@ class Simulator(Protocol):
     def has_untried(self, tried: Container[EntityKey]) -> bool: ...
     @property
     def now(self) -> int: ...
+    @property
+    def eviction_loop(self) -> EvictionLoop | None: ...
     @property
     def bindings(self) -> Mapping[str, str]: ...
     def run(self) -> object: ...

@@ -26,7 +26,7 @@ With ``resume``, the new pod runs only for the time that was left. With ``lost``
 
 def default_fate(engine: Engine) -> Fate:
     """Victims restart, unless the policy assumes that they keep their progress."""
-    return "resume" if engine.lifecycle.clock.resumes else "restart"
+    return "resume" if engine.api_server.progress.resumes else "restart"
 
 
 @frozen(eq=False)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
-from gangsched.host.clock import Clock, Work
+from gangsched.host.clock import Progress, Work
 from gangsched.replay.playing.ledger import Integrals, Ledger, PodRecord, milli_gpus_in
 from gangsched.traces.times import seconds
 from gangsched_framework.gpus import WHOLE_GPU
@@ -96,9 +96,9 @@ class GpuMeter:
         self._clock.on_settled.append(self._settled)
 
     @property
-    def _clock(self) -> Clock:
+    def _clock(self) -> Progress:
         """The engine's clock. It is not stored, because a replay's result is pickled and a clock alone cannot be."""
-        return self._engine.lifecycle.clock
+        return self._engine.api_server.progress
 
     def blame(self, pod: str, loss: Loss) -> None:
         """Charge the cost to ``loss`` if the pod's work is interrupted when the pod leaves."""

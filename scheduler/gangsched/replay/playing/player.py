@@ -186,7 +186,7 @@ class Player(Observer):
         if self.failures is None:
             return None
         engine = self.engine
-        has_work_ahead = self._next_event is not None or engine.lifecycle.clock.next_due() is not None
+        has_work_ahead = self._next_event is not None or engine.api_server.progress.next_due() is not None
         waits_for_repair = not has_work_ahead and self.failures.awaits_repair(engine.now) and self._has_waiting_pods()
         if has_work_ahead or waits_for_repair or self._playback.next_instant() is not None:
             return self.failures.next_time()
@@ -194,7 +194,7 @@ class Player(Observer):
 
     def _has_waiting_pods(self) -> bool:
         pods = self.engine.core.world.pods.values()
-        return bool(self.engine.lifecycle.admission.held) or any(not (pod.node_name or pod.terminal) for pod in pods)
+        return bool(self.engine.api_server.admission.held) or any(not (pod.node_name or pod.terminal) for pod in pods)
 
     def _instant(self, time: int) -> None:
         if self.before_instant is not None:
@@ -276,11 +276,11 @@ class Player(Observer):
     def applied(self, obj: ClusterObject) -> None:
         if self.failures is not None and isinstance(obj, Node):
             self.failures.node_joined(obj.name, self.ledger.now)
-            if self.engine.lifecycle.acting is not None:
+            if self.engine.api_server.is_controller_acting:
                 self.failures.node_provisioned(obj.name)
 
     def deleted(self, obj: ClusterObject) -> None:
-        if self.failures is not None and isinstance(obj, Node) and self.engine.lifecycle.acting is not None:
+        if self.failures is not None and isinstance(obj, Node) and self.engine.api_server.is_controller_acting:
             self.failures.node_released(obj.name)
 
     def cycle_ended(self, report: CycleReport) -> None:
@@ -293,7 +293,7 @@ class Player(Observer):
                 self._evictions.meter.blame(pod.key, self.failures.loss)
 
     def lost(self, pod: Pod) -> None:
-        if not self.engine.lifecycle.victims.has_ended(pod):
+        if not self.engine.api_server.eviction_effects.has_ended(pod):
             self._deliver_next_pod(pod)
 
     def succeeded(self, pod: Pod) -> None:
@@ -310,15 +310,13 @@ class Player(Observer):
 
     def _waits_past_the_cut(self) -> bool:
         """Whether a job still waits for a repair, or for a timer of Kueue, when no more instants are played."""
-        lifecycle = self.engine.lifecycle
         awaits_repair = self.failures is not None and self.failures.awaits_repair(self.engine.now)
-        awaits_timer = lifecycle.next_timer() is not None and lifecycle.loops.current is None
-        return (awaits_repair or awaits_timer) and self._has_waiting_pods()
+        return (awaits_repair or self._playback.timer_may_start_a_job()) and self._has_waiting_pods()
 
     def _result(self) -> ReplayResult:
         end = self._playback.last_change
-        work_left = self.engine.lifecycle.clock.next_due() is not None
-        has_timer = self.engine.lifecycle.next_timer(awaited_only=True) is not None
+        work_left = self.engine.api_server.progress.next_due() is not None
+        has_timer = self._playback.awaits_timer()
         is_cut = self._next_event is not None or work_left or has_timer or self._waits_past_the_cut()
         if self.failures is not None and self.failures.is_hopeless:
             end = self.engine.now if work_left else end

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from gangsched.host.eviction_effects import holder_of
 from gangsched.host.owners import owner_chain
-from gangsched.host.victims import holder_of
 from gangsched.manifests.facts import has_server_uid, workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.podless import ended_text
@@ -58,7 +58,7 @@ def with_happened(case: Case, answer: Answer) -> Answer:
 
 
 def _failed_in_model(case: Case) -> dict[str, str]:
-    return case.given.engine.lifecycle.victims.failed
+    return case.given.engine.api_server.eviction_effects.failed
 
 
 def _remains(case: Case, pod: str) -> bool:
@@ -93,7 +93,7 @@ def _in_model(case: Case) -> Happened | None:
     """The state of a dump's job is the cluster's, so what the scheduler would do to it next has not happened."""
     is_run = bool(case.pods) and not is_observed(case.given, case.goal.job)
     cluster = case.after_run if is_run else case.given
-    removals = cluster.engine.lifecycle.victims.removals
+    removals = cluster.engine.api_server.eviction_effects.removals
     if not removals:
         return None
     if case.workload.startswith("Pod/") or _names_a_pod(case):

@@ -53,7 +53,7 @@ def finished(case: Case) -> Answer | None:
 
 
 def failed_by_eviction(case: Case) -> Answer | None:
-    reason = case.given.engine.lifecycle.victims.failed.get(case.workload, "").partition(": ")[2]
+    reason = case.given.engine.api_server.eviction_effects.failed.get(case.workload, "").partition(": ")[2]
     return _answer(case, "finished", None, f"{reason[0].upper()}{reason[1:]}.") if reason else None
 
 

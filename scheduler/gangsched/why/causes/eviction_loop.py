@@ -13,7 +13,7 @@ def in_eviction_loop(cluster: Cluster, goal: Goal) -> Finding | None:
 
     The simulation stopped right after an eviction, so the free resources do not show whether the job can run.
     """
-    loop = cluster.engine.lifecycle.loops.current
+    loop = cluster.engine.eviction_loop
     if loop is None or not goal.job.is_in(loop):
         return None
     attempt = cluster.attempt(goal)

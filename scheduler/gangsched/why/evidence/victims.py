@@ -28,8 +28,8 @@ def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: 
 
 def failure_lines(after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
     """A line for each workload of these pods that fails or restarts after an eviction, and for each doubt about it."""
-    victims = after_run.engine.lifecycle.victims
-    effects = victims.restarted | victims.failed
-    keys = filter(effects.__contains__, victims.keys_of(pods))
-    lines = [f"{effects[key]}. {victims.explanations.get(key, '')}".rstrip() for key in keys]
-    return [*lines, *(f"{line[0].upper()}{line[1:]}." for line in victims.caveat_lines(pods))]
+    effects = after_run.engine.api_server.eviction_effects
+    sentences = effects.restarted | effects.failed
+    keys = filter(sentences.__contains__, effects.keys_of(pods))
+    lines = [f"{sentences[key]}. {effects.explanations.get(key, '')}".rstrip() for key in keys]
+    return [*lines, *(f"{line[0].upper()}{line[1:]}." for line in effects.caveat_lines(pods))]

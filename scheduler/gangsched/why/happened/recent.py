@@ -19,4 +19,4 @@ def failed_keys(given: Cluster, dumped: Dumped) -> list[str]:
     """The failed workloads and bare pods. The failure of a part is left to the answer on its owner."""
     workloads = (key for key, time in given.losses.failures.items() if is_recent(given, time))
     own = (key for key in (*workloads, *dumped.failed_pods()) if not dumped.is_owned(key))
-    return list(dict.fromkeys((*own, *given.engine.lifecycle.victims.failed)))
+    return list(dict.fromkeys((*own, *given.engine.api_server.eviction_effects.failed)))

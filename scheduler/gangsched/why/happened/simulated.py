@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.host.victims import Removal
+from gangsched.host.eviction_effects import Removal
 from gangsched.why.happened.kueue import SUSPENDS
 from gangsched.why.happened.times import of_engine, written
 from gangsched.why.model import Happened, Loss, LossCause
@@ -10,9 +10,9 @@ from gangsched.why.state.cluster import Cluster
 
 
 def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened | None:
-    """``holder`` is a key of ``Victims.removals``. ``pod`` limits the answer to the pod with that key."""
-    victims = cluster.engine.lifecycle.victims
-    removals = [pair for pair in victims.removals.get(holder, {}).items() if pod in ("", pair[0])]
+    """``holder`` is a key of ``EvictionEffects.removals``. ``pod`` limits the answer to the pod with that key."""
+    effects = cluster.engine.api_server.eviction_effects
+    removals = [pair for pair in effects.removals.get(holder, {}).items() if pod in ("", pair[0])]
     if not removals:
         return None
     removals.sort(key=lambda pair: pair[1].time)
@@ -22,8 +22,8 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
     ruled = next((each for each in latest[::-1] if each.reaction), latest[-1])
     cause, _, gist = _worded(cluster, "", ruled)
     return Happened(
-        outcome="failed" if holder in victims.failed else "",
-        time=losses[-1].time if holder in victims.failed else None,
+        outcome="failed" if holder in effects.failed else "",
+        time=losses[-1].time if holder in effects.failed else None,
         cause=cause,
         after=gist,
         losses=losses,

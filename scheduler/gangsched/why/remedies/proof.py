@@ -38,7 +38,7 @@ def settled(engine: S, change: Change | None = None) -> S:
 def _quiet_fork(engine: S) -> S:
     fork = engine.fork()
     fork.core.tracer.on = False
-    fork.lifecycle.clock.switch_off()  # the question is about now, so no job ends
+    fork.api_server.stop_clock()  # the question is about now, so no job ends
     return fork
 
 
@@ -86,7 +86,7 @@ class Prover:
         self._after_run = after_run
         self._overtaken = [] if self.alone else overtaken_pods(given, goal.job)
         self._evicted_anyway = after_run.evicted
-        self._loop_anyway = after_run.lifecycle.loops.current
+        self._loop_anyway = after_run.eviction_loop
         self._bound_anyway = [given.pods[key] for key in after_run.bindings if key not in self.engine.bindings]
         self._failures: dict[str, _Trial] = {}
 
@@ -192,7 +192,7 @@ class Prover:
         victims = self._victims(fork)
         evicted = list(filter(None, map(self.given.pods.get, victims)))
         harms_cluster = any(belongs_to_node(pod) or pod.namespace == "kube-system" for pod in evicted)
-        with_change, without = fork.lifecycle.victims, self._after_run.lifecycle.victims
+        with_change, without = fork.api_server.eviction_effects, self._after_run.api_server.eviction_effects
         remedy = evolve(
             remedy,
             evicts=victims,
@@ -219,7 +219,7 @@ class Prover:
         return fork
 
     def _starts(self, fork: Simulator, change: Change) -> bool:
-        if not self.goal.is_met(fork.lifecycle.jobs) or self._starts_loop(fork):
+        if not self.goal.is_met(fork.api_server.jobs) or self._starts_loop(fork):
             return False
         # A job without a minimum must also keep the pods that were bound without the change, and bind any added pods.
         placed = [pod for pod in self.goal.job.pods if pod.node_name]
@@ -229,7 +229,7 @@ class Prover:
 
     def _starts_loop(self, fork: Simulator) -> bool:
         """Whether the change causes an eviction loop, or leaves the job in one. Other jobs' old loops do not count."""
-        loop = fork.lifecycle.loops.current
+        loop = fork.eviction_loop
         if loop is None:
             return False
         is_new = self._loop_anyway is None or not set(loop.jobs) <= set(self._loop_anyway.jobs)

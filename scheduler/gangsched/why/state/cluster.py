@@ -83,7 +83,7 @@ class Cluster:
         self.losses = LossRecords(engine.decoder.context.facts)
         self.kinds, self.holds = engine.decoder.context.kinds, engine.decoder.context.holds
         self.held, self.rules = engine.api_server.admission.held, engine.api_server.admission.rules()
-        self.jobs = Jobs(engine.lifecycle.jobs)
+        self.jobs = Jobs(engine.api_server.jobs)
         self.pods = self.jobs.pods
         self._by_mark: dict[str, dict[tuple[str, str], list[Pod]]] = {}
 
@@ -113,7 +113,7 @@ class Cluster:
 
     def manifest(self, workload: str) -> dict[str, Any] | None:
         """The manifest of the applied or dumped workload ``Kind/namespace/name``. Copy it before you edit it."""
-        manifest = self.engine.lifecycle.workloads.manifest(workload)
+        manifest = self.engine.api_server.workloads.manifest(workload)
         return None if manifest is None else dict(manifest)
 
     def failed_workload_of(self, pod: Pod) -> str:

@@ -141,7 +141,7 @@ def _aftermath(unchanged: Simulator, changed: Simulator, job: Job, *, is_victim:
 
     A job that is no victim gets only what does not happen without the change.
     """
-    before, after = unchanged.lifecycle.victims, changed.lifecycle.victims
+    before, after = unchanged.api_server.eviction_effects, changed.api_server.eviction_effects
     failure = _sentence(changed, job, after.failed, unless=() if is_victim else before.failed)
     # A workload may restart one of its groups, and leave the others alone.
     has_stopped = any(pod.node_name and getattr(changed.core.pod(pod.key), "uid", "") != pod.uid for pod in job.pods)
@@ -151,7 +151,11 @@ def _aftermath(unchanged: Simulator, changed: Simulator, job: Job, *, is_victim:
 
 def _sentence(engine: Simulator, job: Job, sentences: Mapping[str, str], *, unless: Container[str]) -> str:
     """The sentence on the job's workload, without its key, or ''. The workloads in ``unless`` give ''."""
-    keys = (key for key in engine.lifecycle.victims.keys_of(job.pods[:1]) if key in sentences and key not in unless)
+    keys = (
+        key
+        for key in engine.api_server.eviction_effects.keys_of(job.pods[:1])
+        if key in sentences and key not in unless
+    )
     return next((sentences[key].removeprefix(f"{key}: ") for key in keys), "")
 
 

@@ -67,7 +67,8 @@ def stranded_jobs(
 
 def _is_deleted(run: _Run, unchanged: Simulator, changed: Simulator) -> bool:
     key = workload_key(run.pods[0])
-    return unchanged.lifecycle.workloads.manifest(key) is not None and changed.lifecycle.workloads.manifest(key) is None
+    before, after = unchanged.api_server.workloads, changed.api_server.workloads
+    return before.manifest(key) is not None and after.manifest(key) is None
 
 
 def _next_runs(engine: Simulator) -> list[_Run]:
@@ -85,7 +86,7 @@ def _next_runs(engine: Simulator) -> list[_Run]:
 
 
 def _submitted_again(engine: Simulator, pod: Pod) -> Pod:
-    pod, kueue = engine.lifecycle.victims.replacement(pod), engine.api_server.kueue
+    pod, kueue = engine.api_server.replacement_for(pod), engine.api_server.kueue
     if kueue is None or not kueue.manages(pod):
         return pod
     workload = kueue.members.of_pod[pod.key][0]
@@ -127,7 +128,7 @@ class _Emptied:
     def _engine(self) -> Simulator:
         engine = self._original.fork()
         engine.core.tracer.on = False
-        engine.lifecycle.clock.switch_off()
+        engine.api_server.stop_clock()
         _remove(engine, engine.api_server.objects())
         suspended = engine.decoder.context.holds.suspended
         for key in [key for key, by in suspended.items() if by is Suspension.IN_CLUSTER]:
