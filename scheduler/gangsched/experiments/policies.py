@@ -13,6 +13,7 @@ from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
 from gangsched.notes import as_warning
 from gangsched.replay.options import ReplayOptions
+from gangsched.replay.pools import POOL_TIMES
 from gangsched.traces import pool_option
 from gangsched.traces.nodes import nodes_of
 
@@ -46,14 +47,27 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
     own = policies if isinstance(policies, Mapping) else {str(text): parse_policy(text) for text in listed(policies)}
     if not own or not all(isinstance(each, Mapping | ReplayOptions) for each in own.values()):
         raise found(describe(policies), "one or more names, or a dict of options for each name", "policies")
+    changes_of = {
+        name: each.keywords() if isinstance(each, ReplayOptions) else dict(each) for name, each in own.items()
+    }
+    _keep_times_to_pools(list(changes_of.values()), common)
     named = {}
-    for name, each in own.items():
-        changes = each.keywords() if isinstance(each, ReplayOptions) else dict(each)
+    for name, changes in changes_of.items():
         changes["plugins"] = (*listed(common.plugins), *listed(changes.get("plugins")))
         named[str(name)] = evolve(evolve(common, **changes), on_note=None, quiet=False)
     if common.policy and all(each.policy != common.policy for each in named.values()):
         common.note(as_warning(f"policy {common.policy} is not replayed, as each of the policies names its own preset"))
     return named
+
+
+def _keep_times_to_pools(policies: list[Options], common: ReplayOptions) -> None:
+    """A common time that some policy's pool uses has an effect, so the fixed clusters must not warn of it."""
+    pooled = [each for each in policies if listed(each.get("pool", common.pool))]
+    fixed = [each for each in policies if not listed(each.get("pool", common.pool))]
+    for time in POOL_TIMES:
+        if any(time not in each for each in pooled):
+            for each in fixed:
+                each.setdefault(time, None)
 
 
 def parse_policy(given: object) -> Options:

@@ -13,7 +13,7 @@ from gangsched.traces.pool_option import named_pools
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.objects import Pool
 
-_TIMES = ("boot", "scale_down_after")
+POOL_TIMES = ("boot", "scale_down_after")
 
 
 def pools_of(options: ReplayOptions, source: EventSource, tell: Tell) -> list[Pool]:
@@ -22,10 +22,11 @@ def pools_of(options: ReplayOptions, source: EventSource, tell: Tell) -> list[Po
     limit_pods = not isinstance(source, TableTrace) or source.limits_pods
     pools = named_pools(options.pool, source.decoder, limit_pods=limit_pods)
     times: dict[str, Any] = {
-        name: nanoseconds(time, name) for name in _TIMES if (time := getattr(options, name)) is not None
+        name: nanoseconds(time, name) for name in POOL_TIMES if (time := getattr(options, name)) is not None
     }
-    if times and not pools and not is_table:  # a comparison gives these options to its fixed clusters too
-        tell(as_warning("--boot and --scale-down-after apply to --pool only; a trace's own Pool keeps its times"))
+    own_pools = "" if is_table else "; a trace's own Pool keeps its times"
+    for name in () if pools else times:
+        tell(as_warning(f"--{name.replace('_', '-')} has no effect without --pool{own_pools}"))
     if is_table and options.nodes is None and len(pools) == 1 and not pools[0].template.name:
         # With the names of --nodes, a pool of a fixed size gives the same decisions_hash.
         pools = [evolve(pools[0], template=evolve(pools[0].template, name="node"))]

@@ -149,3 +149,37 @@ def test_sweep_gives_node_hours(table):
 def test_a_bad_pool_is_one_error(table, words, said):
     result = gangsched("replay", table, *words.split())
     assert (result.exit_code, said in result.stderr) == (2, True), result.stderr
+
+
+def idle_times(*args):
+    """The flags that the command says have no effect."""
+    result = gangsched(*args)
+    assert result.exit_code == 0, result.stderr
+    return [line.split()[1] for line in result.stderr.splitlines() if "has no effect without --pool" in line]
+
+
+@pytest.mark.parametrize("verb", ["replay", "compare", pytest.param("sweep", marks=pytest.mark.slow)])
+def test_the_times_of_a_pool_warn_without_one(table, verb):
+    times = "--boot", "1m", "--scale-down-after", "1m"
+    assert idle_times(verb, table, "--nodes", "2x8gpu", *times) == ["--boot", "--scale-down-after"]
+    assert idle_times(verb, table, "--pool", "0..2x8gpu", *times) == []
+
+
+@pytest.mark.parametrize(
+    "fixed, pooled, idle", [("", "", []), ("+boot=2m", "", ["--boot"]), ("", "+boot=2m", ["--boot"])]
+)
+def test_a_comparison_warns_only_of_a_time_that_no_pool_uses(table, fixed, pooled, idle):
+    policies = "--policy", f"kube+nodes=2x8gpu{fixed}", "--policy", f"kube+pool=0..2x8gpu{pooled}"
+    assert idle_times("compare", table, "-j1", "--boot", "1m", *policies) == idle
+
+
+def test_the_common_time_reaches_the_policy_with_the_pool(table):
+    result = compare(table, policies=["kube+nodes=2x8gpu", "kube+pool=0..4x8gpu"], quiet=True, **TIMES)
+    assert ([row["node_hours"] for row in result.table], result.warnings) == (HOURS[:2], [])
+
+
+def test_a_trace_with_its_own_pool_says_that_it_keeps_its_times(tmp_path):
+    (tmp_path / "t.jsonl").write_text(f'{{"gangsched_trace": 1}}\n{json.dumps({"t": 0, "add": pool()})}\n')
+    notes = []
+    replay_trace(tmp_path / "t.jsonl", boot=1, on_note=notes.append)
+    assert "warning: --boot has no effect without --pool; a trace's own Pool keeps its times" in notes
