@@ -79,6 +79,19 @@ def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
         yield [_map_files(options, copy) for options in runs]
 
 
+def with_distinct_files(runs: Sequence[ReplayOptions]) -> list[int]:
+    """The index of the first run with each set of files, apart from the trace. Runs that name none are left out."""
+    firsts: dict[object, int] = {}
+    for index, options in enumerate(runs):
+        values = ((name, getattr(options, name)) for name in _FILE_OPTIONS if name != "trace")
+        paths = [(name, each) for name, value in values for each in listed(value) if is_path(each)]
+        files = [(name, each) for name, each in paths if name not in ("nodes", "pool") or os.path.exists(each)]
+        files += [("plugins", each) for each in plugin_sources(options.plugins) if isinstance(each, str)]
+        if files:
+            firsts.setdefault((options.policy, *files), index)  # the preset decides which kinds a file may hold
+    return list(firsts.values())
+
+
 def with_own_plugins(options: ReplayOptions) -> ReplayOptions:
     """The options with a copy of each plugin instance, so that no run sees the state that another run left."""
     try:

@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 
 from gangsched.documents.errors import found
 from gangsched.experiments.figures import Figures
-from gangsched.experiments.inputs import rereadable, with_own_plugins
+from gangsched.experiments.inputs import rereadable, with_distinct_files, with_own_plugins
 from gangsched.experiments.metrics import every_metric
 from gangsched.experiments.preview import Preview
 from gangsched.experiments.progress import Countdown, Heartbeat
@@ -18,7 +18,7 @@ from gangsched.experiments.run import Run
 from gangsched.experiments.workers import Outcomes, in_processes, usable_cpus
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.replay.options import ReplayOptions
-from gangsched.replay.run import Replay, replay_trace
+from gangsched.replay.run import Replay, check_files, replay_trace
 from gangsched.traces.tables.variation import Resample
 
 _Result = tuple[Run | Figures, list[str]]
@@ -64,6 +64,8 @@ def replay_all(
     """The run of each policy, the column of ``jobs`` that ``plan.by`` means, and the resamples."""
     log = NoteLog(common.note)
     with rereadable(list(named.values())) as every:
+        for index in filter(None, with_distinct_files(every)):  # the first replay starts at once anyway
+            check_files(with_own_plugins(every[index]))
         column, resample, seeds = _look_ahead(every, plan, log)
         warnings = log.warnings
         prints = common.on_note is None and not common.quiet

@@ -145,8 +145,7 @@ def replay_trace(
     The keywords are the fields of ``ReplayOptions``, and override ``options``. Raises GangschedError for bad input.
     """
     options = merge_options(replay_trace, options, keywords, trace=trace, nodes=nodes)
-    path = _path(options.trace)
-    complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=options.note)
+    complaints = _complaints(options)
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
     options = _with_listed_queues(options, source, engine, complaints.tell)
@@ -177,6 +176,20 @@ def replay_trace(
         if folder is not None:
             _publish(folder, replay, engine, source, _recorded(options, engine, complaints.path))
     return replay
+
+
+def check_files(options: ReplayOptions) -> None:
+    """Read the trace's header and every other input as a replay does, and play nothing. Raises GangschedError."""
+    options = evolve(options, on_note=lambda _line: None)  # the replay itself gives the notes
+    complaints = _complaints(options)
+    source = _open(options, complaints)
+    engine = _engine(options, source.header, complaints)
+    studies.failures_of(options, source, _cluster(source, engine, options, complaints.tell).possible)
+
+
+def _complaints(options: ReplayOptions) -> Complaints:
+    path = _path(options.trace)
+    return Complaints("<rows>" if path is None else path, options.lenient, tell=options.note)
 
 
 def _until(options: ReplayOptions) -> int | None:
