@@ -39,6 +39,9 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return "its preemptionPolicy is Never"
     if nominated := sorted({each.status.nominated_node_name for each in goal.pending} - {""}):
         return f"it is already nominated to {listed(nominated)}, and waits for the victims to end"
+    # The reasons below are those of DefaultPreemption. Another plugin need not choose its victims by priority.
+    if others := [each.name for each in plugins if each.name not in ("DefaultPreemption", "DynamicResources")]:
+        return f"no victims were chosen for it by {listed(others)}"
     priority = cluster.priority_of(pod)
     lower = sum(count for other, count in cluster.priorities.items() if other < priority)
     if not lower:
