@@ -47,7 +47,9 @@ nav:
   - docs/guides/builder.md
   - docs/guides/embedding.md
   - docs/guides/checkpoints.md
+  - docs/guides/agent.md
   - docs/guides/plugins.md
+  - docs/guides/preemption.md
   - docs/guides/volcano-plugins.md
   - docs/guides/kinds.md
   - docs/guides/controllers.md
@@ -73,6 +75,12 @@ nav:
   - docs/reference/kueue.md
   - docs/reference/kueue-topology.md
   - docs/reference/choices.md
+  - docs/reference/engine.md
+  - docs/reference/plugins.md
+  - docs/reference/session-plugins.md
+  - docs/reference/kinds.md
+  - docs/reference/controllers.md
+  - docs/reference/benchmarks.md
   - docs/reference/performance.md
   - docs/reference/api.md
   - Engine and replay: reference/gangsched.md

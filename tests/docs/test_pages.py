@@ -1,6 +1,5 @@
 """The tutorial, the README and the first example of each page print what they show."""
 
-import re
 import shutil
 import subprocess
 import sys
@@ -38,8 +37,6 @@ def test_the_transcripts_of_the_readme(monkeypatch):
     [
         "reference/claims",
         "reference/inputs",
-        "guides/kinds",
-        "guides/volcano-plugins",
         "guides/what-happened",
     ],
 )
@@ -61,14 +58,6 @@ def test_the_guide_from_kubectl_to_a_check(tmp_path, monkeypatch):
     for step in steps:
         assert_shown(*step)
     assert [result.exit_code for _, _, result in steps] == [0, 1, 0]
-
-
-def test_the_fork_and_the_checkpoint_of_their_page(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    page = (ROOT / "docs/guides/checkpoints.md").read_text(encoding="utf-8")
-    names = {}
-    exec(re.search(r"```python\n(.*?)```", page, re.DOTALL)[1], names)
-    assert names["loaded"].bindings == {"default/train": "n2"}
 
 
 def test_a_wrong_transcript_is_noticed():

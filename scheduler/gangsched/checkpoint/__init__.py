@@ -1,1 +1,1 @@
-"""Checkpoints: the exported state of an engine as a versioned data file (docs/guides/checkpoints.md)."""
+"""Checkpoints: the exported state of an engine as a versioned data file (docs/reference/engine.md)."""

@@ -47,7 +47,7 @@ class Notes(Observer):
             elif names and attempts_run[report.entity] >= _MANY_ATTEMPTS:
                 tell(as_advice(f"some backoff retries run one by one because of {', '.join(sorted(names))}"))
                 tell("  A plugin may keep state, so a retry that may call it is never skipped.")
-                tell('  If that is slow, use --retry on-release or see "Make it fast" in docs/guides/plugins.md.')
+                tell('  If that is slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.')
                 names.clear()
 
         if names and engine.config.retry == "backoff":

@@ -1,0 +1,174 @@
+"""The pages on embedding and extending work as printed."""
+
+import re
+import sys
+from datetime import timedelta
+from importlib.metadata import EntryPoint
+from types import ModuleType, SimpleNamespace
+
+import pytest
+import yaml
+
+from gangsched import Engine, replay_trace
+from gangsched_framework import registry
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from tests.docs.pages import ROOT, assert_shown, follow
+from tests.scheduler.cli.command import gangsched
+
+SAVED_MODULES = ("pack", "longest", "env")
+
+
+def blocks(page, language):
+    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / f"docs/{page}.md").read_text("utf-8"), re.S | re.M)
+
+
+@pytest.fixture
+def read(tmp_path, monkeypatch, capsys):
+    """Follow a page in an empty folder: its commands, and then its Python. Returns the names that the page defines."""
+    monkeypatch.setenv("COLUMNS", "120")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+
+    def read_page(page):
+        for step in follow(f"docs/{page}.md"):
+            assert_shown(*step)
+        names = {"__name__": "__main__"}
+        for block in blocks(page, "python"):
+            exec(compile(block, page, "exec"), names)
+        assert capsys.readouterr().out == "".join(blocks(page, "text"))
+        return SimpleNamespace(**names)
+
+    yield read_page
+    for name in SAVED_MODULES:
+        sys.modules.pop(name, None)
+
+
+@pytest.mark.parametrize(
+    "page",
+    [
+        *(f"guides/{name}" for name in ("embedding", "checkpoints", "volcano-plugins", "kinds", "controllers")),
+        *(f"reference/{name}" for name in ("engine", "kinds")),
+    ],
+)
+def test_a_page_works_as_printed(read, page):
+    assert blocks(page, "python")
+    read(page)
+
+
+def mean_of(row, *options):
+    printed = gangsched("replay", "jobs.csv", "--policy", "fifo", *options).stdout
+    return re.search(rf"^{row} +(\w+(?: \w+)?) ", printed, re.M)[1]
+
+
+def test_the_plugins_of_the_guide_change_the_result(read):
+    read("guides/plugins")
+    assert mean_of("waiting", "--nodes", "1x8gpu") == "1h 39m"
+    plain = Engine()
+    plain.apply(make_node(f"gpus-{count}").capacity(gpu=count, pods=110).obj() for count in (16, 4))
+    plain.apply(make_pod("p").requests(gpu=4).obj())
+    plain.run()
+    assert plain.bindings == {"default/p": "gpus-16"}
+
+
+@pytest.mark.parametrize("form", ["OneZone", "CachedOneZone", "FastOneZone"])
+def test_the_plugin_of_the_reference_works_when_installed(read, monkeypatch, form):
+    plugin = getattr(read("reference/plugins"), form)
+    name, target = re.search(r'^(\w+) = "(.+)"$', blocks("reference/plugins", "toml")[0], re.M).groups()
+    module, _, attribute = target.partition(":")
+    monkeypatch.setitem(sys.modules, module.partition(".")[0], ModuleType("package"))
+    monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{attribute: plugin}))
+    installed = [EntryPoint(name, target, registry.ENTRY_POINT_GROUP)]
+    monkeypatch.setattr(registry, "entry_points", lambda group: installed)
+
+    engine = Engine(yaml.safe_load(blocks("reference/plugins", "yaml")[0]))
+    engine.apply(make_node("n1").capacity(cpu=4, pods=9).label("zone", "a").obj(), make_pod("p").obj())
+    (report,) = engine.run()
+    assert report.pods["default/p"].status.message.startswith("0/1 nodes are available: 1 node is not in zone b.")
+    engine.apply(make_node("n2").capacity(cpu=4, pods=9).label("zone", "b").obj())
+    engine.advance(1)
+    engine.run()
+    assert engine.bindings == {"default/p": "n2"}
+
+
+# --- the policy that preempts -----------------------------------------------------------------------------------------
+
+
+def job(name, pods, zone=None):
+    """A single pod, or a gang, that fills one node."""
+    builder = make_pod(name) if pods == 1 else make_pods(pods, name).in_group(name)
+    builder = builder.node_selector("zone", zone) if zone else builder
+    objects = builder.requests(gpu=8 // pods).obj()
+    return [objects] if pods == 1 else [make_pod_group(name).min_count(pods).obj(), *objects]
+
+
+@pytest.fixture
+def evict_longest(read):
+    return read("guides/preemption").EvictLongest
+
+
+def test_the_replay_without_the_policy(evict_longest):
+    assert mean_of("waiting", "--nodes", "2x8gpu") == "4h 30m"
+
+
+@pytest.mark.parametrize("policy", ["fifo", "kube"])
+@pytest.mark.parametrize("pods", [1, 2])
+@pytest.mark.parametrize(("minute", "zone", "victim"), [(50, None, None), (90, None, "older"), (90, "a", "newer")])
+def test_the_policy_evicts_the_oldest_job_that_makes_room(evict_longest, policy, pods, minute, zone, victim):
+    engine = Engine(policy=policy, plugins=[evict_longest])
+    engine.apply(make_node(name).capacity(gpu=8, pods=110).label("zone", name).obj() for name in "ab")
+    engine.apply(job("older", 2, "b"))
+    engine.run_until(timedelta(minutes=10))
+    engine.apply(job("newer", 2, "a"))
+    engine.run_until(timedelta(minutes=minute))
+    engine.apply(job("waiter", pods, zone))
+    engine.run_until(timedelta(minutes=minute + 1))
+    assert sorted(engine.evicted) == ([f"default/{victim}-0", f"default/{victim}-1"] if victim else [])
+    assert sum("waiter" in pod for pod in engine.bindings) == (pods if victim else 0)
+
+
+@pytest.mark.parametrize("pods", [1, 2])
+def test_why_does_not_blame_priorities_for_a_policy_that_ignores_them(evict_longest, pods):
+    engine = Engine(plugins=[evict_longest])
+    engine.apply(make_node("n").capacity(gpu=8, pods=110).obj(), job("young", 1))
+    engine.run()
+    engine.apply(job("waiter", pods))
+    assert "Preemption does not help: no victims were chosen for it by EvictLongest." in str(engine.why("waiter"))
+
+
+def test_a_gang_that_grows_does_not_evict_itself(evict_longest):
+    engine = Engine(policy="fifo", plugins=[evict_longest])
+    engine.apply(make_node("n").capacity(gpu=8, pods=110).obj(), job("gang", 2))
+    engine.run_until(timedelta(hours=2))
+    engine.apply(make_pods(2, "more").requests(gpu=4).in_group("gang").obj())
+    engine.run()
+    assert engine.evicted == {}
+
+
+# --- the agent --------------------------------------------------------------------------------------------------------
+
+
+def test_the_first_come_agent_is_strict_fifo(read):
+    page = read("guides/agent")
+    rows = [
+        {"submit": each.arrival * 60, "duration": each.minutes * 60, "pods": each.pods, "gpus": each.pods * each.gpus}
+        for each in page.JOBS
+    ]
+    replayed = replay_trace(rows, "2x8gpu", policy="strict-fifo")
+    env = page.Env(page.JOBS)
+    assert [-60 * env.step(page.first_come(env)) for _ in rows] == [each["wait"] for each in replayed.jobs]
+
+    too_large = page.Job("large", 5, 10, 3, 8)
+    with pytest.raises(ValueError, match="does not fit the empty cluster"):
+        page.play(page.Env([*page.JOBS, too_large]), page.first_come)
+
+
+# --- benchmarking -----------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.slow
+def test_the_built_in_case_of_the_guide(tmp_path, monkeypatch):
+    """tests/scheduler/bench/test_fixture.py runs the page's Python."""
+    monkeypatch.chdir(tmp_path)
+    (step,) = follow("docs/guides/benchmarking.md")
+    assert_shown(*step)
