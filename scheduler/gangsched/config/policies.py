@@ -1,4 +1,4 @@
-"""Policy presets: each changes a configuration in ways that a file could too (docs/concepts/policies.md)."""
+"""Policy presets: each changes a configuration in ways that a file could too (docs/reference/policies.md)."""
 
 from __future__ import annotations
 
