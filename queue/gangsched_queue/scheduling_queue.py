@@ -14,13 +14,14 @@ from gangsched_framework.queue_state import QueueState
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import Code, Status
 from gangsched_queue import views
+from gangsched_queue.accel.suspending import SuspendingEntities
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
 from gangsched_queue.stores.pending_pods import PendingPods
-from gangsched_queue.waiting import ACTIVE, BACKOFF, PARKED, Place, WaitingEntities
+from gangsched_queue.waiting import ACTIVE, BACKOFF, PARKED, Place
 from gangsched_queue.wakeup.changes import pod_update_events
 from gangsched_queue.wakeup.registrations import Frameworks, Registrations
 from gangsched_queue.wakeup.requeue import (
@@ -48,7 +49,7 @@ class SchedulingQueue:
         self.settings = settings
         self.nominator = nominator
         self.registrations = Registrations(frameworks)
-        self.waiting = WaitingEntities(forest, frameworks, clock, settings)
+        self.waiting = SuspendingEntities(forest, frameworks, clock, settings)
         self.incomplete = IncompletePods()
         self.pending = PendingPods()
         self.in_flight = InFlight()
@@ -411,15 +412,6 @@ class SchedulingQueue:
         self.in_flight.done(uid)
 
     # --- suspended trees, for the accelerator that skips retries ------------------------------------------------------
-
-    def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
-        """Take a rejected tree out of backoffQ; the caller then runs its timer.
-
-        Returns the tree, or None if it must stay.
-
-        Any operation on the tree resumes it, and calls ``waiting.before_resume`` first.
-        """
-        return self.waiting.suspend(root)
 
     def resume(self, root: EntityKey) -> None:
         """Put a suspended tree back into the queue. Does nothing if the tree is not suspended."""

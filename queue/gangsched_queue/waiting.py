@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from enum import Enum
 from typing import Protocol
 
@@ -78,10 +77,6 @@ class WaitingEntities:
         if self.key_watch is not None and isinstance(self.active, ActiveQueue):
             self.key_watch.on_expiry += self.active.rekey, self.backoff.entity_heap.rekey
         self.parked = UnschedulableEntities()
-        self.suspended: dict[EntityKey, QueuedPodGroupInfo] = {}
-        """Trees in backoff whose timers the caller runs. They are in none of the three containers."""
-        self.before_resume: Callable[[QueuedPodGroupInfo], None] = lambda _: None
-        """Called before a suspended tree is read or changed, so that the caller can bring its record up to date."""
         self._containers: dict[Place, _Container] = {
             ACTIVE: self.active,
             BACKOFF: self.backoff,
@@ -97,41 +92,6 @@ class WaitingEntities:
             if isinstance(entity, QueuedPodInfo):
                 return entity, place
         return None
-
-    def find_tree(self, root: EntityKey, status_only: bool = False) -> tuple[QueuedPodGroupInfo, Place] | None:
-        """The waiting tree of a root and where it is.
-
-        This resumes a suspended tree. The exception is a ``status_only`` update at the instant of the tree's attempt,
-        which only echoes the condition that the attempt wrote.
-        """
-        if root in self.suspended:
-            if status_only and self.suspended[root].timestamp == self._clock.time:
-                return self.suspended[root], BACKOFF
-            self.resume(root)
-        return self.trees.get(root)
-
-    def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
-        """Take a rejected tree out of backoffQ, so that the caller can skip its retries.
-
-        Returns the tree. Returns None instead if it is not backing off after a rejection, if it has a pod that is not
-        waiting, or if PreEnqueue would run when its backoff ends.
-        """
-        entity = self.backoff.error_heap.get(root)
-        if not isinstance(entity, QueuedPodGroupInfo) or entity.consecutive_errors:
-            return None
-        known = sum(len(self._forest.pods(leaf)) for leaf in self._forest.leaves_below(root))
-        if known != entity.size or not self._settings.pop_from_backoff:
-            return None
-        self.take(root)
-        self.suspended[root] = entity
-        return entity
-
-    def resume(self, root: EntityKey) -> None:
-        """Put a suspended tree back in backoff, or in the active queue if its backoff has expired."""
-        entity = self.suspended.pop(root, None)
-        if entity is not None:
-            self.before_resume(entity)
-            self.put(entity, BACKOFF if self.backoff.is_backing_off(entity, self._clock.time) else ACTIVE)
 
     def take(self, key: EntityKey) -> None:
         """Remove an entity from where it is, if it is waiting at all."""
@@ -260,7 +220,7 @@ class WaitingEntities:
             entity.never_active = {}
 
     def entities(self) -> list[tuple[Entity, Place]]:
-        """Every entity that is not suspended, and where it is."""
+        """Every entity, and where it is."""
         found = [(entity, ACTIVE) for entity in self.active]
         found += [(entity, BACKOFF) for heap in self.backoff.heaps for entity in heap]
         return found + [(entity, PARKED) for entity in self.parked]

@@ -1,5 +1,5 @@
-"""The PreEnqueue cache. It changes no result, and ``Settings(oracle=True)`` switches it off.
+"""The queue's accelerators: the PreEnqueue cache, and ``suspending`` for skipped retries. They change no result.
 
-The plain rule checks every member each time a member arrives, so filling a gang of n pods costs n²/2 checks. The cache
-needs about n. Start with ``cached_pre_enqueue``.
+The plain PreEnqueue checks every member each time a member arrives, so filling a gang of n pods costs n²/2 checks. The
+cache needs about n, and ``Settings(oracle=True)`` switches it off. Start with ``cached_pre_enqueue``.
 """

@@ -12,11 +12,12 @@ from gangsched_framework.handle import Clock
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Node, Pod
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue.accel.suspending import SuspendingEntities
 from gangsched_queue.entities import Entity
 from gangsched_queue.on_release.backlog import Backlog
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import EventObject, InFlight
-from gangsched_queue.waiting import PARKED, WaitingEntities
+from gangsched_queue.waiting import PARKED
 from gangsched_queue.wakeup.changes import pod_update_events
 from gangsched_queue.wakeup.registrations import MEMBER_ADD, Registrations
 from gangsched_queue.wakeup.requeue import (
@@ -45,7 +46,7 @@ class Waker:
     clock: Clock
     settings: QueueSettings
     registrations: Registrations
-    waiting: WaitingEntities
+    waiting: SuspendingEntities
     in_flight: InFlight
 
     def move_all(

@@ -1,0 +1,61 @@
+"""Lets the accelerator that skips retries take a rejected tree out of backoffQ, and run its timer.
+
+Without that accelerator no tree is suspended, and ``find_tree`` only looks in ``trees``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from gangsched_framework.handle import Clock
+from gangsched_framework.objects import EntityKey
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue.entities import QueuedPodGroupInfo
+from gangsched_queue.settings import QueueSettings
+from gangsched_queue.waiting import ACTIVE, BACKOFF, Place, WaitingEntities
+from gangsched_queue.wakeup.registrations import Frameworks
+
+
+class SuspendingEntities(WaitingEntities):
+    """A suspended tree is in none of the three containers. Any operation on it resumes it."""
+
+    def __init__(self, forest: Forest, frameworks: Frameworks, clock: Clock, settings: QueueSettings) -> None:
+        super().__init__(forest, frameworks, clock, settings)
+        self.suspended: dict[EntityKey, QueuedPodGroupInfo] = {}
+        self.before_resume: Callable[[QueuedPodGroupInfo], None] = lambda _: None
+        """Called before a suspended tree is read or changed, so that the caller can bring its record up to date."""
+
+    def find_tree(self, root: EntityKey, status_only: bool = False) -> tuple[QueuedPodGroupInfo, Place] | None:
+        """The waiting tree of a root and where it is.
+
+        This resumes a suspended tree. The exception is a ``status_only`` update at the instant of the tree's attempt,
+        which only echoes the condition that the attempt wrote.
+        """
+        if root in self.suspended:
+            if status_only and self.suspended[root].timestamp == self._clock.time:
+                return self.suspended[root], BACKOFF
+            self.resume(root)
+        return self.trees.get(root)
+
+    def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
+        """Take a rejected tree out of backoffQ, so that the caller can skip its retries.
+
+        Returns the tree. Returns None instead if it is not backing off after a rejection, if it has a pod that is not
+        waiting, or if PreEnqueue would run when its backoff ends.
+        """
+        entity = self.backoff.error_heap.get(root)
+        if not isinstance(entity, QueuedPodGroupInfo) or entity.consecutive_errors:
+            return None
+        known = sum(len(self._forest.pods(leaf)) for leaf in self._forest.leaves_below(root))
+        if known != entity.size or not self._settings.pop_from_backoff:
+            return None
+        self.take(root)
+        self.suspended[root] = entity
+        return entity
+
+    def resume(self, root: EntityKey) -> None:
+        """Put a suspended tree back in backoff, or in the active queue if its backoff has expired."""
+        entity = self.suspended.pop(root, None)
+        if entity is not None:
+            self.before_resume(entity)
+            self.put(entity, BACKOFF if self.backoff.is_backing_off(entity, self._clock.time) else ACTIVE)
