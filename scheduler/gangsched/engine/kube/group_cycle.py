@@ -83,6 +83,10 @@ class Evaluated:
     state: PodGroupCycleState
     result: GroupResult
 
+    def with_status(self, status: Status) -> Evaluated:
+        """A copy whose root has this status."""
+        return evolve(self, result=evolve(self.result, status=status))
+
 
 GroupOutcome = Invalid | Empty | KnownFailure | Evaluated
 """What ``decide`` passes to ``submit``."""
@@ -175,7 +179,7 @@ class GroupCycle:
         outcome = self.decide(rehearsal=True)
         if not isinstance(outcome, Evaluated):
             return
-        preempted = self._preempt_for_extra_pods(outcome)
+        outcome, preempted = self._preempt_for_extra_pods(outcome)
         outcome.attempt.transaction.revert(START)
         if preempted is None:
             self._post_filter(outcome, complete_groups(outcome.attempt.tree, outcome.result.by_key()))
@@ -210,15 +214,12 @@ class GroupCycle:
     def _complete(self, evaluated: Evaluated) -> _FinalResult:
         """Give each group and pod its final status, with PodGroupPostFilter if the root failed. End the transaction.
 
-        ``_preempt_for_extra_pods`` runs first, and may change ``evaluated.result.status`` from Success to a failure.
-        The rest of this method depends on that: it reverts the placed pods, and binds none of them.
-
         Upstream: ``completeCompositePodGroupAlgorithmResult``, then ``RunPodGroupPostFilterPlugins``.
         """
         context = self.context
         attempt = evaluated.attempt
-        preempted = self._preempt_for_extra_pods(evaluated)
-        root_status = evaluated.result.status  # read only now, because the line above may change it
+        evaluated, preempted = self._preempt_for_extra_pods(evaluated)
+        root_status = evaluated.result.status
         if not root_status.ok:
             attempt.transaction.revert(START)
         results = evaluated.result.by_key()
@@ -305,31 +306,30 @@ class GroupCycle:
         assignments = tuple(Assignment(each.info.pod, each.node) for each in found)
         return RootAttempt(result.status, assignments, tuple(each.state for each in found))
 
-    def _preempt_for_extra_pods(self, evaluated: Evaluated) -> _PostFiltered | None:
+    def _preempt_for_extra_pods(self, evaluated: Evaluated) -> tuple[Evaluated, _PostFiltered | None]:
         """Preempt for the pods beyond a running gang's minimum that found no node (``extraPodPreemption``).
 
-        v1.37.2 has no such step. A cycle that preempts binds nothing. So if victims are found, this reverts the placed
-        pods and sets ``evaluated.result.status`` to Unschedulable, which ``_complete`` reads afterwards.
+        v1.37.2 has no such step. Returns the evaluation to go on with, and the preemption if victims are found.
 
-        Returns None, with the placed pods assumed as before, if preemption does not apply or does not help.
+        A cycle that preempts binds nothing, so its root is then Unschedulable and its placed pods are reverted.
+        If preemption does not apply or does not help, the placed pods are assumed as before.
         """
         context = self.context
         attempt = evaluated.attempt
         result = evaluated.result
         if context.groups.extra_pod_preemption == "nonePlaced":
-            return None
+            return evaluated, None
         if not want_room(result, attempt.leaves, context.world.forest):
-            return None
+            return evaluated, None
         steps = context.snapshot.steps_since(START)
-        placed = len(result.placed())
-        success = result.status
         attempt.transaction.revert(START)
-        result.status = unschedulable(GROUP_UNSCHEDULABLE)
-        groups, preemption = self._post_filter(evaluated, complete_groups(attempt.tree, result.by_key()), placed)
+        rejected = evaluated.with_status(unschedulable(GROUP_UNSCHEDULABLE))
+        statuses = complete_groups(attempt.tree, rejected.result.by_key())
+        groups, preemption = self._post_filter(rejected, statuses, more_than=len(result.placed()))
         if groups.nominations is not None:
-            return groups, preemption
-        result.status = attempt.transaction.reapply(Simulation(result, steps)) or success
-        return None
+            return rejected, (groups, preemption)
+        reserve_failure = attempt.transaction.reapply(Simulation(result, steps))
+        return evaluated.with_status(reserve_failure or result.status), None
 
     # --- reports ------------------------------------------------------------------------------------------------------
 
