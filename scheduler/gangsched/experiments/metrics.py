@@ -10,7 +10,7 @@ from typing import Any, Literal, NamedTuple
 from gangsched.documents.columns import duration
 from gangsched.replay.results.causes.result import DEFINITION
 from gangsched.replay.results.queue_summary import jain
-from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread
+from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, bounded_slowdown
 from gangsched.replay.results.tables import Row
 from gangsched.replay.results.time_in_line import queued_column_in
 from gangsched.replay.results.trees import whole_job_rows
@@ -157,12 +157,14 @@ def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float 
     for job in jobs:
         if job["wait"] is not None:
             waits.setdefault(job["queue"], []).append(job["wait"])
+    finished = (job for job in jobs if job["completion"] is not None)
+    slowdowns = [bounded_slowdown(job["completion"], job["wait"] or 0, job["duration"]) for job in finished]
     values = {
         **summary,
         "jobs": len(jobs),
         "never_placed": sum(job["placed"] is None for job in jobs),
         "unfinished": sum(job["placed"] is not None and job["finished"] is None for job in jobs),
-        "slowdown_mean": _mean([_slowdown(job) for job in jobs if job["completion"] is not None]),
+        "slowdown_mean": _mean(slowdowns),
         "cpu_utilisation": summary["utilisation"].get("cpu"),
         "jain_waiting": jain([fmean(each) for each in waits.values()]),
         "evictions": summary.get("preemption", {}).get("victims", 0),
@@ -228,11 +230,6 @@ def late_start_warnings(arrivals: Sequence[float]) -> list[str]:
         f"the first job arrives after {shown(first, 'seconds')}, and utilisation counts that idle time; "
         "shift the submit times to start at 0"
     ]
-
-
-def _slowdown(job: Row) -> float:
-    ran = job["completion"] - (job["wait"] or 0) if job["duration"] is None else job["duration"]
-    return float(max(1, job["completion"] / max(ran, SLOWDOWN_BOUND)))
 
 
 def _mean(values: Sequence[float]) -> float | None:

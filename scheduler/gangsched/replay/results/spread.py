@@ -41,6 +41,12 @@ class Spread:
         return {"count": self.count, **{name: (value // _MILLISECOND) / 1000 for name, value in values.items()}}
 
 
+def bounded_slowdown(completion: float, wait: float, duration: float | None, second: int = 1) -> float:
+    """Of a finished job. One without a ``duration`` counts the time since it was placed. ``second`` gives the unit."""
+    ran = completion - wait if duration is None else duration
+    return max(1.0, completion / max(ran, SLOWDOWN_BOUND * second))
+
+
 def spread_of_ratios(ratios: Iterable[float]) -> dict[str, float]:
     """The keys of ``Spread.document``, for values that are not durations."""
     values = sorted(ratios)

@@ -21,7 +21,7 @@ from gangsched.replay.results.engine_records import records_of
 from gangsched.replay.results.match import match_sentence
 from gangsched.replay.results.queue_summary import QueuesSummary
 from gangsched.replay.results.records import JobRecord, NeverPlaced, Records
-from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, spread_of_ratios
+from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, bounded_slowdown, spread_of_ratios
 from gangsched.replay.results.time_in_line import InLine
 from gangsched.replay.results.trees import whole_jobs
 from gangsched.traces.times import SECOND, seconds
@@ -274,11 +274,9 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
 
 
 def _slowdowns(jobs: Sequence[JobRecord]) -> Iterator[float]:
-    bound = SLOWDOWN_BOUND * SECOND
     for job in jobs:
         if job.finished is not None and job.placed is not None:
-            ran = job.finished - job.placed if job.duration is None else job.duration
-            yield max(1.0, (job.finished - job.created) / max(ran, bound))
+            yield bounded_slowdown(job.finished - job.created, job.placed - job.created, job.duration, SECOND)
 
 
 def _main_resource(records: Records) -> str | None:
