@@ -7,39 +7,16 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
-from gangsched.host.kueue.checks import Checks
-from gangsched.host.kueue.flavors import Assigner, Assignment
-from gangsched.host.kueue.members import Members
+from gangsched.host.kueue.flavors import Assignment
+from gangsched.host.kueue.parts import UsesParts
 from gangsched.host.kueue.pod_sets import count_with_quota, pods_per_job
-from gangsched.host.kueue.queues import Queues
-from gangsched.host.kueue.readiness import Readiness
-from gangsched.host.kueue.topology.controller import TopologyController
 from gangsched.host.kueue.workload import Workload
-from gangsched.host.requests import Requests
-from gangsched.manifests.context import Context
 from gangsched_framework.objects import EntityKey, Pod
 
 GATE, _TOPOLOGY_GATE = "kueue.x-k8s.io/admission", "kueue.x-k8s.io/topology"
 
 
-class Admitted:
-    """It keeps no state, and is built anew with ``queues``."""
-
-    def __init__(
-        self,
-        api: Requests,
-        context: Context,
-        members: Members,
-        queues: Queues,
-        assigner: Assigner,
-        topology: TopologyController,
-        readiness: Readiness,
-        checks: Checks,
-    ) -> None:
-        self._api, self._admission, self._kinds = api, api.admission, context.kinds
-        self._members, self._queues, self._assigner = members, queues, assigner
-        self._topology, self._readiness, self._checks = topology, readiness, checks
-
+class Admitted(UsesParts):
     def admit(self, entry: Assignment, number: int) -> None:
         """``number`` orders the admissions."""
         workload = entry.workload
@@ -48,12 +25,12 @@ class Admitted:
         workload.usage, workload.size, workload.is_dumped = entry.usage, workload.count, False
         for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
             pod_set.admitted, pod_set.flavors = count, flavors
-            pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._members.each_pod(pod_set.pods))
+            pod_set.pods_per_job = pods_per_job(self._context.kinds, workload, self._members.each_pod(pod_set.pods))
         if self._queues.placing:
             self._topology.assign(workload, entry.placements)
         self._queues.charge(workload)
         self._let_pods_in(workload)
-        self._admission.retry_refused()  # also retry pods that the dump showed as suspended
+        self._api.admission.retry_refused()  # also retry pods that the dump showed as suspended
 
     def update(self, workload: Workload) -> None:
         """Follow a change of the Workload's pods, queue or nodes."""
@@ -82,7 +59,7 @@ class Admitted:
     def _return_quota(self, workload: Workload) -> None:
         queue = self._queues.all.get(workload.admitted_by)
         counts = [
-            count_with_quota(self._kinds, workload, each, self._members.each_pod(each.pods))
+            count_with_quota(self._context.kinds, workload, each, self._members.each_pod(each.pods))
             for each in workload.pod_sets
         ]
         if queue is not None and counts != [pod_set.admitted for pod_set in workload.pod_sets]:
@@ -106,10 +83,10 @@ class Admitted:
                 pod_set.pods[pod.key] = True
                 if not pod.node_name or pod.deleting:
                     workload.unready[pod.key] = None
-                if GATE in pod.scheduling_gates and pod.key not in self._admission.held:
+                if GATE in pod.scheduling_gates and pod.key not in self._api.admission.held:
                     gates = tuple(gate for gate in pod.scheduling_gates if gate not in (GATE, _TOPOLOGY_GATE))
                     self._api.put(evolve(self._members.as_admitted(pod), scheduling_gates=gates))
-        self._admission.wake(workload.key)
+        self._api.admission.wake(workload.key)
         self._readiness.watch(workload)
 
     def evict(self, workload: Workload, by: EntityKey, *, is_requeued: bool = True) -> None:

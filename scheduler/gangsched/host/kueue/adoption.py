@@ -6,37 +6,15 @@ import json
 
 from gangsched.host.kueue import dumps
 from gangsched.host.kueue.admitted import GATE
-from gangsched.host.kueue.flavors import Assigner
-from gangsched.host.kueue.members import Members
+from gangsched.host.kueue.parts import UsesParts
 from gangsched.host.kueue.pod_sets import pods_per_job
-from gangsched.host.kueue.queues import Queues
-from gangsched.host.kueue.readiness import Readiness
-from gangsched.host.kueue.topology.controller import TopologyController
 from gangsched.host.kueue.workload import Usage, Workload
-from gangsched.host.requests import Requests
-from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.holds import Suspension
 from gangsched.manifests.marks import KUEUE_OBJECTS
 
 
-class Adoption:
-    """It keeps no state, and is built anew with ``queues``."""
-
-    def __init__(
-        self,
-        api: Requests,
-        context: Context,
-        members: Members,
-        queues: Queues,
-        assigner: Assigner,
-        topology: TopologyController,
-        readiness: Readiness,
-    ) -> None:
-        self._core, self._context, self._kinds = api.jobs.core, context, context.kinds
-        self._members, self._queues, self._assigner = members, queues, assigner
-        self._topology, self._readiness = topology, readiness
-
+class Adoption(UsesParts):
     def is_suspended_in_dump(self, workload: Workload) -> bool:
         suspended = self._context.holds.suspended
         if workload.admission or not suspended:
@@ -48,7 +26,7 @@ class Adoption:
         """Whether the job has pods, though the input has no Workload for it and the simulation has not admitted it."""
         if workload.admitted_by or workload.admission or workload.is_dumped:
             return False
-        pods = (self._core.pod(key) for key in workload.pod_keys())
+        pods = (self._api.jobs.core.pod(key) for key in workload.pod_keys())
         return any(pod is not None and GATE not in pod.scheduling_gates for pod in pods)
 
     def place_in_admission(self, workload: Workload) -> None:
@@ -69,7 +47,7 @@ class Adoption:
             self._topology.take_over(workload, pod_set)
             pod_set.admitted = max(pod_set.admitted, sum(pod_set.pods.values()) or pod_set.declared)
             if outside or not pod_set.pods_per_job:
-                pod_set.pods_per_job = pods_per_job(self._kinds, workload, self._members.each_pod(pod_set.pods))
+                pod_set.pods_per_job = pods_per_job(self._context.kinds, workload, self._members.each_pod(pod_set.pods))
         workload.size = max(workload.size, placed)
 
     def adopt(self, workload: Workload) -> None:

@@ -150,7 +150,7 @@ class Kueue(Gate):
         self._topology = TopologyController(self._api, self.members, self.queues, self._context.tell)
         parts = self._api, self._context, self.members, self.queues, self.assigner, self._topology, self._readiness
         self._checks = Checks(self._api, self.catalog, self.members)
-        self._admitted, self._adoption = Admitted(*parts, self._checks), Adoption(*parts)
+        self._admitted, self._adoption = Admitted(*parts, self._checks), Adoption(*parts, self._checks)
         if all(map(self._checks.are_modelled, self.catalog.cluster_queues.values())):
             self._context.withdraw(CHECKS)
 
