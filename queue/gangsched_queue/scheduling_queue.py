@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from typing import Protocol
 
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.errors import InvariantError
@@ -16,7 +17,6 @@ from gangsched_framework.status import Code, Status
 from gangsched_queue import views
 from gangsched_queue.accel.suspending import SuspendingEntities
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
-from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
@@ -30,6 +30,14 @@ from gangsched_queue.wakeup.requeue import (
     strategy_of_missed,
 )
 from gangsched_queue.wakeup.wake import Waker
+
+
+class PodNominator(Protocol):
+    """Tracks ``status.nominatedNodeName`` as pods enter the queue, change and leave it. The engine owns it."""
+
+    def add(self, pod: Pod) -> None: ...
+    def update(self, old: Pod, new: Pod) -> None: ...
+    def delete(self, pod: Pod) -> None: ...
 
 
 class SchedulingQueue:

@@ -12,14 +12,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Protocol, Self
 
 from attrs import evolve
 
 from gangsched.engine.failed_core import give_up
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import Evaluation, evaluate
-from gangsched.engine.model.configuration import Configuration
 from gangsched.engine.model.decisions import Decision, RecordEvent
 from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
@@ -40,6 +39,19 @@ if TYPE_CHECKING:
     from gangsched.engine.volcano.scheduler import VolcanoScheduler
 
 LEFTOVER_PERIOD = 30 * SECOND
+
+
+class Configuration(Protocol):
+    """What the core reads of a ``SchedulerConfig``. The core imports neither the configuration nor the plugins."""
+
+    @property
+    def profiles(self) -> Sequence[Profile]: ...
+    @property
+    def gates(self) -> Mapping[str, bool]: ...
+    @property
+    def volcano(self) -> VolcanoConfig | None: ...
+    def settings(self) -> Settings: ...
+    def installed_plugins(self) -> Registry: ...
 
 
 class Scheduler:
