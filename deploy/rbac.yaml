@@ -1,5 +1,5 @@
-# What `gangsched schedule` needs. Snapshots, `record` and `schedule --dry-run` need only the role gangsched-reader.
-# `--allow-preemption` also needs rbac-preemption.yaml.
+# What `gangsched schedule` needs. Snapshots, `dump`, `record` and `schedule --dry-run` need only the role
+# gangsched-reader. `--allow-preemption` also needs rbac-preemption.yaml.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: gangsched, namespace: kube-system}

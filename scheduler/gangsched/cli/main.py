@@ -27,6 +27,7 @@ VERBS = {
     "replay": "gangsched.cli.replay:replay",
     "compare": "gangsched.cli.compare:compare",
     "sweep": "gangsched.cli.compare:sweep",
+    "dump": "gangsched.cli.dump:dump",
     "record": "gangsched.cli.live:record",
     "schedule": "gangsched.cli.live:schedule",
     "builder": "gangsched.cli.builder:builder",
@@ -51,6 +52,7 @@ SUMMARIES = {
         "sweep": "Replay every mix of policies, clusters, loads and seeds.",
     },
     "Work with a real cluster": {
+        "dump": "Print a cluster's objects, for why, whatif and run.",
         "record": "Record a cluster's workload as a trace.",
         "schedule": "Run as a second scheduler, which binds and evicts real pods.",
     },
