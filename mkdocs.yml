@@ -36,14 +36,17 @@ nav:
 - docs/tutorial.md
 - examples/README.md
 - Guides:
+  - docs/guides/dump.md
   - docs/guides/why.md
   - docs/guides/what-happened.md
+  - docs/guides/whatif.md
+  - docs/guides/json.md
   - docs/guides/replay.md
   - docs/guides/history.md
   - docs/guides/judge-a-change.md
   - docs/guides/compare.md
   - docs/guides/studies.md
-  - docs/guides/cluster.md
+  - docs/guides/schedule.md
   - docs/guides/builder.md
   - docs/guides/embedding.md
   - docs/guides/checkpoints.md
@@ -63,6 +66,12 @@ nav:
 - Reference:
   - docs/reference/inputs.md
   - docs/reference/claims.md
+  - docs/reference/connection.md
+  - docs/reference/why.md
+  - docs/reference/whatif.md
+  - docs/reference/run.md
+  - docs/reference/schedule.md
+  - docs/reference/builder.md
   - docs/reference/traces.md
   - docs/reference/pools.md
   - docs/reference/autoscalers.md

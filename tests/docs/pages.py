@@ -24,6 +24,12 @@ def follow(page):
             yield command, shown, gangsched(*shlex.split(command.removeprefix("$ gangsched ")))
 
 
+def blocks(page, language):
+    """The text of each of the page's code blocks in that language."""
+    text = (ROOT / page).read_text(encoding="utf-8")
+    return re.findall(rf"^```{language}\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+
+
 def assert_shown(command, shown, result):
     """The output is as the page shows it. "…" stands for the rest of a line or, alone, for any lines."""
     lines = ("(?:.*\n)*" if line == "…" else re.escape(line + "\n").replace("…", ".*") for line in shown.splitlines())

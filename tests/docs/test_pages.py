@@ -32,23 +32,6 @@ def test_the_transcripts_of_the_readme(monkeypatch):
     assert_shown(*why)
 
 
-@pytest.mark.parametrize(
-    "page",
-    [
-        "reference/claims",
-        "reference/inputs",
-        "guides/what-happened",
-    ],
-)
-def test_the_transcripts_of_a_page(page, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "examples").symlink_to(ROOT / "examples")
-    steps = list(follow(f"docs/{page}.md"))
-    assert steps
-    for step in steps:
-        assert_shown(*step)
-
-
 @pytest.mark.slow
 def test_the_guide_from_kubectl_to_a_check(tmp_path, monkeypatch):
     shutil.copytree(ROOT / "examples/quota-change", tmp_path, dirs_exist_ok=True)

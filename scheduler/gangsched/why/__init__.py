@@ -1,4 +1,4 @@
-"""Answers why a job waits, and what would start it (docs/guides/why.md). Start reading at ``ask``.
+"""Answers why a job waits, and what would start it (docs/reference/why.md). Start reading at ``ask``.
 
 ``state`` reads the engine, and ``evidence`` reads what a real cluster has written. The table in ``ask`` leads from both
 to one of the ``answers``. If the model can judge the job, ``diagnosis`` finds its cause with the functions in

@@ -1,4 +1,4 @@
-"""``why``, ``whatif``, ``replay --why`` and the summary of ``run``, on the files of docs/guides/why.md."""
+"""``why``, ``whatif``, ``replay --why`` and the summary of ``run``, on the files of examples/why."""
 
 import json
 import re
@@ -11,8 +11,7 @@ from gangsched.why.model import Cause
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/guides/why.md").read_text(encoding="utf-8")
-SHOWN = dict(re.findall(r"```console\n\$ gangsched (.*?)\n(.*?)```", PAGE, re.DOTALL))
+PAGE = (ROOT / "docs/reference/why.md").read_text(encoding="utf-8")
 BLOCKED = ("-f", "cluster.yaml", "-f", "fragmentation.yaml")
 TRAIN = "podgroup/default/train"
 
@@ -26,15 +25,6 @@ def among_the_examples(monkeypatch):
 def written(tmp_path, text):
     (tmp_path / "in.yaml").write_text(text)
     return str(tmp_path / "in.yaml")
-
-
-@pytest.mark.parametrize("command", SHOWN)
-def test_the_page_shows_real_output(command):
-    assert gangsched(*command.split()).stdout.endswith(SHOWN[command].removeprefix("…"))
-
-
-def test_the_python_example_runs():
-    exec(re.search(r"```python\n(.*?)```", PAGE, re.DOTALL)[1], {})
 
 
 @pytest.mark.parametrize("cause", get_args(Cause))

@@ -1,4 +1,4 @@
-"""``Engine.why`` where causes are easily confused. docs/guides/why.md has the plain case of each."""
+"""``Engine.why`` where causes are easily confused. examples/why has the plain case of each."""
 
 from pathlib import Path
 

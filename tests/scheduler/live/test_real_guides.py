@@ -1,0 +1,75 @@
+"""docs/guides/dump.md and docs/guides/schedule.md, typed into a shell beside a real API server and Job controller."""
+
+import json
+import os
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from tests.claim_manifests import manifest
+from tests.docs.pages import assert_shown, blocks
+from tests.scheduler.cli.command import gangsched_json
+from tests.scheduler.live.control_plane import ABSENT, GROUPS, INSTALLED, PODS, PROGRAMS, ControlPlane, eventually
+from tests.scheduler.live.objects import COSCHEDULING, crd, nodes
+
+DUMP, SCHEDULE = "docs/guides/dump.md", "docs/guides/schedule.md"
+
+
+def shell(plane, script, user="admin"):
+    """Start the script with a kubeconfig whose only context is ``prod``."""
+    config = json.loads(Path(plane.kubeconfig(user)).read_text())
+    config["current-context"] = config["contexts"][0]["name"] = "prod"
+    Path(prod := plane.kubeconfig(f"{user}-prod")).write_text(json.dumps(config))
+    path = os.pathsep.join((str(PROGRAMS), str(Path(sys.executable).parent), os.environ["PATH"]))
+    return plane.spawn(["sh", "-ec", script], KUBECONFIG=prod, PATH=path)
+
+
+def finish(process):
+    assert process.wait(120) == 0, process.log.read_text()
+    return process.log.read_text()
+
+
+@pytest.fixture(scope="module")
+def submitted(tmp_path_factory):
+    """The cluster after the first two steps of scheduling. Of the custom resources, it has only one PodGroup."""
+    if not INSTALLED:
+        pytest.skip(ABSENT)
+    plane = ControlPlane(tmp_path_factory.mktemp("guides"))
+    try:
+        plane.start()
+        plane.component("kube-controller-manager --controllers job --flex-volume-plugin-dir flex")
+        plane.create(crd(COSCHEDULING, "PodGroup"), *nodes(2))
+        plane.wait_for(GROUPS[0])
+        (plane.folder / "train.yaml").write_text(blocks(SCHEDULE, "yaml")[0])
+        finish(shell(plane, "".join(blocks(SCHEDULE, "sh")[:2])))
+        eventually(lambda: len(plane.items(PODS)) == 2)
+        yield plane
+    finally:
+        plane.close()
+
+
+def test_both_ways_to_a_dump_give_the_same_answer(submitted):
+    status = {"status": "autoscalerStatus: Running"}
+    submitted.create(
+        manifest("v1", "ConfigMap", "cluster-autoscaler-status", {"namespace": "kube-system"}, data=status)
+    )
+    dump, answers = submitted.folder / "dump.json", []
+    for script in (blocks(DUMP, "console")[0].removeprefix("$ "), blocks(DUMP, "sh")[-1]):
+        assert finish(shell(submitted, script, user="gangsched")) == ""  # the shipped role is enough
+        assert "autoscalerStatus" in dump.read_text()
+        answers.append(gangsched_json("why", "job/train", "-f", str(dump)))
+    assert answers[0] == answers[1]
+    assert (answers[0]["observed"], answers[0]["pods"]) == (True, 2)
+
+
+def test_the_first_gang_is_bound(submitted):
+    command, _, shown = blocks(SCHEDULE, "console")[0].removeprefix("$ ").partition("\n")
+    scheduler = shell(submitted, f"exec {command} > events").says("scheduling pods with")
+    events = submitted.folder / "events"
+    eventually(lambda: events.read_text().count("\n") == 2)
+    assert_shown(command, shown, SimpleNamespace(stdout=events.read_text(), output=events.read_text()))
+    eventually(lambda: sorted(submitted.bindings().values()) == ["n1", "n2"])
+    assert scheduler.stop() == 0
+    assert "warning" not in scheduler.log.read_text()
