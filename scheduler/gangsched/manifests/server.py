@@ -99,11 +99,11 @@ def trimmed_pod(manifest: Raw) -> Raw:
             spec["volumes"] = [volume for volume in spec["volumes"] if _UNREAD_VOLUMES.isdisjoint(volume)]
         is_pending = status.get("phase") == "Pending"  # then its status says why it has not started
         kept = (*_CONTAINER_STATUS, "state") if is_pending else _CONTAINER_STATUS
-        has_failed = status.get("phase") == "Failed"
+        has_ended = status.get("phase") in ("Succeeded", "Failed")  # a replay of a dump reads when it ended
         for name in ("containerStatuses", "initContainerStatuses"):
             if status.get(name):
                 status[name] = [
-                    (ending_of_container(each) if has_failed or each.get("restartCount") else {})
+                    (ending_of_container(each) if has_ended or each.get("restartCount") else {})
                     | {key: each.get(key) for key in kept}
                     for each in status[name]
                 ]

@@ -1,11 +1,13 @@
 """A list of Jobs and pods from kubectl as a trace, and the sentence that compares real and replayed waits."""
 
 import json
+from copy import deepcopy
 
 import pytest
 import yaml
 
 from gangsched import GangschedError, replay_trace
+from gangsched.live.client.redact import redacted
 from tests import claim_manifests
 
 
@@ -71,6 +73,11 @@ def test_finished_jobs_arrive_when_they_were_created_and_run_as_long_as_they_did
     assert "deleted are missing" in cannot_show
     assert without_pods.startswith("finished Jobs whose pods are gone")
     assert services.startswith("pods of services and DaemonSets are left out")
+
+
+def test_a_dump_keeps_the_end_of_a_pod_that_succeeded(tmp_path):
+    dumped = [redacted(each) for each in deepcopy(ITEMS)]
+    assert [job["finished"] for job in replayed(tmp_path, dumped).jobs] == [60, 30, 35]
 
 
 def test_the_keys_may_come_in_another_order(tmp_path):
