@@ -72,10 +72,14 @@ nav:
   - docs/reference/run.md
   - docs/reference/schedule.md
   - docs/reference/builder.md
+  - docs/reference/replay.md
+  - docs/reference/outputs.md
   - docs/reference/traces.md
+  - docs/reference/histories.md
   - docs/reference/pools.md
   - docs/reference/autoscalers.md
   - docs/reference/comparisons.md
+  - docs/reference/sweeps.md
   - docs/reference/losses.md
   - docs/reference/causes.md
   - docs/reference/jobs.md

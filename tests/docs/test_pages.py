@@ -1,9 +1,5 @@
 """The tutorial, the README and the first example of each page print what they show."""
 
-import shutil
-import subprocess
-import sys
-
 import pytest
 
 from tests.docs.pages import ROOT, assert_shown, follow
@@ -30,17 +26,6 @@ def test_the_transcripts_of_the_readme(monkeypatch):
     replay, why = follow("README.md")
     assert_shown(*replay)
     assert_shown(*why)
-
-
-@pytest.mark.slow
-def test_the_guide_from_kubectl_to_a_check(tmp_path, monkeypatch):
-    shutil.copytree(ROOT / "examples/quota-change", tmp_path, dirs_exist_ok=True)
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "week.json").write_bytes(subprocess.check_output([sys.executable, "week.py"]))
-    steps = list(follow("docs/guides/judge-a-change.md"))
-    for step in steps:
-        assert_shown(*step)
-    assert [result.exit_code for _, _, result in steps] == [0, 1, 0]
 
 
 def test_a_wrong_transcript_is_noticed():

@@ -310,7 +310,7 @@ def compare(
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
 ) -> Comparison:
-    """Replay ``trace`` under each policy, and put the results beside the finished ``runs`` (docs/guides/compare.md).
+    """Replay ``trace`` under each policy, and put the results beside finished ``runs`` (docs/reference/comparisons.md).
 
     ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
     under ``policy``. ``causes=True`` splits the time in line by cause, for ``causes`` and the report.

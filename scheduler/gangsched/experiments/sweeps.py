@@ -186,7 +186,7 @@ def sweep(
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
 ) -> Sweep:
-    """Replay every combination (docs/guides/compare.md). ``seeds=5`` means 1 to 5.
+    """Replay every combination (docs/reference/sweeps.md). ``seeds=5`` means 1 to 5.
 
     ``traces`` and ``nodes`` each take what ``replay_trace`` takes, a list of those, or a dict that names them.
     ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, every run uses

@@ -171,14 +171,6 @@ def test_bad_arguments(line, message):
     assert message in error
 
 
-@pytest.mark.slow
-def test_the_python_example_of_the_manual():
-    page, names = (Path(__file__).parents[3] / "docs/guides/compare.md").read_text(encoding="utf-8"), {}
-    exec(page.split("```python")[1].split("```")[0], names)
-    assert "No job waited" in Path("report.html").read_text(encoding="utf-8")
-    assert (len(names["swept"].runs), names["swept"].failures) == (12, [])
-
-
 def test_the_series_of_the_report():
     from gangsched.experiments import charts
 

@@ -15,7 +15,6 @@ from gangsched.experiments.finding import finding
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.progress import Heartbeat
 from tests import kueue_manifests as kueue
-from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 DAY = 86_400
@@ -306,11 +305,3 @@ def test_a_long_replay_says_how_far_it_has_come(monkeypatch, capsys):
     for minutes in (1, 2, 3):
         heartbeat(minutes * 60 * 10**9, 0, 0)
     assert capsys.readouterr().err == "  kube: at 2m of the trace\n"
-
-
-@pytest.mark.slow
-def test_the_transcript_of_the_guide(monkeypatch):
-    monkeypatch.setenv("COLUMNS", "120")
-    Path("examples").symlink_to(ROOT / "examples")
-    (step,) = follow("docs/guides/compare.md")
-    assert_shown(*step)

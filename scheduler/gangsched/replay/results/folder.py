@@ -1,4 +1,4 @@
-"""Writes the folder of a run (docs/guides/replay.md). It is published whole or not at all.
+"""Writes the folder of a run (docs/reference/outputs.md). It is published whole or not at all.
 
 Nothing in it depends on the machine or the wall clock, so equal runs write equal folders.
 """

@@ -1,0 +1,141 @@
+"""The pages about replays, histories and comparisons print what they show."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from gangsched import compare
+from gangsched.live.client.redact import redacted
+from gangsched.traces.nodes import nodes_of
+from tests.docs.pages import ROOT, assert_shown, blocks, follow
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.replay.play import moments, play
+
+
+@pytest.fixture(autouse=True)
+def in_a_checkout(tmp_path, monkeypatch):
+    """An otherwise empty folder with the examples, and the width at which the pages show tables."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "120")
+    Path("examples").symlink_to(ROOT / "examples")
+
+
+@pytest.fixture
+def jobs_of_the_guide():
+    (table,) = blocks("docs/guides/replay.md", "csv")
+    Path("jobs.csv").write_text(table, encoding="utf-8")
+
+
+@pytest.fixture
+def week():
+    """The made-up list of Workloads. Its queues are copied to the current folder."""
+    shutil.copytree(ROOT / "examples/quota-change", ".", dirs_exist_ok=True)
+    return json.loads(subprocess.check_output([sys.executable, "week.py"]))
+
+
+def text_of(page):
+    return (ROOT / page).read_text(encoding="utf-8")
+
+
+def exit_codes(page):
+    """Check each transcript of the page, and return the exit codes of its commands."""
+    steps = list(follow(page))
+    for step in steps:
+        assert_shown(*step)
+    return [result.exit_code for _, _, result in steps]
+
+
+def run_python(page):
+    names = {"__name__": "__main__"}
+    exec(blocks(page, "python")[0], names)
+    return names
+
+
+def test_the_guide_to_a_replay_needs_no_other_file():
+    Path("examples").unlink()
+    assert exit_codes("docs/guides/replay.md") == [0, 0]
+    assert len(run_python("docs/guides/replay.md")["waits"]) == 5
+
+
+@pytest.mark.slow
+def test_the_guide_to_a_history(week):
+    Path("week.json").write_text(json.dumps(week), encoding="utf-8")
+    assert exit_codes("docs/guides/history.md") == [0, 0]
+
+
+@pytest.mark.slow
+def test_the_guide_from_a_dump_to_a_check(week):
+    page = "docs/guides/judge-a-change.md"
+    dump = {**week, "items": [redacted(each) for each in week["items"]]}
+    Path("dump.json").write_text(json.dumps(dump), encoding="utf-8")
+    assert exit_codes(page) == [0, 1, 0]
+
+
+def test_the_script_for_ci_has_the_commands_of_the_steps():
+    page = "docs/guides/judge-a-change.md"
+    dump, script = blocks(page, "sh")
+    _, comparison, check = (each.splitlines()[0].removeprefix("$ ") for each in blocks(page, "console"))
+    lines = script.replace("\\\n", "").replace("queues.yaml", "pr.yaml").splitlines()
+    assert list(map(shlex.split, lines[2:])) == list(map(shlex.split, (dump, check, comparison)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("page", "codes"), [("guides/compare", [1, 0]), ("reference/causes", [0])])
+def test_the_transcripts_on_the_philly_trace(page, codes):
+    assert exit_codes(f"docs/{page}.md") == codes
+
+
+def test_the_tables_of_a_result_have_the_listed_columns(jobs_of_the_guide):
+    page = "docs/reference/outputs.md"
+    run = run_python(page)["run"]
+    for rows in (run.jobs, run.pods, run.queues):
+        assert f"| {', '.join(f'`{column}`' for column in rows[0])} |" in text_of(page)
+
+
+@pytest.mark.slow
+def test_a_comparison_and_a_sweep_from_python(jobs_of_the_guide):
+    assert run_python("docs/reference/comparisons.md")["result"].goals_met
+    assert "No job waited" in Path("report.html").read_text(encoding="utf-8")
+    swept = run_python("docs/reference/sweeps.md")["swept"]
+    assert (len(swept.runs), swept.failures) == (12, [])
+
+
+def test_the_native_trace_plays():
+    (trace,) = blocks("docs/reference/traces.md", "json")
+    Path("t.jsonl").write_text(trace, encoding="utf-8")
+    assert moments(play("t.jsonl")) == {"a": (1.5, None)}  # deleted at 9 s, long before its end
+
+
+def test_the_job_table_runs_on_the_node_table():
+    for name, table in zip(("jobs.csv", "nodes.csv"), blocks("docs/reference/traces.md", "csv"), strict=True):
+        Path(name).write_text(table, encoding="utf-8")
+    assert re.search(r"gangs +2 +2 +2", gangsched("replay", "jobs.csv", "--nodes", "nodes.csv").stdout)
+
+
+@pytest.mark.parametrize("page", ["replay", "traces"])
+def test_the_shapes_are_shapes(page):
+    shapes = re.findall(r"--nodes (\d+x[^`\s]+)", text_of(f"docs/reference/{page}.md"))
+    assert shapes
+    assert all(nodes_of(shape) for shape in shapes)
+
+
+@pytest.mark.slow
+def test_two_run_folders_are_compared():
+    page = "docs/reference/comparisons.md"
+    (block,) = blocks(page, "sh")
+    (said,) = re.findall(r"The first difference is the node of `(.*?)`", text_of(page))
+    command = f'gangsched() {{ {sys.executable} -m gangsched "$@"; }}\n{block}'
+    environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
+    answer = subprocess.run(["bash", "-c", command], env=environment, capture_output=True, text=True, check=True)
+    assert f"pod default/{said} " in answer.stdout.splitlines()[-3]
+    packed, spread = (run.pods for run in compare(runs=["packed", "spread"]).runs)
+    moved = [sum(a[key] != b[key] for a, b in zip(packed, spread, strict=True)) for key in ("node", "bound")]
+    assert moved == [8954, 1922]
+    assert '<             "type": "MostAllocated",' in answer.stdout
