@@ -13,7 +13,6 @@ from warnings import warn
 
 from attrs import evolve
 
-from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
 from gangsched.checkpoint.user_objects import copied_attributes, copied_plugin, picklable_attributes
 from gangsched.config import SchedulerConfig
 from gangsched.config.effective import GivenConfig, effective_config
@@ -28,7 +27,6 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
-from gangsched.host.job_shares import with_admission
 from gangsched.host.lookup import named_pod
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.playback import Playback
@@ -38,8 +36,6 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.manifests.workloads.user_kinds import full_name, require_kinds, workload_kinds
-from gangsched.why.explain import Explanation, explain
-from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, is_timedelta, one_of, whole
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import QueueState
@@ -48,8 +44,11 @@ from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.tiers import VOLCANO
 from gangsched_plugins import names
 
+# Methods import what only they need on use, to keep the start of every command short.
 if TYPE_CHECKING:
+    from gangsched.why.explain import Explanation
     from gangsched.why.model import Answer
+    from gangsched_framework.accounting.shares import SharesView
     from gangsched_plugins.fairshare.view import ShareWatch
 
 _PARTS = (
@@ -432,6 +431,8 @@ class Engine:
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write a checkpoint that every later release can load, replacing the file atomically."""
+        from gangsched.checkpoint.file import write_checkpoint
+
         write_checkpoint(path, self._export("save"))
 
     @classmethod
@@ -440,6 +441,8 @@ class Engine:
 
         Raises GangschedError for a file that is damaged, or newer than this release.
         """
+        from gangsched.checkpoint.file import read_checkpoint
+
         sources = plugin_sources(plugins)
         registry = plugin_registry(sources)
         with read_checkpoint(path) as state:
@@ -563,6 +566,8 @@ class Engine:
         ``pod`` is a ``Pod`` or ``[pod/][namespace/]name``. Raises GangschedError for an unknown pod, or in the middle
         of a cycle. This calls your plugins, so use a fork if they count calls or draw random numbers.
         """
+        from gangsched.why.explain import explain
+
         if not isinstance(pod, str | Pod):
             raise GangschedError(f"explain: found a {type(pod).__name__}, but expected a pod or its name")
         key = pod.key if isinstance(pod, Pod) else pod
@@ -596,7 +601,7 @@ class Engine:
 
         ``name`` is ``[KIND/][NAMESPACE/]NAME``. Without it: an answer without remedies for each waiting job.
         """
-        from gangsched.why.ask import why  # imported on use, to keep the start of other commands short
+        from gangsched.why.ask import why
 
         return why(self, name, namespace)
 
@@ -615,6 +620,8 @@ class Engine:
         Without a fair-share plugin, the deserved amounts follow the queues' weights and do not affect scheduling.
         The first call starts the accounting, which slows later cycles a little.
         """
+        from gangsched.host.job_shares import with_admission
+
         # Use Volcano's shares, unless a kube profile has a fair-share order and Volcano was not configured.
         if (volcano := self.core.volcano) is not None and (self.config.volcano is not None or not self.shares_fairly):
             self.core.require_closed("shares")

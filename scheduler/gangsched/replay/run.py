@@ -23,7 +23,6 @@ from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import studies
 from gangsched.replay.job_level.allow_list import PRESETS, why_engine
-from gangsched.replay.job_level.player import JobPlayer
 from gangsched.replay.notes import Notes
 from gangsched.replay.options import File as File
 from gangsched.replay.options import (
@@ -258,6 +257,8 @@ def _play_jobs(
     complaints: Complaints,
     log: OutcomeLog | None,
 ) -> Replay:
+    from gangsched.replay.job_level.player import JobPlayer  # a replay on the engine starts sooner without it
+
     player = JobPlayer(engine, table, present, until=_until(options), shares=_measures_shares(options, engine), log=log)
     records, shares = player.play(complaints, options.on_progress), None if player.queues is None else player.queues.log
     causes = _causes_of(player.history(records)) if options.causes else None

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
+from typing import TYPE_CHECKING
 
 from gangsched.config.user_plugins import unused_by_sessions
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
 from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.observations import OBSERVED_KINDS
-from gangsched.why.model import Simulator
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
+
+if TYPE_CHECKING:  # every command reads its input, but few need the classes of an answer
+    from gangsched.why.model import Simulator
 
 _READ_BY = {
     "capability": ("Proportion", "Capacity"),

@@ -88,11 +88,12 @@ class Assigner:
 
         ``only`` has the flavors of an earlier assignment, and rules out all others.
         """
-        full = self._at_size(workload, queue, [pod_set.count for pod_set in workload.pod_sets], progress, only)
+        counts = [pod_set.count for pod_set in workload.pod_sets]
+        full = self._at_size(workload, queue, counts, progress, only)
         if full.succeeds:
             return full
         for index, pod_set in enumerate(workload.pod_sets):
-            if workload.smallest_size(pod_set) < pod_set.count:
+            if workload.smallest_size(pod_set) < counts[index]:
                 return self._shrunk(full, index, progress, only)
         return full
 

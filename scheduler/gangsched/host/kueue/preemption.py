@@ -146,17 +146,18 @@ def _in_other_queues(preemptor: Preemptor, *, has_own: bool) -> Iterator[_Candid
         return
     request = preemptor.usage
     is_outside = False
-    for node in preemptor.queue.path():
-        if node.parent is None:
-            return
+    node: QuotaNode = preemptor.queue
+    while (cohort := node.parent) is not None:
         is_outside = is_outside or node.holds(request)
-        request = {key: max(0, amount - node.unused_kept(key)) for key, amount in request.items()}
-        if not (is_outside or has_own or spec.preempts_while_borrowing):
-            continue  # the preemptor would still borrow, so it may not evict at this level
-        for queue in _borrowing_below(node.parent, preemptor.short, but=node):
-            for victim in preemptor.candidates_in(queue):
-                yields = is_outside or _yields_to_borrower(preemptor, victim.workload)
-                yield _Candidate(victim, node.parent, is_outside, yields)
+        # If the preemptor would still borrow, it may not evict at this level.
+        if is_outside or has_own or spec.preempts_while_borrowing:
+            for queue in _borrowing_below(cohort, preemptor.short, but=node):
+                for victim in preemptor.candidates_in(queue):
+                    yields = is_outside or _yields_to_borrower(preemptor, victim.workload)
+                    yield _Candidate(victim, cohort, is_outside, yields)
+        if cohort.parent is not None:
+            request = {key: max(0, amount - node.unused_kept(key)) for key, amount in request.items()}
+        node = cohort
 
 
 def _borrowing_below(cohort: QuotaNode, short: Collection[FlavorResource], but: QuotaNode) -> Iterator[Queue]:

@@ -144,7 +144,7 @@ class Workload:
     def smallest_size(self, pod_set: PodSet) -> int:
         """The fewest pods of the pod set with which the Workload may be admitted."""
         minimum = pod_set.minimum or (self.min_count if len(self.pod_sets) == 1 else 0)
-        return min(pod_set.count, minimum or pod_set.count)
+        return min(pod_set.count, minimum) if minimum else pod_set.count
 
     def groups(self) -> list[Together]:
         """The pod sets in order, each leader with its workers."""
