@@ -23,6 +23,8 @@ plugins:
           inherited_members: true
           members_order: source
           merge_init_into_class: true
+          separate_signature: true
+          line_length: 96
           show_bases: false
           show_if_no_docstring: true
           show_labels: false
@@ -64,6 +66,7 @@ nav:
   - docs/concepts/fairshare.md
   - docs/concepts/gpu-sharing.md
 - Reference:
+  - docs/reference/commands.md
   - docs/reference/inputs.md
   - docs/reference/claims.md
   - docs/reference/connection.md
