@@ -21,7 +21,10 @@ MODULES = (
     "gangsched_framework.volcano",
 )
 NAMES = {
-    "gangsched.why.model": ["Answer", "Remedy", "Forecast", "Happened", "Loss", "Change", "WorkloadEdit", "ConfigEdit"]
+    "gangsched.why.model": [
+        *("Answer", "Remedy", "Forecast", "Happened", "Loss", "Autoscaling"),
+        *("Change", "WorkloadEdit", "ConfigEdit"),
+    ]
 }
 """A module's page shows the names in its ``__all__``, or else these, or else every class that it defines."""
 
@@ -33,6 +36,8 @@ MEMBERS = {
     "Workload": "manifest spec name role wrapped count unmodelled",
     "Gang": "name minimum scheduler queue priority_class",
     "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback",
+    "Forest": "group groups root children pods scheduled_pods",
+    "NodeClasses": "by_labels",
 }
 """What to show of the classes whose other methods only the engine calls."""
 
@@ -45,6 +50,11 @@ RESULTS = (
     *(f"gangsched_framework.queue_state.{name}" for name in ("QueueState", "EntityState")),
     *(f"gangsched_framework.accounting.shares.{name}" for name in ("SharesView", "QueueShare", "JobShare")),
     "gangsched.engine.kube.cycle.Cycle",
+    *(f"gangsched_framework.handle.{name}" for name in ("Clock", "PluginRunner")),
+    "gangsched_framework.state.hierarchy.Forest",
+    "gangsched_framework.state.node_classes.NodeClasses",
+    "gangsched_framework.infos.PoppedPodGroupInfo",
+    "gangsched_framework.objects.PodStatus",
 )
 """What public methods return. Users read these and never import them."""
 
@@ -71,7 +81,7 @@ def on_files(files, config):
         File(path.relative_to(ROOT).as_posix(), str(ROOT), config.site_dir, config.use_directory_urls)
         for path in linked_from([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / "docs/site.css"])
     ]
-    results = ["# Results", "What `Engine.explain`, `queue_state`, `shares` and `Scheduler.pop` return."]
+    results = ["# Results", "What the methods of `Engine` and `Scheduler` return, and what a plugin is handed."]
     texts = {name: reference_page(name) for name in MODULES}
     texts["results"] = "\n\n".join([*results, *map(section, RESULTS)])
     reference = [File.generated(config, f"reference/{name}.md", content=text) for name, text in texts.items()]

@@ -2,9 +2,12 @@
 
 import re
 
+import click
 import pytest
+from docs.commands_page import PAGE, commands
 
 from gangsched.cli.main import VERBS
+from tests.docs.pages import ROOT
 from tests.scheduler.cli.command import gangsched
 
 
@@ -28,6 +31,32 @@ def test_the_questions_about_a_cluster_share_their_options(verb):
 def test_long_lists_of_options_are_grouped(verb):
     text = gangsched(verb, "--help").stdout
     assert re.findall(r"--[\w-]+", text.partition("Other options:")[2]) == ["--help"]
+
+
+def flags_of(context):
+    options = (each for each in context.command.get_params(context) if isinstance(each, click.Option))
+    return {flag for option in options for flag in (*option.opts, *option.secondary_opts)}
+
+
+def test_the_reference_of_commands_is_current():
+    """Another release of click may wrap lines and show defaults in another way, so this compares only our words."""
+    sections = dict(re.findall(r"^## (.*?)\n(.*?)```\n", PAGE.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE))
+    assert list(sections) == [context.command_path for context in commands()]
+    for context in commands():
+        section, options = sections[context.command_path], context.command.params
+        shown = [each for each in options if isinstance(each, click.Option) and not each.hidden]
+        texts = [context.command.help.replace("\b", ""), *(each.help or "" for each in shown)]
+        stale = [text for text in texts if "".join(text.split()) not in "".join(section.split())]
+        listed = set(re.findall(r"^  (?:-\w, )?(--[\w-]+)", section, re.MULTILINE))
+        stale += listed ^ {"--help", *(flag for each in shown for flag in each.opts if flag.startswith("--"))}
+        assert not stale, "run: python -m docs.commands_page"
+
+
+def test_every_released_flag_is_still_there():
+    flags = {context.command_path.replace(" ", "/"): flags_of(context) for context in commands()}
+    lines = (ROOT / "tests/public_flags.txt").read_text(encoding="utf-8").splitlines()
+    for command, *released in (line.split() for line in lines if not line.startswith("#")):
+        assert flags[command] >= set(released), command
 
 
 def test_a_misspelt_command_gets_the_nearest_one():

@@ -267,7 +267,7 @@ def test_the_run_folder_holds_everything(tmp_path: Path) -> None:
     assert sorted(file.name for file in out.iterdir()) == names
     run = json.loads((out / "run.json").read_text(encoding="utf-8"))
     assert run["inputs"] == [{"path": path, "sha256": hashlib.sha256(Path(path).read_bytes()).hexdigest()}]
-    assert (run["seed"], run["gangsched"]) == (None, "0.3.0")
+    assert (run["seed"], run["gangsched"]) == (None, "0.4.0")
     assert json.loads((out / "config.json").read_text(encoding="utf-8"))["podMaxBackoffSeconds"] == 10
     del document["bindings"]
     assert json.loads((out / "summary.json").read_text(encoding="utf-8")) == document
