@@ -66,49 +66,56 @@ nav:
   - docs/concepts/fairshare.md
   - docs/concepts/gpu-sharing.md
 - Reference:
+  - Overview: docs/reference/README.md
   - docs/reference/commands.md
-  - docs/reference/inputs.md
-  - docs/reference/claims.md
-  - docs/reference/connection.md
-  - docs/reference/why.md
-  - docs/reference/whatif.md
-  - docs/reference/run.md
+  - Inputs:
+    - docs/reference/inputs.md
+    - docs/reference/claims.md
+    - docs/reference/traces.md
+    - docs/reference/histories.md
+    - docs/reference/connection.md
+  - Answers about a cluster:
+    - docs/reference/why.md
+    - docs/reference/losses.md
+    - docs/reference/autoscalers.md
+    - docs/reference/whatif.md
+    - docs/reference/run.md
+    - docs/reference/builder.md
+  - Replays:
+    - docs/reference/replay.md
+    - docs/reference/outputs.md
+    - docs/reference/causes.md
+    - docs/reference/comparisons.md
+    - docs/reference/sweeps.md
+  - The model:
+    - docs/reference/jobs.md
+    - docs/reference/policies.md
+    - docs/reference/choices.md
+    - docs/reference/volcano.md
+    - docs/reference/kueue.md
+    - docs/reference/kueue-topology.md
+    - docs/reference/pools.md
   - docs/reference/schedule.md
-  - docs/reference/builder.md
-  - docs/reference/replay.md
-  - docs/reference/outputs.md
-  - docs/reference/traces.md
-  - docs/reference/histories.md
-  - docs/reference/pools.md
-  - docs/reference/autoscalers.md
-  - docs/reference/comparisons.md
-  - docs/reference/sweeps.md
-  - docs/reference/losses.md
-  - docs/reference/causes.md
-  - docs/reference/jobs.md
-  - docs/reference/policies.md
-  - docs/reference/volcano.md
-  - docs/reference/kueue.md
-  - docs/reference/kueue-topology.md
-  - docs/reference/choices.md
-  - docs/reference/engine.md
-  - docs/reference/plugins.md
-  - docs/reference/session-plugins.md
-  - docs/reference/kinds.md
-  - docs/reference/controllers.md
-  - docs/reference/benchmarks.md
-  - docs/reference/performance.md
-  - docs/reference/api.md
-  - Engine and replay: reference/gangsched.md
-  - Results: reference/results.md
-  - Answers of why: reference/gangsched.why.model.md
-  - Workload kinds: reference/gangsched.kinds.md
-  - Controllers: reference/gangsched.controllers.md
-  - Plugin contract: reference/gangsched_framework.api.md
-  - Plugin declarations: reference/gangsched_framework.declarations.md
-  - Session contract: reference/gangsched_framework.volcano.md
-  - Builders and fakes: reference/gangsched_framework.testing.md
+  - Python:
+    - docs/reference/api.md
+    - docs/reference/engine.md
+    - docs/reference/plugins.md
+    - docs/reference/session-plugins.md
+    - docs/reference/kinds.md
+    - docs/reference/controllers.md
+    - docs/reference/benchmarks.md
+  - Classes and functions:
+    - Engine and replay: reference/gangsched.md
+    - Results: reference/results.md
+    - Answers of why: reference/gangsched.why.model.md
+    - Workload kinds: reference/gangsched.kinds.md
+    - Controllers: reference/gangsched.controllers.md
+    - Plugin contract: reference/gangsched_framework.api.md
+    - Plugin declarations: reference/gangsched_framework.declarations.md
+    - Session contract: reference/gangsched_framework.volcano.md
+    - Builders and fakes: reference/gangsched_framework.testing.md
   - docs/reference/limits.md
+  - docs/reference/performance.md
   - CHANGELOG.md
 - Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/accelerators.md, docs/contribute/testing.md]
 not_in_nav: "README.md"     # of each source folder

@@ -23,7 +23,7 @@ def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
 
 def test_the_transcripts_of_the_readme(monkeypatch):
     monkeypatch.chdir(ROOT)
-    replay, why = follow("README.md")
+    why, replay = follow("README.md")
     assert_shown(*replay)
     assert_shown(*why)
 
