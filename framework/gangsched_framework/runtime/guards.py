@@ -360,15 +360,19 @@ def call_for_nodes(method: Any, state: object, pod: Pod, nodes: Iterable[object]
 
 
 def _returns_only_none(function: object) -> bool:
-    """True if every return in the function's bytecode returns the constant None. In any doubt it is False."""
+    """True if every return in the function returns the constant None. In any doubt it is False.
+
+    It reads bytecode, because a notebook's class has no source. An unknown opcode only costs a fast path.
+    """
     if not inspect.isfunction(function):
         return False
-    for before, step in pairwise(dis.get_instructions(function)):
-        if step.opname.startswith("RETURN"):
-            source = before if step.opname == "RETURN_VALUE" and not step.is_jump_target else step
-            if source.opname not in ("LOAD_CONST", "RETURN_CONST") or source.argval is not None:
-                return False
-    return True
+    returned = [
+        before if step.opname == "RETURN_VALUE" and not step.is_jump_target else step
+        for before, step in pairwise(dis.get_instructions(function))
+        if "RETURN" in step.opname
+    ]
+    is_none = (each.opname in ("LOAD_CONST", "RETURN_CONST") and each.argval is None for each in returned)
+    return bool(returned) and all(is_none)
 
 
 def _inherited(method: str) -> Callable[..., Any]:

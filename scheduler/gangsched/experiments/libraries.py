@@ -1,4 +1,7 @@
-"""Finds the code that a plugin uses and that may be edited between two sweeps: all but installed libraries."""
+"""Finds the code that a plugin uses and that may be edited between two sweeps: all but installed libraries.
+
+It reads bytecode, because a notebook's class has no source.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,19 @@ _LOADERS = ("importlib", "inspect", "pkgutil", "pydoc", "runpy")
 """Modules that reach code which no import statement names."""
 LOADING_BUILTINS = ("__import__", "eval", "exec")
 """The built-in functions that do so."""
+_KNOWN_USES_OF_NAMES = (
+    *("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS", "LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR"),
+    *("IMPORT_NAME", "IMPORT_FROM", "STORE_GLOBAL", "STORE_NAME", "STORE_ATTR"),
+    *("DELETE_GLOBAL", "DELETE_NAME", "DELETE_ATTR"),
+)
+"""The opcodes of Python 3.11 to 3.14 that take a name. Any other might load code, so its runs are not cached."""
 
 
 def imports_in(code: CodeType) -> list[str]:
     """The modules that ``code`` imports as it runs. A relative import keeps its dots."""
     steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
-    levels = (step.argval for step in steps)  # an import loads its level two steps before its name
+    # An import loads its level two steps before its name. In doubt it counts as relative, which no library is.
+    levels = (step.argval if isinstance(step.argval, int) else 1 for step in steps)
     pairs = zip(levels, steps[2:], strict=False)
     return ["." * level + step.argval for level, step in pairs if step.opname == "IMPORT_NAME"]
 
@@ -34,6 +44,8 @@ def loaders_in(code: CodeType) -> set[str]:
             found.add(step.argval)
         elif step.opname in ("LOAD_ATTR", "IMPORT_FROM") and step.argval == "modules":  # sys may have another name
             found.add("sys.modules")
+        elif step.opcode in dis.hasname and step.opname not in _KNOWN_USES_OF_NAMES:
+            found.add(step.argval)
     return found.union(*(loaders_in(each) for each in code.co_consts if isinstance(each, CodeType)))
 
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import dis
 from collections.abc import Callable, Mapping
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -295,3 +297,27 @@ def test_a_class_that_refuses_subclasses_is_no_plugin() -> None:
 
 def test_every_method_of_the_extension_points_has_a_contract() -> None:
     assert {method for methods in POINTS.values() for method in methods} <= CONTRACT.keys()
+
+
+def counts(state, pod, node):
+    if node:
+        state.count += 1
+
+
+@pytest.mark.parametrize(
+    ("reserve", "never_fails"),
+    [
+        (counts, True),
+        (lambda state, pod, node: unschedulable("no") if node else None, False),
+        (lambda state, pod, node: state and None, False),
+        (lambda state, pod, node: (yield), False),
+    ],
+)
+def test_a_reserve_that_returns_only_none_is_known_not_to_fail(reserve, never_fails):
+    assert getattr(built(reserve=reserve), "reserves_always", False) is never_fails
+
+
+@pytest.mark.parametrize("opname", ["RETURN_NEW", "LEAVE"])
+def test_a_reserve_with_unknown_opcodes_may_fail(opname, monkeypatch):
+    monkeypatch.setattr(dis, "get_instructions", lambda _: [SimpleNamespace(opname=opname, argval=None)] * 2)
+    assert not hasattr(built(reserve=counts), "reserves_always")

@@ -10,7 +10,7 @@ import pytest
 from gangsched import compare, replay_trace
 from gangsched.config.policies import POLICIES
 from gangsched.replay import run
-from gangsched.replay.job_level import allow_list
+from gangsched.replay.job_level import allow_list, plain_key
 from gangsched_framework.objects import ContainerImage, Node, Queue, Taint
 from gangsched_framework.resources import Resources
 from tests.scheduler.cli.command import gangsched_json
@@ -113,6 +113,28 @@ class Order:
 )
 def test_a_sort_key_runs_at_job_level_if_it_reads_only_plain_fields(key, expected):
     assert path(plugins=[type("Mine", (Order,), {"sort_key": key})]) == expected
+
+
+def with_most_syntax(self, job, *more, scale=2, **named):
+    """Fails on a new Python until its opcodes are listed."""
+    user, *_ = job.columns["user"][:scale].split("-", maxsplit=1)
+    total, sizes = 0, {name: -len(name) for name in (user, *more) if name not in {"root", "x"}}
+    for size in [*sizes.get(user, 0) * (1,), +scale, ~scale]:
+        while total < size <= 9 and not named:
+            total += max(*(size, 1))
+    label = f"{user!r:>{scale}}/{total}" if any(each > scale for each in [1, 2]) else None
+    return len(label or "") + len({each * 2 for each in user[::2]}), self.area(**{"job": job, **named})
+
+
+def test_ordinary_syntax_keeps_a_sort_key_at_job_level():
+    assert path(plugins=[type("Mine", (Order,), {"sort_key": with_most_syntax})]) == "job-level"
+
+
+def test_an_unknown_opcode_in_a_sort_key_takes_the_engine(monkeypatch):
+    plugin = type("Mine", (Order,), {"sort_key": lambda self, job: -job.arrival})
+    assert path(plugins=[plugin]) == "job-level"
+    monkeypatch.setattr(plain_key, "_HARMLESS", set(plain_key._HARMLESS) - {"UNARY_NEGATIVE"})
+    assert path(plugins=[plugin]) == "engine"
 
 
 def test_a_sort_key_that_a_listener_changes_takes_the_engine():

@@ -1,7 +1,7 @@
 """Checks whether a plugin's ``sort_key`` reads only a job's fixed fields, so that it can be computed in advance.
 
-Calling ``sort_key`` would not prove that, and could change a plugin that keeps state. So this module inspects the names
-in its bytecode.
+Calling ``sort_key`` would not prove that, and could change a plugin that keeps state. A notebook's class has no source,
+and an edited file has the wrong one. So this module reads the bytecode.
 """
 
 from __future__ import annotations
@@ -23,7 +23,20 @@ _ATTRIBUTES = frozenset(
     if not name.startswith("_")
 )
 _PURE = (math, abs, all, any, bool, divmod, float, int, len, max, min, pow, round, str, sum, tuple)
-_SIDE_EFFECTS = ("STORE_ATTR", "STORE_GLOBAL", "STORE_DEREF", "STORE_S", "DELETE_", "IMPORT_", "LOAD_SUPER", "MATCH_")
+_HARMLESS = """
+BINARY_OP BINARY_SLICE BINARY_SUBSCR BUILD_CONST_KEY_MAP BUILD_LIST BUILD_MAP BUILD_SET BUILD_SLICE BUILD_STRING
+BUILD_TUPLE CALL CALL_FUNCTION_EX CALL_INTRINSIC_1 CALL_KW CHECK_EXC_MATCH CLEANUP_THROW COMPARE_OP CONTAINS_OP
+CONVERT_VALUE COPY COPY_FREE_VARS DICT_MERGE DICT_UPDATE END_FOR END_SEND EXTENDED_ARG FORMAT_SIMPLE FORMAT_VALUE
+FORMAT_WITH_SPEC FOR_ITER GET_ITER GET_YIELD_FROM_ITER IS_OP JUMP_BACKWARD JUMP_BACKWARD_NO_INTERRUPT JUMP_FORWARD
+JUMP_IF_FALSE_OR_POP JUMP_IF_TRUE_OR_POP KW_NAMES LIST_APPEND LIST_EXTEND LIST_TO_TUPLE LOAD_ASSERTION_ERROR LOAD_ATTR
+LOAD_CLOSURE LOAD_COMMON_CONSTANT LOAD_CONST LOAD_DEREF LOAD_FAST LOAD_FAST_AND_CLEAR LOAD_FAST_BORROW
+LOAD_FAST_BORROW_LOAD_FAST_BORROW LOAD_FAST_CHECK LOAD_FAST_LOAD_FAST LOAD_GLOBAL LOAD_METHOD LOAD_SMALL_INT MAKE_CELL
+MAKE_FUNCTION MAP_ADD NOP NOT_TAKEN POP_EXCEPT POP_ITER POP_TOP PRECALL PUSH_EXC_INFO PUSH_NULL RAISE_VARARGS RERAISE
+RESUME RETURN_CONST RETURN_GENERATOR RETURN_VALUE SEND SET_ADD SET_FUNCTION_ATTRIBUTE SET_UPDATE STORE_FAST
+STORE_FAST_LOAD_FAST STORE_FAST_STORE_FAST SWAP TO_BOOL UNARY_INVERT UNARY_NEGATIVE UNARY_NOT UNARY_POSITIVE UNPACK_EX
+UNPACK_SEQUENCE YIELD_VALUE
+""".split()  # noqa: SIM905
+"""The opcodes of Python 3.11 to 3.14 that a plain key may use, besides ``POP_JUMP_…``. Any other takes the engine."""
 _MOST_DEPTH = 8
 
 
@@ -64,7 +77,8 @@ def _used(code: CodeType, names: dict[str, Any], plugin: object) -> list[object]
     used = [each for inner in code.co_consts if isinstance(inner, CodeType) for each in _used(inner, names, plugin)]
     for step in dis.get_instructions(code):
         name = step.argval
-        if step.opname.startswith(_SIDE_EFFECTS) or step.argrepr == "|=":
+        is_harmless = step.opname in _HARMLESS or step.opname.startswith("POP_JUMP_")
+        if not is_harmless or step.argrepr == "|=":
             used.append(...)
         elif step.opname == "LOAD_GLOBAL":
             used.append(names.get(name, getattr(builtins, name, ...)))
