@@ -1,4 +1,8 @@
-"""Shapes of configuration values, and the strict reading of a value against its shape."""
+"""Shapes of configuration values, and the strict reading of a value against its shape.
+
+``manifests/shapes.py`` is a second reader on purpose: it stops at the first error and copies nothing, since it checks
+every pod of a dump. This one collects all errors in kube-scheduler's words, and returns the value without its nulls.
+"""
 
 from __future__ import annotations
 
