@@ -13,9 +13,8 @@ from click.core import ParameterSource
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Assignments, Words
 from gangsched.cli.output import print_document, print_text, screen_width
-from gangsched.cli.replay import Grouped, replay
+from gangsched.cli.replay import Grouped, replay, replay_keywords
 from gangsched.cli.report import report_option, write_report
-from gangsched.config import parse_choices
 from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
@@ -28,12 +27,11 @@ from gangsched.replay.results.folder import write_csv
 from gangsched.replay.results.tables import Row
 from gangsched.traces.tables.parquet import is_parquet
 
-_OF_REPLAY = (
-    *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
-    *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample", "full_engine"),
-    *("job_gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
-    *("pool", "boot", "scale_down_after"),
+_NOT_SHARED = (
+    *("trace", "nodes", "policy", "config", "output", "report"),  # these commands have their own
+    *("out", "check", "explain", "why", "traced", "verbose"),  # these are about one replay
 )
+"""``compare`` and ``sweep`` take every other flag of ``replay``."""
 _OF_EFFECT = ("kind", "estimate", "ci_low", "ci_high", "direction")
 _OF_JUDGEMENT = ("by", "value", *(f"effect_{key}" for key in _OF_EFFECT), "goals_met")
 _HOW_TO_VARY = {
@@ -66,7 +64,7 @@ class _Experiment(Grouped):
         return super().parse_args(ctx, args)
 
 
-def _shared_options(*of_replay: str, outputs: Sequence[str] = ("table", "json", "csv")) -> list[click.Parameter]:
+def _shared_options(*left_out: str, outputs: Sequence[str] = ("table", "json", "csv")) -> list[click.Parameter]:
     policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack or "
     policy += "kueue+queues=new.yaml. May be repeated."
     config = "A configuration under every policy. Repeat it to compare configurations."
@@ -74,13 +72,13 @@ def _shared_options(*of_replay: str, outputs: Sequence[str] = ("table", "json", 
     return [
         click.Option(["--policy", "policies"], multiple=True, metavar="POLICY", help=policy),
         click.Option(["-c", "--config", "configs"], multiple=True, metavar="FILE", help=config),
-        *(option for option in replay.params if option.name in (*_OF_REPLAY, *of_replay)),
+        *(option for option in replay.params if option.name not in (*_NOT_SHARED, *left_out)),
         click.Option(["-j", "--processes"], type=click.IntRange(min=1), metavar="N", help=parallel),
         click.Option(["-o", "--output"], type=Words(outputs), default="table", show_default=True),
     ]
 
 
-def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, groups: str, **rest: Any) -> Options:
+def _arguments(policies: Sequence[str], configs: Sequence[str], **rest: Any) -> Options:
     """Convert the shared options to arguments of ``compare`` and ``sweep``. Each policy runs on each configuration."""
     named = {}
     for config in configs or [""]:
@@ -88,9 +86,7 @@ def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, grou
             own = parse_policy(text) if policies else {}
             name = "+".join(filter(None, [config if len(configs) > 1 else "", text])) or config or "kube"
             named[name] = {**own, "config": [config, *own.get("config", ())]} if config else own
-    rest["operator_gangs"] = rest.pop("gangs")
-    rest["gangs"], rest["slowdown"] = rest.pop("job_gangs"), rest["slowdown"] or None
-    return {**rest, "policies": named, "feature_gates": gates, "group_scheduling": parse_choices(groups)}
+    return {**replay_keywords(**rest), "policies": named}
 
 
 def _is_run_folder(name: str) -> bool:
@@ -125,9 +121,7 @@ def _csv_rows(result: comparison.Comparison) -> list[Row]:
     return [row | extra.get((row["run"], row.get("value")), {}) for row in (*result.table, *result.by)]
 
 
-@click.command(
-    cls=_Experiment, params=_shared_options("load", "seed", "causes", outputs=("table", "wide", "json", "csv"))
-)
+@click.command(cls=_Experiment, params=_shared_options(outputs=("table", "wide", "json", "csv")))
 @click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="The cluster: manifests, a table, or such as 80x8gpu.")
 @click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1)
 @click.option("--by", metavar="COLUMN", help="Add a row for each queue, or each value of another column of the trace.")
@@ -212,7 +206,7 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
         raise found(repr(",".join(texts)), "numbers such as 0.8,1,1.2", "--load") from None
 
 
-@click.command(cls=_Experiment, params=_shared_options())
+@click.command(cls=_Experiment, params=_shared_options("load", "seed", "causes"))
 @click.argument("traces", metavar="TRACE…", nargs=-1, required=True)
 @click.option(
     "--nodes",

@@ -92,6 +92,12 @@ class Grouped(GroupedHelp, Reporting):
     headings = _GROUPS
 
 
+def replay_keywords(gates: str, groups: str, gangs: str, job_gangs: str, **same: Any) -> dict[str, Any]:
+    """The values of the flags, under their names in ``ReplayOptions``."""
+    scheduling = {"feature_gates": gates, "group_scheduling": parse_choices(groups)}
+    return {**same, **scheduling, "operator_gangs": gangs, "gangs": job_gangs}
+
+
 @click.command(cls=Grouped)
 @click.argument("trace", metavar="TRACE")
 @click.option(
@@ -224,8 +230,6 @@ def replay(
     context: click.Context,
     /,
     output: str,
-    gates: str,
-    groups: str,
     explain: str | None,
     why: tuple[str, ...],
     report: str | None,
@@ -253,9 +257,7 @@ def replay(
         if explain is not None:
             explained.append(Explained(engine, explain))
 
-    asked |= {"feature_gates": gates, "group_scheduling": parse_choices(groups), "tracing": traced, "logging": verbose}
-    asked["operator_gangs"] = asked.pop("gangs")
-    asked["gangs"], asked["slowdown"] = asked.pop("job_gangs"), asked["slowdown"] or None
+    asked = replay_keywords(**asked) | {"tracing": traced, "logging": verbose}
     progress, watch = Progress(), _wait_watch(why) if why else None
     asked |= {"on_progress": progress, "on_note": print_note}
     asked |= {"on_start": start if traced or explain else None, "on_instant": watch}

@@ -27,7 +27,7 @@ from gangsched.experiments.libraries import is_library, loaders_in
 from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.sources import STDIN, standard_input
-from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
+from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds
 from gangsched.traces import pool_option
 from gangsched.traces.nodes import nodes_of
 from gangsched.traces.tables.node_list import files_in
@@ -35,7 +35,6 @@ from gangsched.traces.tables.parquet import parts_in
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
-_FILE_OPTIONS = ("trace", "nodes", "queues", "config", "failures", "pool")
 _HERE = "<inputs>/"
 _PICKLE = "<pickle>"
 """In packed options, ``{_PICKLE: path}`` stands for the object in that file."""
@@ -48,7 +47,7 @@ def is_path(value: object) -> bool:
 
 def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> ReplayOptions:
     changed: Options = {}
-    for name in _FILE_OPTIONS:
+    for name in FILES:
         if (value := getattr(options, name)) is not None:
             is_list = isinstance(value, list | tuple)
             several = is_list and (name in ("config", "pool") or (name == "nodes" and all(map(is_path, value))))
@@ -83,7 +82,7 @@ def with_distinct_files(runs: Sequence[ReplayOptions]) -> list[int]:
     """The index of the first run with each set of files, apart from the trace. Runs that name none are left out."""
     firsts: dict[object, int] = {}
     for index, options in enumerate(runs):
-        values = ((name, getattr(options, name)) for name in _FILE_OPTIONS if name != "trace")
+        values = ((name, getattr(options, name)) for name in FILES if name != "trace")
         paths = [(name, each) for name, value in values for each in listed(value) if is_path(each)]
         files = [(name, each) for name, each in paths if name not in ("nodes", "pool") or os.path.exists(each)]
         files += [("plugins", each) for each in plugin_sources(options.plugins) if isinstance(each, str)]
@@ -295,7 +294,8 @@ def _imports_of(path: str) -> tuple[list[str], list[str]]:
     """The neighbouring files that a plugin file imports, and the code that it uses which these files do not cover.
 
     cloudpickle cannot send a plugin file in this way. It leaves out a module that a method imports and a function
-    under ``functools.cache``, and it fails on a lock or an open file among the globals.
+    under ``functools.cache``, and it fails on a lock or an open file among the globals. ``ModuleFinder``
+    resolves packages and relative imports without running the file, and Python keeps it up with its own bytecode.
     """
     finder, plugin_file, uncovered = ModuleFinder([os.path.dirname(path)]), os.path.basename(path), []
     try:

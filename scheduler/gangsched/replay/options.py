@@ -33,8 +33,8 @@ Time = float | str | timedelta
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 MOST_SLOWDOWN = 1000
-TIMES = ("until", "grace", "restart_cost", "mtbf", "repair", "checkpoint", "boot", "scale_down_after")
-"""The options that take a ``Time``."""
+FILES = ("trace", "config", "nodes", "queues", "failures", "pool")
+"""The options that may name input files. A run folder and a sweep's cache hold the hash of each file."""
 _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "columns": ((str, Mapping), "text or a dict"),
     "feature_gates": ((str, Mapping), "text or a dict"),
@@ -186,6 +186,10 @@ class ReplayOptions:
             self.on_note(on_one_line(str(line)))
         elif not self.quiet:
             print_note(line)
+
+
+TIMES = tuple(each.name for each in fields(ReplayOptions) if "Time" in str(each.type).split(" | "))
+"""The options that take a ``Time``."""
 
 
 class ReplayKeywords(TypedDict, total=False):

@@ -24,13 +24,8 @@ from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import studies
 from gangsched.replay.job_level.allow_list import PRESETS, why_engine
 from gangsched.replay.notes import Notes
+from gangsched.replay.options import FILES, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.options import File as File
-from gangsched.replay.options import (
-    ReplayKeywords,
-    ReplayOptions,
-    lists_options,
-    merge_options,
-)
 from gangsched.replay.options import nanoseconds as nanoseconds
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.evictions import Fate, default_fate
@@ -409,7 +404,7 @@ def _cluster(source: EventSource, engine: Engine, options: ReplayOptions, tell: 
 def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSource, options: dict[str, Any]) -> None:
     from importlib.metadata import version  # slow to import, and only a run folder needs it
 
-    given = (options.get(name) for name in ("config", "nodes", "queues", "failures", "pool"))
+    given = (options.get(name) for name in FILES if name != "trace")
     named = [name for each in given for name in (each if isinstance(each, list) else [each])]
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]

@@ -2,6 +2,7 @@
 
 import inspect
 import pickle
+import shlex
 import sys
 from datetime import timedelta
 from typing import get_type_hints
@@ -9,7 +10,10 @@ from typing import get_type_hints
 import pytest
 
 from gangsched import GangschedError, compare, replay_trace, sweep
-from gangsched.replay.options import ReplayKeywords, ReplayOptions
+from gangsched.experiments.page import replay_command
+from gangsched.experiments.run import read_run
+from gangsched.replay.options import FILES, ReplayKeywords, ReplayOptions
+from tests.scheduler.cli.command import gangsched_json
 
 
 @pytest.fixture
@@ -23,6 +27,68 @@ def test_the_keywords_have_the_types_of_the_fields():
     del fields["trace"], fields["nodes"]
     assert get_type_hints(ReplayKeywords) == fields
     assert inspect.signature(compare).parameters["load"].default == 1
+
+
+def test_every_option_that_reads_a_file_is_hashed():
+    paths = {name for name, hint in get_type_hints(ReplayOptions).items() if "PathLike" in str(hint)}
+    assert paths - {"out", "plugins"} == set(FILES)  # plugins are hashed with the files that they import
+
+
+EXAMPLES = {
+    "nodes": "1x8gpu",
+    "queues": "queues.yaml",
+    "pool": "0..1x8gpu",
+    "boot": "1m",
+    "scale_down_after": "2m",
+    "format": "table",
+    "columns": "gpus=gpus",
+    "pod_per_gpu": None,
+    "operator_gangs": "never",
+    "lenient": None,
+    "load": "2",
+    "seed": "1",
+    "resample": "none",
+    "gangs": "flat",
+    "topology": "rack",
+    "slowdown": "rack=2",
+    "failures": "outages.csv",
+    "mtbf": "9d",
+    "repair": "1m",
+    "checkpoint": "1m",
+    "policy": "fifo",
+    "retry": "backoff",
+    "config": "config.yaml",
+    "plugins": "GPUSharing",
+    "feature_gates": "CompositePodGroup=false",
+    "group_scheduling": "preCheck=false",
+    "until": "1h",
+    "evicted": "resume",
+    "restart_cost": "1s",
+    "grace": "1s",
+}
+"""A value for the flag of each option that can change a result. None if the flag takes no value."""
+CHANGE_NO_RESULT = {"tracing", "logging", "idle", "check", "full_engine", "causes", "out", "quiet"}
+WITHOUT_FLAG = {"trace", "node_order", "on_note", "on_progress", "on_start", "on_instant"}
+
+
+def test_a_run_folder_and_the_report_repeat_every_option(jobs, tmp_path, monkeypatch):
+    assert {*EXAMPLES, *CHANGE_NO_RESULT, *WITHOUT_FLAG} == set(get_type_hints(ReplayOptions))
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "queues.yaml").write_text(
+        "{apiVersion: scheduling.volcano.sh/v1beta1, kind: Queue, metadata: {name: a}}"
+    )
+    (tmp_path / "config.yaml").write_text(
+        "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration}"
+    )
+    (tmp_path / "outages.csv").write_text("node,down,up\nnode-1,5,6\n")
+    flags = {"--" + name.replace("_", "-").replace("plugins", "plugin"): value for name, value in EXAMPLES.items()}
+    words = [word for pair in flags.items() for word in pair if word]
+
+    first = gangsched_json("replay", jobs, *words, "--out", "run")
+    command = shlex.split(replay_command(read_run("run").options))
+
+    assert {word for word in command if word.startswith("--")} == set(flags)
+    assert gangsched_json(*command[1:]) == first
 
 
 @pytest.mark.parametrize("as_value", [False, True])

@@ -45,9 +45,10 @@ FIELDS = {
 A table's columns need no list, because they reach a replay only as fields of a job or of its size.
 """
 
-_FLAGS = {"check": "--check", "tracing": "--trace", "logging": "--verbose"}
-_FLAGS |= {name: f"--{name}" for name in ("gangs", "topology", "slowdown", "failures", "mtbf", "repair", "pool")}
+_FLAGS = {"tracing": "--trace", "logging": "--verbose"}
+_FLAGS |= {name: f"the option {name}" for name in ("idle", "node_order")}
 _FLAGS |= {"on_start": "--explain or on_start", "on_instant": "--why or on_instant"}
+"""How a note names the options that have no flag of their own name."""
 _LARGEST = 1 << 55
 """Scores multiply amounts by 100, in 64 bits."""
 _NO_IMAGE = with_tag("")
@@ -56,7 +57,7 @@ _NO_IMAGE = with_tag("")
 
 def why_engine(options: ReplayOptions, engine: Engine, trace: TableTrace, present: Sequence[Node | Queue]) -> str:
     """The first reason why this replay needs the engine, as text. '' if the job-level path can run it."""
-    unknown = (_FLAGS.get(name, f"the option {name}") for name in options.keywords() if name not in OPTIONS)
+    unknown = (_FLAGS.get(name, "--" + name.replace("_", "-")) for name in options.keywords() if name not in OPTIONS)
     checks = _of_config(engine), unknown, _of_cluster(present), _of_jobs(trace)
     return next((reason for check in checks for reason in check), "")
 
