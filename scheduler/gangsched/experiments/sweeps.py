@@ -9,7 +9,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import closing
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Unpack, cast
 
@@ -21,15 +21,7 @@ from gangsched.documents.writing import write_whole
 from gangsched.experiments.effects import Effect, change_text, evidence_text, paired_effect
 from gangsched.experiments.finding import HEADLINE
 from gangsched.experiments.grid import Point, grid
-from gangsched.experiments.inputs import (
-    Packed,
-    Packer,
-    code_digest,
-    installed_plugins,
-    rereadable,
-    with_distinct_files,
-    with_own_plugins,
-)
+from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
 from gangsched.experiments.intervals import mean_interval
 from gangsched.experiments.metrics import (
     METRICS,
@@ -46,7 +38,6 @@ from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.results.tables import Row
-from gangsched.replay.run import check_files
 from gangsched_framework.errors import GangschedError
 
 AXES = ("trace", "policy", "nodes", "load")
@@ -190,15 +181,15 @@ def sweep(
 
     ``traces`` and ``nodes`` each take what ``replay_trace`` takes, a list of those, or a dict that names them.
     ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, every run uses
-    ``policy``. Raises GangschedError for bad arguments, and for missing or malformed files. A run that fails is listed
-    in ``Sweep.failures``.
+    ``policy``. Raises GangschedError for bad arguments and missing files. A run that fails is listed in
+    ``Sweep.failures``.
     """
     options = merge_options(sweep, options, keywords)
     named = named_policies(policies, evolve(options, trace=None, nodes=None))
     processes = process_count(processes)
     traces = options.trace if traces is None else traces
     nodes = options.nodes if nodes is None else nodes
-    runs, blobs = _packed_runs(grid(traces, named, nodes, loads, seeds), is_remote=bool(scheduler))
+    runs, blobs = _packed_runs(grid(traces, named, nodes, loads, seeds))
 
     store = _Cache(cache)
     results = {run.key: result for run in runs if (result := store.read(run)) is not None}
@@ -235,15 +226,12 @@ class _Run:
     key: str
 
 
-def _packed_runs(points: list[Point], *, is_remote: bool) -> tuple[list[_Run], dict[str, bytes]]:
+def _packed_runs(points: list[Point]) -> tuple[list[_Run], dict[str, bytes]]:
     """The runs, and the content of the files that they name. Raises GangschedError for a bad input."""
     packer = Packer()
     with rereadable([point.options for point in points]) as every:
         packed = [packer.pack(options) for options in every]
         _check_headers(every)
-        for index in with_distinct_files(every):
-            if not (is_remote and every[index].plugins):  # a plugin may import what only the workers have
-                _check_files(packed[index], packer.blobs)
     return [_Run(point.labels, each, each.key) for point, each in zip(points, packed, strict=True)], packer.blobs
 
 
@@ -252,21 +240,6 @@ def _check_headers(runs: Iterable[ReplayOptions]) -> None:
     readings = {(id(run.trace), run.format, repr(run.columns), run.lenient): run for run in runs}
     for run in readings.values():
         Preview(run)
-
-
-def _check_files(packed: Packed, blobs: Mapping[str, bytes]) -> None:
-    """Refuse a malformed file before any run. The check reads copies, so that no plugin's modules stay imported."""
-    with _ONE_AT_A_TIME, packed.unpacked([blobs[file] for file in packed.files]) as (options, folder):
-        try:
-            check_files(with_own_plugins(options))
-        except GangschedError as problem:
-            raise GangschedError(_with_own_paths(packed, folder, str(problem))) from None
-
-
-def _with_own_paths(packed: Packed, folder: str, text: str) -> str:
-    for name, origin in packed.origins.items():
-        text = text.replace(f"{folder}/{name}", origin)
-    return text
 
 
 def _replay_all(
@@ -288,7 +261,12 @@ def _failure(problem: Exception) -> Row:
 def _run(packed: Packed, *blobs: bytes) -> Row:
     """One run, in a worker. Its notes are what a replay would print on stderr."""
     with _ONE_AT_A_TIME, packed.unpacked(blobs) as (options, folder):
-        with_own_paths = partial(_with_own_paths, packed, folder)
+
+        def with_own_paths(text: str) -> str:
+            for name, origin in packed.origins.items():
+                text = text.replace(f"{folder}/{name}", origin)
+            return text
+
         if code_digest(*installed_plugins(options.plugins)) != packed.code:
             raise GangschedError("the worker has another version of gangsched or of an installed plugin")
         try:

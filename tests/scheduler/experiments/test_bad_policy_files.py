@@ -1,8 +1,8 @@
-"""A bad file that a later policy names is refused before the first replay."""
+"""A bad file that a later policy names is refused before the first replay of a comparison."""
 
 import pytest
 
-from gangsched import compare
+from gangsched import compare, sweep
 from tests.scheduler.cli.command import gangsched
 
 BAD = {
@@ -28,12 +28,17 @@ def files(tmp_path, monkeypatch):
     (tmp_path / "empty.py").write_text("")
 
 
-@pytest.mark.parametrize("verb", ["compare", "sweep"])
 @pytest.mark.parametrize(("policy", "words"), BAD.items(), ids=BAD)
-def test_the_error_is_the_only_line(verb, policy, words):
-    result = gangsched(verb, "jobs.csv", "--nodes", "1x8gpu", "-j1", "--policy", "fifo", "--policy", policy)
+def test_the_error_is_the_only_line(policy, words):
+    result = gangsched("compare", "jobs.csv", "--nodes", "1x8gpu", "-j1", "--policy", "fifo", "--policy", policy)
     [line] = result.stderr.splitlines()
     assert (result.exit_code, words in line, "gangsched-" in line) == (2, True, False), line
+
+
+def test_a_sweep_keeps_the_results_of_its_other_runs():
+    result = sweep("jobs.csv", nodes="1x8gpu", policies=["fifo", "kube+queues=bad.yaml"], processes=1, quiet=True)
+    assert [row["policy"] for row in result.table] == ["fifo"]
+    assert len(result.failures) == 1
 
 
 def test_the_check_starts_no_replay(tmp_path):
