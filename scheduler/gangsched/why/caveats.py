@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cached_property
 
 from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
@@ -36,6 +36,8 @@ _BEFORE_NODES = ("gated", "quota", "no-scheduler", "provisioning", "not-started"
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
 _CLAIM_NOT_FOUND = re.compile(r'persistentvolumeclaim "([^"]+)" not found')
 _FOR_ALL = ("Kustomization", "Table")
+_FOR_EVERY_POD = ("Node", "Pod", "Event", "ResourceQuota", "LimitRange")
+_OF_KUEUE = ("Workload", "LocalQueue", "ClusterQueue")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
 """Name prefixes of the resources that mean a share of one GPU. A node need not list them."""
@@ -150,29 +152,30 @@ class Caveats:
         """The reader's warnings about these objects, their workloads and queues, and the kinds that they use."""
         if not self._noted and not self._facts.unread:
             return
-        keys = dict.fromkeys(key for obj in objects for key in keys_of(obj))
-        keys |= {key_of("PodGroup", pod.namespace, pod.group_name): None for pod in samples if pod.group_name}
-        sessions = any(map(self._view.in_sessions, samples))
-        queues = [name for obj in objects if (name := obj.annotations.get(QUEUE_NAME))] or [DEFAULT_QUEUE] * sessions
-        keys |= dict.fromkeys(key_of("Queue", "", name) for name in queues)
+        in_sessions = any(map(self._view.in_sessions, samples))
+        keys = _related_keys(objects, samples, in_sessions=in_sessions)
         for key in keys:
             yield from self._noted.get(key.partition("/")[0], {}).get(key, ())
-        uses = dict.fromkeys(_DEVICES, any(pod.spec.resource_claims for pod in samples))
-        uses |= dict.fromkeys(_VOLUMES, any(pod.spec.claims or pod.spec.claim_templates for pod in samples))
-        uses |= dict.fromkeys(_FOR_ALL, True) | {"HyperNode": sessions}
-        namespaces = {obj.namespace for obj in objects}
+        shared_kinds = _shared_kinds(samples, in_sessions=in_sessions)
+        yield from self._of_shared_objects(shared_kinds, {obj.namespace for obj in objects})
+        needed_kinds = shared_kinds | self._deciding_kinds(keys, samples)
+        if unread := [resource for resource, kind in self._facts.unread.items() if kind in needed_kinds]:
+            yield f"what could not be listed in the cluster: {', '.join(unread)}"
+
+    def _of_shared_objects(self, kinds: Container[str], namespaces: Container[str]) -> Iterator[str]:
+        """The warnings about any object of these kinds, and about the ElasticQuotas of these namespaces."""
         for kind, noted in self._noted.items():
-            if uses.get(kind):
+            if kind in kinds:
                 yield from (text for texts in noted.values() for text in texts)
             elif kind == "ElasticQuota":
                 yield from (text for key, texts in noted.items() if key.split("/")[1] in namespaces for text in texts)
-        uses |= dict.fromkeys(("Node", "Pod", "Event", "ResourceQuota", "LimitRange"), True) | {"Queue": sessions}
-        uses |= dict.fromkeys(("Workload", "LocalQueue", "ClusterQueue"), any(map(self._is_held, samples)))
-        uses |= {"PodGroup": any(pod.group_name for pod in samples)} | {
-            real_kind(key.partition("/")[0]): True for key in keys
-        }
-        if unread := [resource for resource, kind in self._facts.unread.items() if uses.get(kind)]:
-            yield f"what could not be listed in the cluster: {', '.join(unread)}"
+
+    def _deciding_kinds(self, keys: Iterable[str], samples: Sequence[Pod]) -> set[str]:
+        """The kinds without which the answer on these pods is incomplete, apart from the shared ones."""
+        kinds = {*_FOR_EVERY_POD, *(real_kind(key.partition("/")[0]) for key in keys)}
+        if any(map(self._is_held, samples)):
+            kinds.update(_OF_KUEUE)
+        return kinds
 
     def _of_profiles(self, pods: Sequence[Pod]) -> Iterator[str]:
         for name, grouped in dict.fromkeys((pod.scheduler_name, bool(pod.group_name)) for pod in pods):
@@ -245,6 +248,28 @@ class Caveats:
         for part in config.not_modelled:
             if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):
                 yield f"Volcano's {part} is not modelled"
+
+
+def _related_keys(objects: Sequence[Pod | Group], samples: Sequence[Pod], *, in_sessions: bool) -> list[str]:
+    """The keys of the objects, and of their workloads, groups and queues."""
+    own = [key for obj in objects for key in keys_of(obj)]
+    groups = [key_of("PodGroup", pod.namespace, pod.group_name) for pod in samples if pod.group_name]
+    queues = [name for obj in objects if (name := obj.annotations.get(QUEUE_NAME))]
+    if in_sessions and not queues:
+        queues = [DEFAULT_QUEUE]
+    return list(dict.fromkeys((*own, *groups, *(key_of("Queue", "", name) for name in queues))))
+
+
+def _shared_kinds(samples: Sequence[Pod], *, in_sessions: bool) -> set[str]:
+    """The kinds of which any object may concern these pods."""
+    kinds: set[str] = set(_FOR_ALL)
+    if any(pod.spec.resource_claims for pod in samples):
+        kinds.update(_DEVICES)
+    if any(pod.spec.claims or pod.spec.claim_templates for pod in samples):
+        kinds.update(_VOLUMES)
+    if in_sessions:
+        kinds.add("HyperNode")
+    return kinds
 
 
 def _not_dumped(resources: str) -> str:
