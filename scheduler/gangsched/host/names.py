@@ -14,6 +14,8 @@ from gangsched_framework.objects import Group, Pod
 
 VOLCANO_JOB = keys.VOLCANO_JOB.lower()
 """The kind name that we use for Volcano's Job. Its real kind is ``Job``, as in batch/v1."""
+VCJOB = "vcjob"
+"""The kind in a printed name of Volcano's Job."""
 
 _SHORT_NAMES = {
     **{short: kind.name.lower() for kind in BUILT_IN for short in kind.short_names},
@@ -79,6 +81,13 @@ def means_volcano_job(text: str) -> bool:
     return any(reading.kind == VOLCANO_JOB for reading in readings(text))
 
 
+def means_other_job(text: str, name: Name) -> bool:
+    """Whether ``text`` asks for a batch Job and ``name`` is of Volcano's, or the reverse. ``means`` allows both."""
+    if name.kind == VCJOB:
+        return any(reading.kind and allows_kind(reading, "job") for reading in readings(text))
+    return name.kind == "job" and means_volcano_job(text)
+
+
 def names_of(obj: Pod | Group) -> list[Name]:
     """The object's own name, and those of its workload, controller and group."""
     known = [(type(obj).__name__, obj.name), obj.workload]
@@ -91,8 +100,9 @@ def means(text: str, name: Name, namespace: str | None = None) -> bool:
     """Whether ``text`` can stand for ``name``. ``namespace`` applies if the text has none; None allows any."""
     if not text.endswith(name.name):
         return False
+    kind = "job" if name.kind == VCJOB else name.kind
     for reading in readings(text):
-        of_kind = allows_kind(reading, name.kind) or (reading.kind, name.kind) == (VOLCANO_JOB, "job")
+        of_kind = allows_kind(reading, kind) or (reading.kind, kind) == (VOLCANO_JOB, "job")
         if reading.namespace:
             in_namespace = reading.namespace == name.namespace
         else:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from attrs import evolve
 
-from gangsched.host.names import means
+from gangsched.host.names import VCJOB, means, means_other_job
 from gangsched.manifests.facts import dig, keys_of
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless
 from gangsched.why.answers.autoscaling import with_autoscaler
@@ -90,6 +90,11 @@ def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:
         jobs = [job for job in given.jobs.by_name.values() if not job.names().isdisjoint(owners)]
         if len(owners) == 1 or not jobs:
             return _one_job(given, str(owners[0]), namespace)
+    if means_other_job(text, name):  # the Job of the kind that the user has named may have no pods
+        namesake = name._replace(kind="job" if name.kind == VCJOB else VCJOB)
+        keys = [key for key in podless.workload_keys(given) if name_of_key(key) == namesake]
+        if answer := _first_answer(Question(given), keys):
+            return answer
     answer = answer_to(Case.of_name(Question(given, jobs), name, jobs))
     assert answer is not None  # the last step answers every named job
     return answer
@@ -99,8 +104,12 @@ def _named_without_pods(given: Cluster, text: str, namespace: str | None) -> Ans
     question, removals = Question(given), given.engine.api_server.eviction_effects.removals
     gone = (*question.dumped.gone_pods(), *(f"Pod/{pod}" for pods in removals.values() for pod in pods))
     keys = dict.fromkeys((*podless.workload_keys(given), *given.facts.ended, *gone))
-    named = (key for key in keys if means(text, name_of_key(key), namespace))
-    return next(filter(None, (answer_to(Case.of_workload(question, key, is_named=True)) for key in named)), None)
+    named = [key for key in keys if means(text, name_of_key(key), namespace)]
+    return _first_answer(question, sorted(named, key=lambda key: means_other_job(text, name_of_key(key))))
+
+
+def _first_answer(question: Question, workloads: Iterable[str]) -> Answer | None:
+    return next(filter(None, (answer_to(Case.of_workload(question, key, is_named=True)) for key in workloads)), None)
 
 
 def _every_job(question: Question) -> list[Answer]:

@@ -316,3 +316,28 @@ def test_an_eviction_in_the_simulation_is_told_after_a_fork_and_a_checkpoint(lim
         assert (happened.outcome, happened.cause, happened.rule) == (outcome, "preemption", "backoffLimit")
         assert [(loss.node, loss.simulated) for loss in happened.losses] == [("n", True)]
         assert len(each.recent_failures()) == (outcome == "failed")
+
+
+BATCH_JOBS = {"waiting": job("j", 3, scheduling=None), "finished": failed(name="j")}
+VOLCANO_JOBS = {"waiting": vcjob("j", 2), "finished": dumped(vcjob("j"), state={"phase": "Failed"})}
+
+
+@pytest.mark.parametrize("batch", BATCH_JOBS)
+@pytest.mark.parametrize("volcano", VOLCANO_JOBS)
+def test_each_listed_name_leads_back_to_its_own_kind_of_job(batch, volcano):
+    engine = loaded(dumped(node("n", 4)), BATCH_JOBS[batch], VOLCANO_JOBS[volcano])
+    listed = {each.titled(each.job): (each.state, each.pods) for each in (*engine.why(), *engine.recent_failures())}
+    assert listed == {
+        "job/default/j": (batch, 3 if batch == "waiting" else 0),
+        "vcjob/default/j": (volcano, 2 if volcano == "waiting" else 0),
+    }
+    for name, facts in listed.items():
+        answer = engine.why(name)
+        assert (answer.job, (answer.state, answer.pods)) == (name, facts)
+
+
+@pytest.mark.parametrize("state", VOLCANO_JOBS)
+@pytest.mark.parametrize("name", ["j", "job/j", "vcjob/j", "jobs.batch.volcano.sh/j"])
+def test_a_volcano_job_without_a_namesake_answers_to_every_spelling(state, name):
+    answer = loaded(dumped(node("n")), VOLCANO_JOBS[state]).why(name)
+    assert (answer.job, answer.state) == ("vcjob/default/j", state)

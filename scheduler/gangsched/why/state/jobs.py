@@ -10,9 +10,9 @@ from attrs import define, field
 from gangsched.engine.inspection import Inspector
 from gangsched.host.jobs import JobIndex
 from gangsched.host.loops import EvictionLoop
-from gangsched.host.names import Name, means_volcano_job, names_of, select
-from gangsched.manifests.facts import workload_key
-from gangsched.manifests.workloads.keys import JOB, VOLCANO_JOB, real_kind
+from gangsched.host.names import VCJOB, Name, means_volcano_job, names_of, select
+from gangsched.manifests.facts import key_of, keys_of
+from gangsched.manifests.workloads.keys import VOLCANO_JOB
 from gangsched.manifests.workloads.leader_worker_set import role_in_group
 from gangsched.manifests.workloads.spark import is_spark_driver
 from gangsched_framework.job_rules import count_with_tasks
@@ -91,8 +91,12 @@ class Jobs:
         found = select(text, namespace, index)
         jobs = index[found]
         if found.kind == "job":  # a Job of Volcano may have the name of a batch Job
-            kind = VOLCANO_JOB if means_volcano_job(text) else JOB
-            jobs = [job for job in jobs if job.pods and workload_key(job.pods[0]).startswith(f"{kind}/")] or jobs
+            key = key_of(VOLCANO_JOB, found.namespace, found.name)
+            of_volcano = [job for job in jobs if key in keys_of((job.pods or job.groups)[0])]
+            of_batch = [job for job in jobs if job not in of_volcano]
+            if of_volcano and (means_volcano_job(text) or not of_batch):
+                return name_of_key(key), of_volcano
+            return found, of_batch
         if found.kind == COMPOSITE_POD_GROUP:  # under Volcano, each of its PodGroups is a job
             jobs = list(dict.fromkeys(map(self.of_pod, self.below(EntityKey(str(found)))))) or jobs
         return found, jobs
@@ -213,7 +217,7 @@ class Jobs:
 def name_of_key(key: str) -> Name:
     """The name of the object that ``Facts`` calls ``Kind/namespace/name``."""
     kind, *rest = key.split("/", 2)
-    return Name(real_kind(kind).lower(), *rest)
+    return Name(VCJOB if kind == VOLCANO_JOB else kind.lower(), *rest)
 
 
 def is_ungated(pod: Pod) -> bool:
