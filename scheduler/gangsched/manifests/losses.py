@@ -79,7 +79,8 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
     owner = next((each for each in items_at(meta, "ownerReferences") if each.get("controller")), None)
     record = {
         **{name: meta.get(name) for name in ("uid", "labels", "deletionTimestamp")},
-        **{name: status.get(name) for name in ("phase", "reason", "message")},
+        **{name: status.get(name) for name in ("phase", "reason", "message", "startTime")},
+        "changes": [each.get("lastTransitionTime") for each in items_at(status, "conditions")],
         "owner": owner and [text_at(owner, "kind"), text_at(owner, "name")],
         "node": text_at(pod, "spec", "nodeName"),
         "disruption": conditions.get("DisruptionTarget"),

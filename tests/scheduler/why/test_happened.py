@@ -341,3 +341,25 @@ def test_each_listed_name_leads_back_to_its_own_kind_of_job(batch, volcano):
 def test_a_volcano_job_without_a_namesake_answers_to_every_spelling(state, name):
     answer = loaded(dumped(node("n")), VOLCANO_JOBS[state]).why(name)
     assert (answer.job, answer.state) == ("vcjob/default/j", state)
+
+
+LAST_MONTH = "2026-02-01T00:00:00Z"
+
+
+@pytest.mark.parametrize("route", [list, as_snapshot])
+@pytest.mark.parametrize("reason", ["OutOfcpu", "Evicted", "SysctlForbidden"])
+@pytest.mark.parametrize(
+    ("status", "times"),
+    [
+        ({"startTime": at("10:00:00")}, [at("10:00:00")]),
+        ({"startTime": LAST_MONTH}, []),
+        ({"startTime": LAST_MONTH, "conditions": [condition("Ready", "PodFailed", status="False")]}, [at("10:50:01")]),
+    ],
+    ids=["today", "last month", "after a restart of the kubelet"],
+)
+def test_a_refused_pod_is_a_recent_failure_for_one_day(status, times, reason, route):
+    bare = pod("p", meta={"creationTimestamp": LAST_MONTH}, nodeName="n")
+    refused = dumped(bare, phase="Failed", reason=reason, message="Pod was rejected: no", **status)
+    engine = cluster(*route([refused, member(clock="11:00:00")]))
+    assert [each.happened.time for each in engine.recent_failures()] == times
+    assert engine.why("pod/p").happened.after == f"a refusal by the kubelet ({reason})"

@@ -25,6 +25,8 @@ _ORPHANED = ("DeletionByPodGC", "DeletionByGCPControllerManager")
 _NODE_IS_LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable", "node.kubernetes.io/out-of-service")
 _BY_KUBELET = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown")
 _REFUSED_BY_KUBELET = ("OutOf", "UnexpectedAdmissionError", "NodeAffinity", "TopologyAffinityError")
+_REJECTED = "Pod was rejected"
+"""How the kubelet begins the message of a pod that it does not admit, whatever the reason."""
 _LONGEST_DRAIN = 3600 * SECOND
 _KEEPS_NODE = "{} keeps an underused node if a pod on it has the annotation {}."
 _MORE_MEMORY = "Raise that container's memory {}, or make it use less. The input does not show how much it needs."
@@ -187,8 +189,8 @@ def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
         text = f"The kubelet stopped {where(trace)} at the pod's activeDeadlineSeconds."
         gist = "the deadline of a pod"
         return Removal(cause="deadline", text=text, gist=gist, time=time, is_disrupted=False, is_own_fault=True)
-    if reason.startswith(_REFUSED_BY_KUBELET):
-        verb, gist = "refused", f"a refusal by the kubelet ({reason})"
+    if reason.startswith(_REFUSED_BY_KUBELET) or message.startswith(_REJECTED):
+        verb, gist, time = "refused", f"a refusal by the kubelet ({reason})", time or _time_of_refusal(trace)
     elif reason in _BY_KUBELET or _disruption(trace, "reason") == "TerminationByKubelet":
         verb, gist, message = "evicted", "an eviction by the kubelet", message or _disruption(trace, "message")
         # Of the kubelet's evictions, only those for the pod's own limits set no DisruptionTarget.
@@ -207,6 +209,12 @@ def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
         is_own_fault=is_over_limit,
         prevention="Raise that limit in the pod's spec, or make it write less." if is_over_limit else "",
     )
+
+
+def _time_of_refusal(trace: Trace) -> int | None:
+    """The kubelet sets ``startTime`` as it refuses a new pod. If it refuses one that ran before, a condition tells."""
+    times = (trace.record.get("startTime"), *trace.record.get("changes", ()))
+    return max(filter(None, map(parsed, times)), default=None)
 
 
 def _by_taint(traces: Traces, trace: Trace) -> Removal | None:
