@@ -21,7 +21,7 @@ from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.whatif import changes
-from gangsched.why.whatif.checks import CHECKS, checks_document, checks_text, failing_jobs
+from gangsched.why.whatif.checks import CHECKS, checks_document, checks_text, failing_jobs, judged_jobs
 from gangsched.why.whatif.comparison import (
     compare,
     disagreements,
@@ -70,7 +70,8 @@ def whatif(
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
-    Exit code 0 even if jobs wait; 1 if --fail-on finds a job; 2 for bad input or an unknown name.
+    Exit code 0 even if jobs wait; 1 if --fail-on finds a job, or has none to judge; 2 for bad input or an
+    unknown name.
 
     \b
     Example:
@@ -90,6 +91,8 @@ def whatif(
     if any(map(Inspector(changed.core).has_disruption_budget, drained)):
         rules.append("a PodDisruptionBudget covers drained pods, and may delay the drain")
     stranded, unjudged = stranded_jobs(unchanged, changed, evicted) if "stranded" in fail_on else ([], [])
+    judged, left_out = judged_jobs(unchanged, changed, fail_on)
+    rules += left_out if changing or fail_on else ()
     effects = compare(unchanged, changed, evicted)
     rules += [*changed.api_server.eviction_effects.caveat_lines(), *disagreements(unchanged), *unjudged]
     document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
@@ -100,12 +103,12 @@ def whatif(
         parts.append(found.text())
     failing = failing_jobs(fail_on, effects, stranded)
     document |= checks_document(failing, stranded)
-    parts += checks_text(failing, stranded, screen_width())
+    parts += checks_text(failing, stranded, judged, screen_width())
     warn([*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)])
     document["notModelled"] = rules = list(dict.fromkeys(rules))
     text = with_caveats("\n\n".join(parts), rules, screen_width())
     print_text(text) if output == "table" else print_document(document, output)
-    return 1 if any(failing.values()) else 0
+    return 1 if any(failing.values()) or (fail_on and not judged) else 0
 
 
 def _change(

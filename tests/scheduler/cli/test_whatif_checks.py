@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.dump_manifests import admitted_job, dumped, pending_job, pod
+from tests.dump_manifests import admitted_job, condition, dumped, pending_job, pod
 from tests.kueue_manifests import GPU, flavor, job, node, queue
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.objects import VOLCANO, gang
@@ -104,3 +104,33 @@ def test_a_running_job_that_cannot_be_judged_is_named(file):
     dump = file(node(), node("m"), pod("foreign", on="n", schedulerName="other"))
     result = gangsched_json("whatif", "-f", dump, "--drain", "m", *ALL)
     assert any("pod/default/foreign cannot start on the emptied cluster" in text for text in result["notModelled"])
+
+
+DAEMON = dumped({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "agent"}})
+NO_JOBS = {
+    "nothing": [],
+    "a finished Workload": admitted_job("a", 4, condition("Finished"))[1:2],
+    "a node's own pod": [pod("agent-n", None, DAEMON, "n")],
+}
+
+
+@pytest.mark.parametrize("objects", NO_JOBS.values(), ids=NO_JOBS)
+def test_a_check_that_judged_no_job_does_not_pass(file, objects):
+    args = "whatif", "-f", file(node(), flavor(), *queue("x", {"a": 8}), *objects), "--drain", "n"
+    checked, plain = gangsched(*args, *ALL), gangsched(*args)
+    assert (checked.exit_code, "The check FAILS, because it judged no job." in checked.stdout) == (1, True)
+    assert (plain.exit_code, "Not judged: the input holds no job that runs or waits" in plain.stdout) == (0, True)
+    [caveat] = gangsched_json(*args, *ALL, code=1)["notModelled"]
+    assert caveat.startswith("the input holds no job")
+
+
+def test_a_job_that_the_change_adds_is_judged(file):
+    document = gangsched_json("whatif", "-f", file(node()), "--add", file(pod("p")), *ALL)
+    assert (len(document["starts"]), document["notModelled"]) == (1, [])
+
+
+def test_only_the_check_for_stranded_jobs_judges_a_workload_without_pods(file):
+    args = "whatif", "-f", file(node(), flavor(), *queue("x", {"a": 8}), admitted_job("a", 4)[1]), "--add-nodes", "1"
+    assert gangsched_json(*args, "--fail-on", "stranded")["notModelled"] == []
+    [caveat] = gangsched_json(*args, "--fail-on", "evicted", code=1)["notModelled"]
+    assert caveat.startswith("the input has only the Workloads of job/default/a")

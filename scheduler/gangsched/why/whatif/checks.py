@@ -6,11 +6,33 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched.documents.columns import fitted_columns
+from gangsched.host.owners import belongs_to_node
+from gangsched.why.model import Simulator
+from gangsched.why.state.cluster import Cluster
 from gangsched.why.whatif.comparison import Effect
-from gangsched.why.whatif.stranded import Stranded
+from gangsched.why.whatif.stranded import Stranded, bare_workloads
 from gangsched.why.wording import listed
 
 CHECKS = ("evicted", "failed", "stranded")
+_NO_JOB = "the input holds no job that runs or waits, so the change was tried on none"
+
+
+def judged_jobs(unchanged: Simulator, changed: Simulator, checks: Sequence[str]) -> tuple[int, list[str]]:
+    """How many jobs the answer covers, and a caveat if it covers none or leaves some out. Call it before the run."""
+    judged = {name for engine in (unchanged, changed) for name in _unfinished_jobs(engine)}
+    bare = bare_workloads(unchanged)
+    if bare and "stranded" not in checks:
+        lacking = f"the input has only the Workloads of {listed(bare)}"
+        return len(judged), [f"{lacking}; add their jobs and pods, or use --fail-on stranded"]
+    judged.update(bare)
+    return len(judged), [] if judged else [_NO_JOB]
+
+
+def _unfinished_jobs(engine: Simulator) -> Iterator[str]:
+    jobs = Cluster(engine).jobs
+    for name, job in jobs.by_name.items():
+        if not all(map(belongs_to_node, job.pods)) or (not job.pods and jobs.waits(job)):
+            yield name
 
 
 def failing_jobs(
@@ -30,12 +52,16 @@ def checks_document(failing: Mapping[str, Sequence[str]], stranded: Sequence[Str
     return {**document, "failOn": failing} if failing else {}
 
 
-def checks_text(failing: Mapping[str, Sequence[str]], stranded: Sequence[Stranded], width: int) -> Iterator[str]:
+def checks_text(
+    failing: Mapping[str, Sequence[str]], stranded: Sequence[Stranded], judged: int, width: int
+) -> Iterator[str]:
     """The paragraphs that follow the effects."""
     if stranded:
         rows = [(each.job, f"{each.cause}: {each.summary}") for each in stranded]
         yield fitted_columns([("STRANDED", "WHY, ON THE EMPTIED CLUSTER"), *rows], width)
     if found := [f"{check}: {listed(jobs)}" for check, jobs in failing.items() if jobs]:
         yield f"The check FAILS; {'; '.join(found)}."
+    elif failing and not judged:
+        yield "The check FAILS, because it judged no job."
     elif failing:
         yield f"The check passes for {', '.join(failing)}."

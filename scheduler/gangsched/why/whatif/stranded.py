@@ -104,6 +104,11 @@ def _without_status(group: Group) -> Group:
     return evolve(group, phase=PENDING) if isinstance(group, PodGroup) and group.phase else group
 
 
+def bare_workloads(engine: Simulator) -> list[str]:
+    """The names of the Workloads that only ``stranded_jobs`` judges, as the model has no pods of them."""
+    return [run.names[0] for run in _runs_of_bare_workloads(engine)]
+
+
 def _runs_of_bare_workloads(engine: Simulator) -> Iterator[_Run]:
     """Those of Kueue's Workloads of which a dump has neither the job nor the pods."""
     kueue = engine.api_server.kueue
