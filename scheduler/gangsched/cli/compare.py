@@ -12,7 +12,7 @@ from click.core import ParameterSource
 
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Assignments, Words
-from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.cli.output import narrow_width, print_document, print_text, screen_width
 from gangsched.cli.replay import Grouped, replay, replay_keywords
 from gangsched.cli.report import report_option, write_report
 from gangsched.config.policies import POLICIES
@@ -254,7 +254,7 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, **asked: Any) 
     elif output == "csv":
         _print_csv(result.runs if per_run else result.table)
     else:
-        print_text(repr(result))
+        print_text(result.text(narrow_width()))
     if result.failures:
         count = f"{len(result.failures):,} of {len(result.runs):,}"
         print_text(f"{count} runs failed; the first: {result.failures[0]['error']}", err=True)

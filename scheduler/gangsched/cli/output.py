@@ -16,6 +16,7 @@ from gangsched.cli.views.cycle_text import cycle_text
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.errors import on_one_line
 
+_PIPE_WIDTH = 120
 _CONTROLS = re.compile("[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """Terminal control characters that JSON does not escape by itself."""
 
@@ -31,7 +32,13 @@ def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
 
 def screen_width() -> int:
     """``COLUMNS``, else the terminal's width, else 120 in a pipe."""
-    return shutil.get_terminal_size((120, 24)).columns
+    return shutil.get_terminal_size((_PIPE_WIDTH, 24)).columns
+
+
+def narrow_width() -> int | None:
+    """The width of a screen that is narrower than a pipe, else None. A pipe gets each row on one line, for grep."""
+    width = screen_width()
+    return width if width < _PIPE_WIDTH else None
 
 
 def print_text(text: str, *, err: bool = False) -> None:

@@ -26,7 +26,7 @@ from gangsched.cli.options import (
     retry_option,
     verbose_option,
 )
-from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
+from gangsched.cli.output import narrow_width, print_document, print_text, screen_width, show_cycles
 from gangsched.cli.progress import Progress
 from gangsched.cli.report import Reporting, replay_and_report, report_option
 from gangsched.cli.views.explain_text import moments_document, moments_text
@@ -285,7 +285,7 @@ def replay(
         return code
     if moments:
         print_text(moments_text(moments) + "\n")
-    print_text(replay_text(played.figures))
+    print_text(replay_text(played.figures, narrow_width()))
     _print_waits(waits.values())
     return code
 

@@ -15,9 +15,10 @@ from gangsched.cli.options import (
     Words,
     verbose_option,
 )
-from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
+from gangsched.cli.output import narrow_width, print_document, print_text, screen_width, show_cycles
 from gangsched.cli.views.run_text import run_text
 from gangsched.cli.views.run_view import view_run
+from gangsched.documents.narrow import wrapped
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.gc_tuning import calm_collector
@@ -85,7 +86,7 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     else:
         from gangsched.cli.views.run_summary import run_summary  # the other formats start faster without the diagnosis
 
-        print_text(with_caveats(run_summary(engine, had_pods, width), rules, width))
+        print_text(with_caveats(wrapped(run_summary(engine, had_pods, width), narrow_width()), rules, width))
     all_placed = all(pod.node_name for pod in Inspector(engine.core).pods.values()) and not engine.evicted
     admission = engine.api_server.admission
     all_placed &= all(map(admission.is_suspended, admission.held.values()))

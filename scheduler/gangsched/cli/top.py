@@ -11,7 +11,7 @@ from gangsched.cli.inputs import warn
 from gangsched.cli.options import (
     Words,
 )
-from gangsched.cli.output import print_document, print_text
+from gangsched.cli.output import narrow_width, print_document, print_text
 from gangsched.cli.views.kueue_text import quotas_document, quotas_text
 from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_document
 from gangsched.engine.inspection import Inspector
@@ -64,14 +64,16 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
         view, places = with_whole_jobs(view, names), {name: at for at, name in enumerate(dict.fromkeys(order), 1)}
     kueue = engine.api_server.kueue if what == "queues" else None
     cluster_queues = [] if kueue is None else list(kueue.queues.all.values())
+    wide = output == "wide"
+    width = None if wide else narrow_width()
     if output in ("json", "yaml"):
         of_kueue = {"clusterQueues": quotas_document(cluster_queues)} if cluster_queues else {}
         print_document({**shares_document(view, what, places), **of_kueue}, output)
     elif cluster_queues:
-        print_text(quotas_text(cluster_queues))
+        print_text(quotas_text(cluster_queues, width))
         if engine.shares_fairly or engine.core.volcano is not None or engine.core.world.queues:
-            print_text("\n" + queues_text(view, wide=output == "wide"))
+            print_text("\n" + queues_text(view, width, wide=wide))
     elif what == "jobs":
-        print_text(jobs_text(view, wide=output == "wide", places=places))
+        print_text(jobs_text(view, width, wide=wide, places=places))
     else:
-        print_text(queues_text(view, wide=output == "wide"))
+        print_text(queues_text(view, width, wide=wide))

@@ -12,7 +12,8 @@ from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words
-from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.cli.output import narrow_width, print_document, print_text, screen_width
+from gangsched.documents.narrow import wrapped
 from gangsched.engine.inspection import Inspector
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.decoder_state import export_context, restore_context
@@ -106,7 +107,7 @@ def whatif(
     parts += checks_text(failing, stranded, judged, screen_width())
     warn([*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)])
     document["notModelled"] = rules = list(dict.fromkeys(rules))
-    text = with_caveats("\n\n".join(parts), rules, screen_width())
+    text = with_caveats(wrapped("\n\n".join(parts), narrow_width()), rules, screen_width())
     print_text(text) if output == "table" else print_document(document, output)
     return 1 if any(failing.values()) or (fail_on and not judged) else 0
 

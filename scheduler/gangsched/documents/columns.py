@@ -37,14 +37,18 @@ def fitted_columns(rows: Sequence[Sequence[str]], width: int, *, wrap: bool = Tr
     last = max(free - first, 10)
     fitted = []
     for name, *cells, text in rows:
-        half = (first - 3) // 2
-        shown = name if len(name) <= first else f"{name[:half]}...{name[-half:]}"
         lines = [text]
         if len(text) > last:
             lines = textwrap.wrap(text, last, break_on_hyphens=False) if wrap else [text[: last - 3] + "..."]
-        fitted.append([shown, *cells, lines[0]])
+        fitted.append([shortened(name, first), *cells, lines[0]])
         fitted += [["", *[""] * len(cells), line] for line in lines[1:]]
     return columns(fitted)
+
+
+def shortened(text: str, longest: int) -> str:
+    """A text that is too long loses its middle."""
+    half = (longest - 3) // 2
+    return text if len(text) <= longest else f"{text[:half]}...{text[-half:]}"
 
 
 def duration(nanoseconds: int) -> str:

@@ -15,8 +15,8 @@ from typing import Any, Unpack, cast
 
 from attrs import evolve, frozen
 
-from gangsched.documents.columns import columns
 from gangsched.documents.errors import invalid
+from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.effects import Effect, change_text, evidence_text, paired_effect
 from gangsched.experiments.finding import HEADLINE
@@ -105,6 +105,10 @@ class Sweep:
         return effects
 
     def __repr__(self) -> str:
+        return self.text()
+
+    def text(self, width: int | None = None) -> str:
+        """The means and the effects, for people. Columns that do not fit in ``width`` continue in another block."""
         axes = [axis for axis in AXES if axis == "policy" or len({run[axis] for run in self.runs}) > 1]
         cells = {(_setting(row), row["metric"]): row for row in self.table}
         used = {row["metric"] for row in self.table if row["mean"]}
@@ -116,14 +120,14 @@ class Sweep:
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
             figures = (_with_interval(cells.get((setting, name))) for name in headlines)
             lines.append([*("-" if run[axis] is None else str(run[axis]) for axis in axes), str(count), *figures])
-        parts = [columns(lines, right=range(len(axes), len(lines[0])))]
+        parts = [blocks(lines, width, right=range(len(axes), len(lines[0])), keys=len(axes))]
         if len(lines) > 2:
-            parts.append(self._finding(axes))
+            parts.append(self._finding(axes, width))
         return "\n\n".join(filter(None, parts))
 
-    def _finding(self, axes: list[str]) -> str:
+    def _finding(self, axes: list[str], width: int | None) -> str:
         if all(run["seed"] is None for run in self.runs):
-            return "These are the figures in this one run; --seeds tells whether a difference is noise."
+            return wrapped("These are the figures in this one run; --seeds tells whether a difference is noise.", width)
         lines = [[*map(str.upper, axes), "AGAINST", "MEAN TIME IN LINE"]]
         for row in self.effects:
             if row["metric"] == HEADLINE:
@@ -131,7 +135,7 @@ class Sweep:
                 effect = cast(Effect, row)
                 change = f"{change_text(effect)} ({evidence_text(effect)})"
                 lines.append([*(str(row[axis]) for axis in axes), against, change])
-        return columns(lines) if len(lines) > 1 else ""
+        return with_text(lines, width) if len(lines) > 1 else ""
 
 
 def _baselines(settings: list[tuple[Any, ...]]) -> dict[tuple[Any, ...], tuple[Any, ...]]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gangsched.documents.columns import columns, listed
+from gangsched.documents.columns import columns, listed, shortened
+from gangsched.documents.narrow import blocks
 from gangsched.experiments.effects import Effect, change_text
 from gangsched.experiments.figures import Value
 from gangsched.experiments.goals import Verdict
@@ -104,7 +105,7 @@ def short_by_table(outcome: Outcome, width: int) -> ByTable:
     if room_for_names(table) < min(_SHORTEST_NAME, max(len(row[0]) for row in table.cells)):
         table = by_table(outcome, _MOST_ROWS, ends_only=True)
     longest = max(room_for_names(table), _SHORTEST_NAME)
-    return table._replace(cells=[[_shortened(name, longest), *cells] for name, *cells in table.cells])
+    return table._replace(cells=[[shortened(name, longest), *cells] for name, *cells in table.cells])
 
 
 def by_table(outcome: Outcome, most: int | None, *, ends_only: bool = False) -> ByTable:
@@ -196,19 +197,5 @@ def _evidence(verdict: Verdict) -> str:
 def in_blocks(cells: Cells, width: int) -> str:
     """The table as text. Columns that do not fit in ``width`` continue in another block, beside the first column."""
     longest = max(width // 2 - 3, 10)
-    titles, *others = zip(*([_shortened(cell, longest) for cell in row] for row in cells), strict=True)
-
-    def block(part: list[tuple[str, ...]]) -> str:
-        return columns(list(zip(titles, *part, strict=True)), right=range(1, len(part) + 1))
-
-    parts = [others[:1]]
-    for column in others[1:]:
-        if max(map(len, block([*parts[-1], column]).splitlines())) > width:
-            parts.append([])
-        parts[-1].append(column)
-    return "\n\n".join(map(block, parts))
-
-
-def _shortened(text: str, longest: int) -> str:
-    half = (longest - 3) // 2
-    return text if len(text) <= longest else f"{text[:half]}...{text[-half:]}"
+    rows = [[shortened(cell, longest) for cell in row] for row in cells]
+    return blocks(rows, width, right=range(1, len(rows[0])))

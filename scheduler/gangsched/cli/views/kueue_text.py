@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from gangsched.config.durations import canonical
-from gangsched.documents.columns import columns
 from gangsched.documents.kueue_configuration import KueueConfig
+from gangsched.documents.narrow import blocks
 from gangsched.why.wording import number
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def quotas_document(queues: Iterable[Queue]) -> list[dict[str, Any]]:
     ]
 
 
-def quotas_text(queues: Iterable[Queue]) -> str:
+def quotas_text(queues: Iterable[Queue], width: int | None) -> str:
     head = "CLUSTERQUEUE", "COHORT", "ADMITTED", "PENDING", "FLAVOR", "RESOURCE", "NOMINAL", "USED", "BORROWED"
     rows: list[tuple[str, ...]] = [head]
     for queue in quotas_document(queues):
@@ -48,7 +48,7 @@ def quotas_text(queues: Iterable[Queue]) -> str:
             amounts = (number(quota["resource"], quota[name]) for name in ("nominal", "used", "borrowed"))
             rows.append((*first, quota["flavor"], quota["resource"], *amounts))
             first = "", "", "", ""
-    return columns(rows)
+    return blocks(rows, width, split=head.index("FLAVOR"))
 
 
 def settings_document(config: KueueConfig) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import asdict
 
-from gangsched.documents.columns import columns
+from gangsched.documents.narrow import blocks, wrapped
 from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
 from gangsched_framework.resources import MEMORY
 
@@ -26,7 +26,7 @@ def shares_document(view: SharesView, what: str, places: Mapping[str, int] = {})
     return document
 
 
-def queues_text(view: SharesView, *, wide: bool) -> str:
+def queues_text(view: SharesView, width: int | None, *, wide: bool) -> str:
     """A table with a row for each queue and resource.
 
     ``wide`` adds limits, the water-filling rounds and the share tree.
@@ -37,8 +37,8 @@ def queues_text(view: SharesView, *, wide: bool) -> str:
         rows += _queue_rows(queue, wide)
     right = (1, 2, 4, 6, 7, 8, *((9, 10, 11) if wide else ()))
     policy = view.policy.replace("Proportion measures", "the shares follow Proportion and do not affect scheduling")
-    parts = [f"policy: {policy}", columns(rows, right)]
-    parts += [queue.refusal for queue in view.queues if queue.refusal]
+    parts = [wrapped(f"policy: {policy}", width), blocks(rows, width, right, split=header.index("RESOURCE"))]
+    parts += [wrapped(queue.refusal, width) for queue in view.queues if queue.refusal]
     if wide and view.rounds:
         parts.append("\n".join(("rounds of water-filling:", *_rounds(view))))
     if wide and view.tree is not None:
@@ -58,12 +58,12 @@ def _queue_rows(queue: QueueShare, wide: bool) -> Iterator[list[str]]:
         head = [""] * len(head)
 
 
-def jobs_text(view: SharesView, *, wide: bool, places: Mapping[str, int] = {}) -> str:
+def jobs_text(view: SharesView, width: int | None, *, wide: bool, places: Mapping[str, int] = {}) -> str:
     """A table with a row for each job, ordered by ``places``, its position in the queue. ``wide`` adds the amounts."""
     rows = [["QUEUE", "JOB", "SHARE", "DOMINANT", "PODS", *(["ALLOCATED", "REQUEST"] if wide else []), "NEXT"]]
     jobs = sorted(view.jobs, key=lambda job: (places.get(job.key, len(places) + 1), job.queue, job.share, job.key))
     rows += [[*_job_row(job, wide), str(places.get(job.key, _NONE))] for job in jobs]
-    return columns(rows, (2, 4))
+    return blocks(rows, width, (2, 4), keys=2)
 
 
 def _job_row(job: JobShare, wide: bool) -> list[str]:

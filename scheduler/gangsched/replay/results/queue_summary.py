@@ -8,9 +8,11 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.documents.columns import columns, duration, grouped
+from gangsched.documents.narrow import blocks, fits, wrapped
 from gangsched.replay.playing.share_log import QueueHistory, ShareLog
 from gangsched.replay.results.spread import PERCENTS, Spread
 from gangsched.traces.times import seconds
+from gangsched_framework.errors import on_one_line
 from gangsched_framework.resources import MEMORY
 
 DEFINITIONS = {
@@ -96,22 +98,32 @@ def _summary(history: QueueHistory, end: int) -> QueueSummary:
     )
 
 
-def queues_text(summary: QueuesSummary) -> str:
+def queues_text(summary: QueuesSummary, width: int | None = None) -> str:
     """A table with a row for each queue. Its mean amounts are of one resource: a device if there is any, else CPU."""
     resource = _shown_resource(summary)
+    rows = _queue_rows(summary, resource, unit=f" {resource}")
+    figures = range(1, len(rows[0]))
+    table = columns(rows, right=figures)
+    if not fits(table, width):  # name the resource once, and put the waits and the shares in two blocks
+        table = blocks(_queue_rows(summary, resource), width, right=figures, split=rows[0].index("CONTENDED"))
+        table += "\n" + wrapped(f"HELD and DESERVED count {on_one_line(resource)}.", width)
+    indices = [
+        ("Jain's index of shares", _index(summary.jain_share)),
+        ("Jain's index of waiting", _index(summary.jain_waiting)),
+    ]
+    return f"{table}\n\n{columns(indices)}"
+
+
+def _queue_rows(summary: QueuesSummary, resource: str, unit: str = "") -> list[tuple[str, ...]]:
     ranks = [f"P{percent}" for percent in PERCENTS]
     rows: list[tuple[str, ...]] = [("QUEUE", "PLACED", "WAIT MEAN", *ranks, "CONTENDED", "SHARE", "HELD", "DESERVED")]
     for queue in summary.queues:
         waits = [duration(value) for value in (queue.waiting.mean, *queue.waiting.percentiles)]
         share = "-" if queue.share is None else f"{queue.share:.3f}"
-        amounts = [f"{part.get(resource, 0):.4g} {resource}" for part in (queue.allocated, queue.deserved)]
+        amounts = [f"{part.get(resource, 0):.4g}{unit}" for part in (queue.allocated, queue.deserved)]
         head = queue.name, grouped(queue.waiting.count)
         rows.append((*head, *waits, duration(queue.contending), share, *amounts))
-    indices = [
-        ("Jain's index of shares", _index(summary.jain_share)),
-        ("Jain's index of waiting", _index(summary.jain_waiting)),
-    ]
-    return columns(rows, right=range(1, len(rows[0]))) + "\n\n" + columns(indices)
+    return rows
 
 
 def _index(value: float | None) -> str:

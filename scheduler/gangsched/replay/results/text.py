@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from textwrap import fill
 
 from gangsched.documents.columns import columns, duration, grouped
+from gangsched.documents.narrow import blocks, with_text
 from gangsched.replay.playing.node_time import PoolSummary
 from gangsched.replay.results.causes.text import causes_text
 from gangsched.replay.results.match import match_sentence
@@ -20,8 +21,8 @@ _MOST_REASONS = 10
 _TITLES = {"gpu": "GPU", "cpu": "CPU", "memory": "memory"}
 
 
-def replay_text(summary: ReplaySummary) -> str:
-    """The table ``gangsched replay`` prints; no bindings."""
+def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
+    """The table ``gangsched replay`` prints; no bindings. With a ``width``, the lines fit in it."""
     result = summary.records
     counts = [
         ("", "SUBMITTED", "PLACED", "FINISHED"),
@@ -50,22 +51,22 @@ def replay_text(summary: ReplaySummary) -> str:
     ]
     if result.skipped:
         facts.insert(0, ("skipped", f"{grouped(result.skipped)}, first: {result.first_skipped}"))
-    parts = [columns(counts, right=(1, 2, 3)), columns(spreads, right=(1, 2, 3, 4, 5)), columns(facts)]
+    parts = [columns(counts, right=(1, 2, 3)), blocks(spreads, width, right=(1, 2, 3, 4, 5)), with_text(facts, width)]
     if match := match_sentence(result.jobs):
-        parts.insert(2, fill(match, 100))
+        parts.insert(2, fill(match, min(width or 100, 100)))
     if summary.causes is not None:
         causes = summary.causes.document()
-        parts.append(causes_text(causes["causes"], causes["causes_by_queue"]))
+        parts.append(causes_text(causes["causes"], causes["causes_by_queue"], width))
     if result.pools:
-        parts.append(_pools(result.pools))
+        parts.append(_pools(result.pools, width))
     if summary.preemption is not None:
         parts.append(_preemption(summary.preemption))
     if result.deadlock:
-        parts.append(_deadlock(result.deadlock))
+        parts.append(_deadlock(result.deadlock, width))
     if summary.queues is not None:
-        parts.append(queues_text(summary.queues))
+        parts.append(queues_text(summary.queues, width))
     if unplaced := summary.never_placed + summary.never_placed_pods:
-        parts.append(_never_placed(unplaced))
+        parts.append(_never_placed(unplaced, width))
     return "\n\n".join(parts)
 
 
@@ -111,15 +112,15 @@ def _hours(node_time: int) -> str:
     return f"{seconds(node_time) / 3600:,.2f}"
 
 
-def _pools(pools: Sequence[PoolSummary]) -> str:
+def _pools(pools: Sequence[PoolSummary], width: int | None) -> str:
     rows: list[tuple[str, ...]] = [("POOL", "PEAK", "ADDED", "REMOVED", "EVICTED", "NODE HOURS", "IDLE")]
     for pool in pools:
         counts = map(grouped, (pool.peak, pool.added, pool.removed, pool.evicted))
         rows.append((pool.name, *counts, _hours(pool.node_time), _hours(pool.idle_time)))
-    return columns(rows, right=(1, 2, 3, 4, 5, 6))
+    return blocks(rows, width, right=(1, 2, 3, 4, 5, 6))
 
 
-def _deadlock(jobs: Sequence[Stuck]) -> str:
+def _deadlock(jobs: Sequence[Stuck], width: int | None) -> str:
     rows = [("DEADLOCK", "PODS BOUND", "GPUS HELD")]
     rows += [
         (f"{job.job} ({job.name})", f"{job.pods_bound:,} of {job.pods_needed:,}", f"{job.gpus_held:g}")
@@ -127,7 +128,7 @@ def _deadlock(jobs: Sequence[Stuck]) -> str:
     ]
     if len(jobs) > _MOST_REASONS:
         rows.append((f"and {grouped(len(jobs) - _MOST_REASONS)} more", "", ""))
-    return columns(rows, right=(1, 2))
+    return blocks(rows, width, right=(1, 2))
 
 
 def _preemption(preemption: PreemptionSummary) -> str:
@@ -141,7 +142,7 @@ def _preemption(preemption: PreemptionSummary) -> str:
     return columns(rows)
 
 
-def _never_placed(gangs: tuple[NeverPlaced, ...]) -> str:
+def _never_placed(gangs: tuple[NeverPlaced, ...], width: int | None) -> str:
     """A table of the reasons why gangs were never placed, the most frequent first, each with an example."""
     examples: dict[str, list[str]] = {}
     for gang in gangs:
@@ -151,4 +152,4 @@ def _never_placed(gangs: tuple[NeverPlaced, ...]) -> str:
     rows += [(grouped(len(names)), names[0], why) for why, names in ordered[:_MOST_REASONS]]
     if len(ordered) > _MOST_REASONS:
         rows.append((grouped(sum(len(names) for _, names in ordered[_MOST_REASONS:])), "", "other reasons"))
-    return columns(rows)
+    return with_text(rows, width)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from gangsched.documents.columns import columns
+from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.replay.results.causes.model import MEANINGS
 
 SplitDocument = Mapping[str, Mapping[str, float]]
@@ -16,14 +16,14 @@ _MOST_QUEUES = 5
 _HOUR = 3600
 
 
-def causes_text(whole: SplitDocument, by_queue: Mapping[str, SplitDocument]) -> str:
+def causes_text(whole: SplitDocument, by_queue: Mapping[str, SplitDocument], width: int | None = None) -> str:
     if not (total := total_of(whole)):
         return "No job was in line."
     rows = [("CAUSE", "JOB HOURS", "SHARE", "IDLE GPU HOURS", "")]
     for cause in present([whole]):
         in_line, idle = whole[cause]["job_seconds"], whole[cause]["idle_gpu_seconds"]
         rows.append((cause, hours(in_line), f"{in_line / total:.0%}", hours(idle), MEANINGS[cause]))
-    text = columns(rows, right=(1, 2, 3))
+    text = with_text(rows, width, right=(1, 2, 3))
     if after_eviction := total_of(whole, "after_eviction_seconds"):
         text += f"\nAfter evictions and failures: {hours(after_eviction)} job hours ({after_eviction / total:.0%})."
     if len(by_queue) < 2:
@@ -33,7 +33,8 @@ def causes_text(whole: SplitDocument, by_queue: Mapping[str, SplitDocument]) -> 
     lines = [["QUEUE", *map(str.upper, causes)]]
     lines += [[queue, *(cell(by_queue[queue], cause) for cause in causes)] for queue in longest]
     which = f"The {len(longest)} of {len(by_queue):,} queues with the most" if len(longest) < len(by_queue) else "The"
-    return f"{text}\n\n{which} {LEGEND}:\n{columns(lines, right=range(1, len(causes) + 1))}"
+    title = wrapped(f"{which} {LEGEND}:", width)
+    return f"{text}\n\n{title}\n{blocks(lines, width, right=range(1, len(causes) + 1))}"
 
 
 def present(splits: Iterable[SplitDocument]) -> list[str]:
