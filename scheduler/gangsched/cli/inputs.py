@@ -76,9 +76,11 @@ def apply_files(
 
 
 def _note_snapshot(engine: Engine, cluster: Snapshot) -> None:
-    """Record the resources that could not be read, for caveats."""
+    """Record the routed pods and the resources that could not be read, for caveats."""
     facts = Facts(engine.decoder.context.facts)
     facts.note_snapshot()
+    for pod in cluster.routed_pods:
+        facts.note_routed(pod)
     for each in cluster.unread:
         if each.kind in ("Node", "Pod"):
             facts.note_partial()

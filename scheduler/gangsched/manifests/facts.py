@@ -233,6 +233,13 @@ class Facts:
     def note_snapshot(self) -> None:
         self._set("input", "snapshot", "true")
 
+    def was_routed(self, pod: Pod) -> bool:
+        """Whether the pod names ``gangsched schedule`` in the cluster, and a snapshot gave it to another profile."""
+        return bool(self._get("routed", pod.key))
+
+    def note_routed(self, pod_key: str) -> None:
+        self._set("routed", pod_key, "true")
+
     @property
     def is_partial(self) -> bool:
         """Whether nodes, or the pods of other namespaces, could not be read."""

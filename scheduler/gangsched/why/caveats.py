@@ -21,7 +21,7 @@ from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
-from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, Group, Pod
+from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, EntityKey, Group, Node, Pod
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
 _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
@@ -38,6 +38,7 @@ _CLAIM_NOT_FOUND = re.compile(r'persistentvolumeclaim "([^"]+)" not found')
 _FOR_ALL = ("Kustomization", "Table")
 _FOR_EVERY_POD = ("Node", "Pod", "Event", "ResourceQuota", "LimitRange")
 _OF_KUEUE = ("Workload", "LocalQueue", "ClusterQueue")
+_KUBELET_DOWN = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
 """Name prefixes of the resources that mean a share of one GPU. A node need not list them."""
@@ -79,19 +80,19 @@ class Caveats:
         pods = [pod for pod in pods if not (pod.node_name and has_server_uid(pod))]
         if not pods and not groups:
             return ()
-        leaves = dict.fromkeys(pod.group_key for pod in pods if pod.group_key)
-        groups = [*groups, *(group for leaf in leaves for group in self._view.forest.climb(leaf, 4))]
+        groups = [*groups, *self._groups_above(pods)]
         objects: list[Pod | Group] = [*groups, *pods]
         samples = list({(pod.spec, pod.namespace, pod.scheduler_name): pod for pod in pods}.values())
-        marks = dict.fromkeys(key for obj in objects for keys in (obj.labels, obj.annotations) for key in keys)
+        marks = _marks_of(objects)
         found = [
             *filter(None, (missing_for(key) for key in marks if key not in (TOPOLOGY_MODE, TOPOLOGY_TIER))),
             *self._of_objects(objects, samples),
             *(text for pod in samples for text in self._of_pod(pod)),
             *self._of_profiles(pods),
             *self._of_dump([pod for pod in pods if self._facts.is_observed(pod)], groups),
-            *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], list(marks)),
+            *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], marks),
             *self._of_operator(samples, groups),
+            *self._of_lost_members(groups),
             *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
             *unheeded_groups(self._engine, objects),
             *self.missing_pods,
@@ -101,6 +102,10 @@ class Caveats:
         if any(map(self._is_held, samples)):
             found = [text.removesuffix(", so its jobs are read as admitted") for text in found]
         return tuple(dict.fromkeys(found))
+
+    def _groups_above(self, pods: Sequence[Pod]) -> list[Group]:
+        leaves = dict.fromkeys(pod.group_key for pod in pods if pod.group_key)
+        return [group for leaf in leaves for group in self._view.forest.climb(leaf, 4)]
 
     @cached_property
     def _of_autoscaler(self) -> list[str]:
@@ -197,6 +202,32 @@ class Caveats:
                 " if its operator hands it to Volcano, set schedulerName: volcano in its pod templates"
             )
 
+    def _of_lost_members(self, groups: Sequence[Group]) -> Iterator[str]:
+        """A caveat for gangs of ``gangsched schedule`` with members that only kube-scheduler's rule counts."""
+        if not self._facts.is_dump:
+            return
+        forest = self._view.forest
+        leaves = dict.fromkeys(leaf for group in groups if group.gang for leaf in forest.leaves_below(group.key))
+        if lost := sorted(f"pod/{pod.name}" for leaf in leaves for pod in self._lost_members.get(leaf, ())):
+            yield (
+                f"gangsched schedule does not count {listed(lost)} towards the gang's minimum, but this answer does."
+                " Under that scheduler, a pod that is terminating or on a lost node needs a replacement, and room for"
+                " it, before the gang starts"
+            )
+
+    @cached_property
+    def _lost_members(self) -> dict[EntityKey, list[Pod]]:
+        """By group, the bound pods that will not run, if their scheduler may be ``gangsched schedule``."""
+        found: dict[EntityKey, list[Pod]] = {}
+        for pod in self._view.pods.values():
+            has_own_profile = pod.scheduler_name != DEFAULT_SCHEDULER and pod.scheduler_name in self._view.profiles
+            if pod.group_key and pod.node_name and (has_own_profile or self._facts.was_routed(pod)):
+                node = self._view.nodes.get(pod.node_name)
+                is_node_lost = not self._facts.is_partial if node is None else is_down(node)
+                if pod.deleting or is_node_lost:
+                    found.setdefault(pod.group_key, []).append(pod)
+        return found
+
     def _of_dump(self, pods: Sequence[Pod], groups: Sequence[Group]) -> Iterator[str]:
         """Caveats for a dump: kinds that the pods need and the dump lacks, and unmodelled fields of their workloads."""
         view = self._view
@@ -248,6 +279,16 @@ class Caveats:
         for part in config.not_modelled:
             if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):
                 yield f"Volcano's {part} is not modelled"
+
+
+def is_down(node: Node) -> bool:
+    """Whether the node is not ready or unreachable."""
+    return any(taint.key in _KUBELET_DOWN for taint in node.taints)
+
+
+def _marks_of(objects: Sequence[Pod | Group]) -> list[str]:
+    """The keys of the objects' labels and annotations."""
+    return list(dict.fromkeys(key for obj in objects for keys in (obj.labels, obj.annotations) for key in keys))
 
 
 def _related_keys(objects: Sequence[Pod | Group], samples: Sequence[Pod], *, in_sessions: bool) -> list[str]:

@@ -45,12 +45,14 @@ class Unread:
 class Snapshot:
     """A cluster's objects, with one source for each resource.
 
-    ``namespace`` is the one that the user or the context names.
+    ``namespace`` is the one that the user or the context names. ``routed_pods`` holds ``namespace/name`` of the pods of
+    ``gangsched schedule`` whose ``schedulerName`` was replaced.
     """
 
     sources: tuple[Source, ...]
     namespace: str | None
     unread: tuple[Unread, ...]
+    routed_pods: tuple[str, ...] = ()
 
     def __iter__(self) -> Iterator[Source]:
         return iter(self.sources)
@@ -71,6 +73,7 @@ def snapshot(
     sources: list[Source] = []
     unread: list[Unread] = []
     groups: dict[Key, Manifest] = {}
+    routed_pods: list[str] = []
     first, routed, client.tell = next(iter(profiles)), 0, tell
     with closing(client):
         for resource in snapshot_resources(kinds):
@@ -81,11 +84,14 @@ def snapshot(
             elif resource.kind == "Event":
                 items = [*filter(_is_about_scheduling, items), *_autoscaler_status(client, items, tell)]
             elif DEFAULT_NAME not in profiles:
-                routed += sum(_route(item.get("spec"), first) for item in items)
+                changed = [item["metadata"] for item in items if _route(item.get("spec"), first)]
+                routed += len(changed)
+                if resource.kind == "Pod":
+                    routed_pods = [f"{meta.get('namespace')}/{meta['name']}" for meta in changed]
             if items:
                 text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
                 sources.append(Source(client.name, text, is_json=True))
-    result = Snapshot(tuple(sources), namespace, tuple(unread))
+    result = Snapshot(tuple(sources), namespace, tuple(unread), tuple(routed_pods))
     for each in unread:
         if each.kind == "Pod" and not each.namespace:
             if not namespace:  # a user who names a namespace may need no nodes

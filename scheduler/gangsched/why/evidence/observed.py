@@ -9,6 +9,7 @@ from functools import cache
 from attrs import evolve
 
 from gangsched.manifests.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
+from gangsched.why.caveats import is_down
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause, S
@@ -19,8 +20,6 @@ from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import DEFAULT_QUEUE, Group, Pod
 from gangsched_framework.quantity import UNIT, parse_quantity
 from gangsched_framework.resources import CPU
-
-_LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
 def is_observed(given: Cluster, job: Job) -> bool:
@@ -155,7 +154,7 @@ def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause 
     if starting := [pod.name for pod in bound if is_starting(pod)]:
         lines.append(f"Bound, but not started by the kubelet: {listed(starting)}.")
     nodes = filter(None, map(given.view.nodes.get, dict.fromkeys(pod.node_name for pod in bound)))
-    if lost := [node.name for node in nodes if any(taint.key in _LOST for taint in node.taints)]:
+    if lost := [node.name for node in nodes if is_down(node)]:
         lines.append(f"Its pods on {listed(lost)} may not run: the node is not ready or unreachable.")
     if victims := [pod for pod in bound if pod.key in after_run.engine.evicted]:
         by = after_run.engine.evicted[victims[0].key]
