@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched.host.names import VCJOB, means, means_other_job
 from gangsched.manifests.facts import dig, keys_of
+from gangsched.manifests.workloads.keys import JOB
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless
 from gangsched.why.answers.autoscaling import with_autoscaler
 from gangsched.why.answers.case import Case, Question
@@ -62,7 +63,21 @@ ANSWERS = (
 def answer_to(case: Case) -> Answer | None:
     answers = (step.answer(case) for step in ANSWERS if step.applies(case))
     answer = next(filter(None, answers), None)
-    return None if answer is None else aftermath.with_happened(case, completed(case, with_autoscaler(case, answer)))
+    if answer is None:
+        return None
+    return _with_released_name(case, aftermath.with_happened(case, completed(case, with_autoscaler(case, answer))))
+
+
+def _with_released_name(case: Case, answer: Answer) -> Answer:
+    """Programs know Volcano's Job as ``job/…``, so ``Answer.job`` keeps that unless a batch Job has the name.
+
+    People always read ``vcjob/…``.
+    """
+    kind, _, full_name = answer.job.partition("/")
+    if kind != VCJOB or case.question.as_read.knows_workload(f"{JOB}/{full_name}"):
+        return answer
+    released = f"job/{full_name}"
+    return evolve(answer, job=released, titles={**answer.titles, released: answer.job})
 
 
 def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | list[Answer]:

@@ -62,7 +62,7 @@ MAX_LINES = 22
 Command = tuple[str, ...]
 """A program and its arguments. A command that ends with ``FROM_PIPE`` reads the previous command's output."""
 FROM_PIPE = ("-f", "-")
-_GROUP_NAME = re.compile(r"\b(composite)?podgroup/[\w.-]+/[\w.-]*\w")
+_TITLED_NAME = re.compile(r"\b(compositepodgroup|podgroup|job)/[\w.-]+/[\w.-]*\w")
 
 
 class Simulator(Protocol):
@@ -399,8 +399,8 @@ class Answer:
     autoscaler: Autoscaling | None = None
 
     def titled(self, text: str) -> str:
-        """The text with the names of generated groups replaced by the names of their workloads."""
-        return _GROUP_NAME.sub(lambda name: self.titles.get(name[0], name[0]), text)
+        """The text with generated groups named after their workloads, and with Volcano's Job as ``vcjob``."""
+        return _TITLED_NAME.sub(lambda name: self.titles.get(name[0], name[0]), text)
 
     @property
     def brief(self) -> str:

@@ -39,7 +39,7 @@ def test_a_start_without_a_fault_is_stuck_only_after_a_while(since, causes):
 def test_a_job_that_no_controller_has_handled_is_listed():
     old = dumped(vcjob("etl"))
     old["metadata"]["creationTimestamp"] = EARLY
-    assert [(a.job, a.cause) for a in loaded(node("a"), DNS, old).why()] == [("vcjob/default/etl", "not-started")]
+    assert [(a.job, a.cause) for a in loaded(node("a"), DNS, old).why()] == [("job/default/etl", "not-started")]
 
 
 def test_the_victims_that_the_cluster_reports_are_named():

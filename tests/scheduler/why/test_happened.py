@@ -340,7 +340,13 @@ def test_each_listed_name_leads_back_to_its_own_kind_of_job(batch, volcano):
 @pytest.mark.parametrize("name", ["j", "job/j", "vcjob/j", "jobs.batch.volcano.sh/j"])
 def test_a_volcano_job_without_a_namesake_answers_to_every_spelling(state, name):
     answer = loaded(dumped(node("n")), VOLCANO_JOBS[state]).why(name)
-    assert (answer.job, answer.state) == ("vcjob/default/j", state)
+    assert (answer.job, answer.text().split()[0], answer.state) == ("job/default/j", "vcjob/default/j", state)
+
+
+def test_the_table_of_failures_calls_a_volcano_job_vcjob(tmp_path):
+    (tmp_path / "in.json").write_text(as_list([dumped(node("n")), VOLCANO_JOBS["finished"]]))
+    table = CliRunner().invoke(why, ["-f", str(tmp_path / "in.json")]).stdout
+    assert table.splitlines()[-1].startswith("vcjob/default/j ")
 
 
 LAST_MONTH = "2026-02-01T00:00:00Z"

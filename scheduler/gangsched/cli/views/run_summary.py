@@ -37,7 +37,7 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
             row for job in ordered if job.root for row in _group_rows(jobs, job.root, answers.get(job))
         ],
         ("PODS", "STATE", "NODES OR CAUSE"): list(_pod_rows(ordered, answers)),
-        ("JOB", "STATE", "CAUSE"): [(each.job, each.state, each.brief) for each in podless],
+        ("JOB", "STATE", "CAUSE"): [(each.titled(each.job), each.state, each.brief) for each in podless],
         ("POOL", "ADDED", "REMOVED", "EVICTED"): [tuple(map(str, each.values())) for each in pools],
         ("FOR", "EVICTED"): [(by, listed(keys)) for by, keys in victims.items()],
     }

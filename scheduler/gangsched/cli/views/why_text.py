@@ -22,7 +22,7 @@ def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = 
 def failures_text(answers: Sequence[Answer], width: int) -> str:
     """One line for each of the latest failures."""
     rows = [
-        (answer.job, each.time or "unknown", each.after or "a cause that the input does not show")
+        (answer.titled(answer.job), each.time or "unknown", each.after or "a cause that the input does not show")
         for answer in answers[:_MOST_FAILURES]
         if (each := answer.happened) is not None
     ]

@@ -11,7 +11,7 @@ from attrs import define, field
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.tasks import is_preemptable
 from gangsched.host.owners import belongs_to_node, owner_chain
-from gangsched.manifests.facts import Facts, has_server_uid
+from gangsched.manifests.facts import Facts, has_server_uid, keys_of
 from gangsched.manifests.losses import LossRecords
 from gangsched.why.caveats import Caveats
 from gangsched.why.model import Cause, Simulator
@@ -115,6 +115,15 @@ class Cluster:
         """The manifest of the applied or dumped workload ``Kind/namespace/name``. Copy it before you edit it."""
         manifest = self.engine.api_server.workloads.manifest(workload)
         return None if manifest is None else dict(manifest)
+
+    def knows_workload(self, key: str) -> bool:
+        """Whether the input holds the workload, or names it as the owner of a pod or of a Workload of Kueue."""
+        is_owner = key in self._owners or key in self.facts.ended or self.facts.has_manifest(f"Workload/{key}")
+        return is_owner or self.manifest(key) is not None
+
+    @cached_property
+    def _owners(self) -> set[str]:
+        return {key for job in self.jobs.by_name.values() for obj in job.pods or job.groups for key in keys_of(obj)}
 
     def failed_workload_of(self, pod: Pod) -> str:
         """The key of the pod's highest workload in the dump, if that has failed; else ''."""
