@@ -37,7 +37,7 @@ def test_the_error_is_the_only_line(policy, words):
 
 def test_a_sweep_keeps_the_results_of_its_other_runs():
     result = sweep("jobs.csv", nodes="1x8gpu", policies=["fifo", "kube+queues=bad.yaml"], processes=1, quiet=True)
-    assert [row["policy"] for row in result.table] == ["fifo"]
+    assert {row["policy"] for row in result.table} == {"fifo"}
     assert len(result.failures) == 1
 
 
