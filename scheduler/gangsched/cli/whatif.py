@@ -71,8 +71,7 @@ def whatif(
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
-    Exit code 0 even if jobs wait; 1 if --fail-on finds a job, or has none to judge; 2 for bad input or an
-    unknown name.
+    Exit code 0 even if jobs wait; 1 if --fail-on finds a job; 2 for bad input or an unknown name.
 
     \b
     Example:
@@ -109,7 +108,7 @@ def whatif(
     document["notModelled"] = rules = list(dict.fromkeys(rules))
     text = with_caveats(wrapped("\n\n".join(parts), narrow_width()), rules, screen_width())
     print_text(text) if output == "table" else print_document(document, output)
-    return 1 if any(failing.values()) or (fail_on and not judged) else 0
+    return 1 if any(failing.values()) else 0
 
 
 def _change(

@@ -115,12 +115,12 @@ NO_JOBS = {
 
 
 @pytest.mark.parametrize("objects", NO_JOBS.values(), ids=NO_JOBS)
-def test_a_check_that_judged_no_job_does_not_pass(file, objects):
+def test_a_check_that_judged_no_job_says_so(file, objects):
     args = "whatif", "-f", file(node(), flavor(), *queue("x", {"a": 8}), *objects), "--drain", "n"
     checked, plain = gangsched(*args, *ALL), gangsched(*args)
-    assert (checked.exit_code, "The check FAILS, because it judged no job." in checked.stdout) == (1, True)
+    assert (checked.exit_code, "The check finds nothing, because it judged no job." in checked.stdout) == (0, True)
     assert (plain.exit_code, "Not judged: the input holds no job that runs or waits" in plain.stdout) == (0, True)
-    [caveat] = gangsched_json(*args, *ALL, code=1)["notModelled"]
+    [caveat] = gangsched_json(*args, *ALL)["notModelled"]
     assert caveat.startswith("the input holds no job")
 
 
@@ -132,5 +132,6 @@ def test_a_job_that_the_change_adds_is_judged(file):
 def test_only_the_check_for_stranded_jobs_judges_a_workload_without_pods(file):
     args = "whatif", "-f", file(node(), flavor(), *queue("x", {"a": 8}), admitted_job("a", 4)[1]), "--add-nodes", "1"
     assert gangsched_json(*args, "--fail-on", "stranded")["notModelled"] == []
-    [caveat] = gangsched_json(*args, "--fail-on", "evicted", code=1)["notModelled"]
-    assert caveat.startswith("the input has only the Workloads of job/default/a")
+    for checks in ("evicted", "evicted,stranded"):
+        [caveat] = gangsched_json(*args, "--fail-on", checks)["notModelled"]
+        assert caveat.startswith("the input has only the Workloads of job/default/a")

@@ -21,11 +21,12 @@ def judged_jobs(unchanged: Simulator, changed: Simulator, checks: Sequence[str])
     """How many jobs the answer covers, and a caveat if it covers none or leaves some out. Call it before the run."""
     judged = {name for engine in (unchanged, changed) for name in _unfinished_jobs(engine)}
     bare = bare_workloads(unchanged)
-    if bare and "stranded" not in checks:
+    if "stranded" in checks:
+        judged.update(bare)
+    if bare and set(checks) != {"stranded"}:
         lacking = f"the input has only the Workloads of {listed(bare)}"
-        return len(judged), [f"{lacking}; add their jobs and pods, or use --fail-on stranded"]
-    judged.update(bare)
-    return len(judged), [] if judged else [_NO_JOB]
+        return len(judged), [f"{lacking}; without their jobs and pods, only --fail-on stranded judges them"]
+    return len(judged), [] if judged or bare else [_NO_JOB]
 
 
 def _unfinished_jobs(engine: Simulator) -> Iterator[str]:
@@ -62,6 +63,6 @@ def checks_text(
     if found := [f"{check}: {listed(jobs)}" for check, jobs in failing.items() if jobs]:
         yield f"The check FAILS; {'; '.join(found)}."
     elif failing and not judged:
-        yield "The check FAILS, because it judged no job."
+        yield "The check finds nothing, because it judged no job."
     elif failing:
         yield f"The check passes for {', '.join(failing)}."
