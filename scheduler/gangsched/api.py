@@ -390,7 +390,7 @@ class Engine:
             self.api_server.end_due_work()
         return True
 
-    # --- copies (docs/guides/checkpoints.md) --------------------------------------------------------------------------
+    # --- copies (docs/reference/engine.md) ----------------------------------------------------------------------------
 
     def fork(self) -> Self:
         """An independent copy of this engine, without its callbacks.

@@ -45,7 +45,7 @@ _DOCUMENT = Fields(
         "profiles": ListOf(_PROFILE),
         SECTION: GROUP_SCHEDULING,  # ours (docs/reference/choices.md)
         "nodeOrder": OneOf(get_args(NodeOrder)),  # ours
-        "retry": OneOf(get_args(Retry)),  # ours (docs/concepts/policies.md)
+        "retry": OneOf(get_args(Retry)),  # ours (docs/reference/policies.md)
         "extenders": ListOf(FreeMap()),
         # Valid fields that do not affect decisions. They are read and ignored.
         "delayCacheUntilActive": Bool(),

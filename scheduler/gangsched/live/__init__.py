@@ -1,4 +1,4 @@
-"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/guides/schedule.md)."""
+"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/reference/connection.md)."""
 
 from importlib.util import find_spec
 
