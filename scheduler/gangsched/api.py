@@ -127,6 +127,7 @@ class Engine:
         self.core.world.on_pod_left.append(bindings.drop)
         self.decoder = Decoder(kinds=workload_kinds(registry.kind_plugins))
         self.decoder.heed_gates(self.gates)
+        self.decoder.context.profiles = tuple(self.core.frameworks)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
         self.api_server.kueue_config, self.api_server.queues_in_kueue = config.kueue, config.queues_in_kueue
         self.api_server.kueue_places = config.kueue_places

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any
-
-import yaml
 
 Manifest = dict[str, Any]
 Path = tuple[str | int, ...]
@@ -44,20 +41,3 @@ def merge_patch_between(old: Manifest, new: Manifest) -> Manifest:
             nested = isinstance(value, dict) and isinstance(old.get(key), dict)
             patch[key] = merge_patch_between(old[key], value) if nested else value
     return patch
-
-
-class _Dumper(yaml.SafeDumper):
-    def ignore_aliases(self, data: Any) -> bool:
-        return True
-
-    def represent_str(self, data: str) -> yaml.ScalarNode:
-        # PyYAML leaves 1e3, 08 and n unquoted, but kubectl does not read them as text.
-        style = '"' if re.match(r"[-+.\d]|[yYnN]\Z", data) else None
-        return self.represent_scalar("tag:yaml.org,2002:str", data, style)
-
-
-_Dumper.add_representer(str, _Dumper.represent_str)
-
-
-def as_yaml(*documents: Manifest) -> str:
-    return yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False)

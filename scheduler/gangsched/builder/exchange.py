@@ -6,12 +6,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched.builder import limits
-from gangsched.builder.documents import Manifest, Path, as_yaml, get, put
+from gangsched.builder.documents import Manifest, Path, get, put
 from gangsched.builder.reading import LimitedDecoder, SizeLimit, index_of, read, warnings_of
 from gangsched.builder.rows import ANNOTATIONS
 from gangsched.builder.scenario import TIMING, Entry, fold, last_stage
 from gangsched.builder.simulation import Simulation
 from gangsched.documents.errors import invalid
+from gangsched.documents.yaml_writing import as_yaml
 from gangsched.manifests.kinds import kind_of
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.lists import flattened, is_list, list_item

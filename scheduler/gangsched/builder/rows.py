@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 
-from gangsched.builder.documents import Manifest, Path, as_yaml, get, merge_patch_between, put
+from gangsched.builder.documents import Manifest, Path, get, merge_patch_between, put
 from gangsched.documents import strict_yaml
 from gangsched.documents.patch import apply_merge_patch
+from gangsched.documents.yaml_writing import as_yaml
 from gangsched.manifests.queues import HIERARCHY, HIERARCHY_WEIGHTS
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.gpus import GPU

@@ -20,8 +20,8 @@ from gangsched.cli.options import (
     policy_option,
 )
 from gangsched.config import FeatureGates, parse_choices
-from gangsched.engine.inspection import Inspector
 from gangsched.manifests.context import OperatorGangs
+from gangsched.manifests.sources import Source
 from gangsched.notes import print_note
 from gangsched_framework.objects import ClusterObject
 
@@ -86,16 +86,18 @@ class ClusterOptions:
         """
         if not (self.files or self.more or self.kubeconfig or self.kube_context):
             raise click.UsageError("no cluster given: name manifests with -f FILE, or use --kubeconfig FILE")
-        cluster = None
-        if self.kubeconfig is not None or self.kube_context is not None:
-            from gangsched.live.client.kubeconfig import connect
-            from gangsched.live.recording.snapshot import snapshot
-
-            client = connect(self.kubeconfig, self.kube_context)
-            cluster = snapshot(
-                client, Inspector(engine.core).profiles, print_note, self.namespace, engine.decoder.context.kinds
-            )
-            self.namespace = cluster.namespace
-            if not partial:
-                cluster.require_nodes()
+        is_live = self.kubeconfig is not None or self.kube_context is not None
+        cluster = self._snapshot(engine, partial=partial) if is_live else None
         return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs, cluster, more_pods=more_pods)
+
+    def _snapshot(self, engine: Engine, *, partial: bool) -> Source:
+        """The live cluster as the text of a dump, which takes far less memory than its manifests."""
+        from gangsched.live.client.kubeconfig import connect
+        from gangsched.live.recording.snapshot import snapshot
+
+        client = connect(self.kubeconfig, self.kube_context)
+        cluster = snapshot(client, print_note, self.namespace, engine.decoder.context.kinds)
+        self.namespace = cluster.namespace
+        if not partial:
+            cluster.require_nodes()
+        return cluster.source()

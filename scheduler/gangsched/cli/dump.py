@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
 
 import click
 
 from gangsched.api import Engine
+from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, kubeconfig_options, plugin_option
-from gangsched.cli.output import print_document
+from gangsched.documents.yaml_writing import as_yaml
 from gangsched.gc_tuning import calm_collector
+from gangsched.manifests.snapshots import unread_warnings
 from gangsched.notes import print_note
 
 
@@ -22,7 +27,8 @@ def dump(kubeconfig: str | None, kube_context: str | None, plugins: tuple[str, .
     """Print a cluster's objects as one List, for why, whatif and run.
 
     Writes nothing to the cluster and never reads Secrets. Environment variables, commands and last-applied annotations
-    are dropped. A warning names each kind that you may not list. With --plugin, your own workload kind is listed too.
+    are dropped. A warning names each kind that you may not list, and so does the List's first item. With --plugin,
+    your own workload kind is listed too.
 
     Exit code 0 even with warnings; 2 for bad input, or if you may not list all nodes and pods.
 
@@ -30,13 +36,27 @@ def dump(kubeconfig: str | None, kube_context: str | None, plugins: tuple[str, .
     Example:
       gangsched dump --context prod > dump.json
     """
-    from gangsched.live import DEFAULT_NAME
     from gangsched.live.client.kubeconfig import connect
     from gangsched.live.recording.snapshot import snapshot
 
     kinds = Engine(plugins=plugins).decoder.context.kinds
-    # With a profile of this name, the snapshot changes no pod's schedulerName.
-    cluster = snapshot(connect(kubeconfig, kube_context), [DEFAULT_NAME], print_note, kinds=kinds)
-    cluster.require_nodes()  # whoever reads the file would take a part of the cluster for the whole
-    items = [item for source in cluster for item in json.loads(source.text)["items"]]
-    print_document({"apiVersion": "v1", "kind": "List", "items": items}, output)
+    cluster = snapshot(connect(kubeconfig, kube_context), print_note, kinds=kinds)
+    cluster.require_nodes()  # a simulation needs them, so the file would be of little use
+    warn(unread_warnings(list(cluster.unread)))
+    # Nothing is printed until all is listed. The text is ASCII, so it is the same under every locale.
+    for part in (_json_parts if output == "json" else _yaml_parts)(cluster.document()):
+        click.echo(part, nl=False)
+
+
+def _json_parts(document: dict[str, Any]) -> Iterator[str]:
+    chunks = json.JSONEncoder(indent=2).iterencode(document)
+    while part := "".join(islice(chunks, 10_000)):
+        yield part
+    yield "\n"
+
+
+def _yaml_parts(document: dict[str, Any]) -> Iterator[str]:
+    """Item by item, as PyYAML needs many times a document's size to write it."""
+    yield as_yaml({name: value for name, value in document.items() if name != "items"}) + "items:\n"
+    for item in document["items"]:
+        yield as_yaml([item])

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 import click
 
@@ -12,15 +10,11 @@ from gangsched.api import Engine
 from gangsched.cli.progress import Progress
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
-from gangsched.manifests.facts import Facts
 from gangsched.manifests.observations import OBSERVED_KINDS
-from gangsched.manifests.times import SECOND, epoch_nanoseconds
+from gangsched.manifests.sources import Source
 from gangsched.notes import NoteLog, as_warning, print_note
 from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_groups, unheeded_queues
 from gangsched_framework.objects import ClusterObject
-
-if TYPE_CHECKING:
-    from gangsched.live.recording.snapshot import Snapshot
 
 
 def apply_files(
@@ -28,7 +22,7 @@ def apply_files(
     paths: Sequence[str],
     nodes: str | tuple[str, ...] | None,
     gangs: OperatorGangs = "auto",
-    cluster: Snapshot | None = None,
+    cluster: Source | None = None,
     *,
     more_pods: bool = False,
 ) -> list[ClusterObject]:
@@ -44,20 +38,16 @@ def apply_files(
         from gangsched.traces.nodes import named_nodes
 
         made = named_nodes(nodes, decoder, print_note)
-    if cluster is not None:  # a snapshot's present is the time at which it is taken
-        taken = int(time.time()) * SECOND - epoch_nanoseconds(decoder.context.defaults.start)
-        Facts(decoder.context.facts).note_time(taken)
+    first = [] if cluster is None else [cluster]
     progress = Progress()
     try:
         with engine.api_server.applying() as batch:
             loaded = read_files(
-                paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=cluster or ()
+                paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=first
             )
             batch.add((*made, *loaded.objects), replace=True)
     finally:
         progress.end()
-    if cluster is not None:
-        _note_snapshot(engine, cluster)
     warn(
         (
             *engine.config.warnings,
@@ -73,19 +63,6 @@ def apply_files(
     if engine.volcano_note:
         click.echo(engine.volcano_note, err=True)
     return [*made, *loaded.objects]
-
-
-def _note_snapshot(engine: Engine, cluster: Snapshot) -> None:
-    """Record the routed pods and the resources that could not be read, for caveats."""
-    facts = Facts(engine.decoder.context.facts)
-    facts.note_snapshot()
-    for pod in cluster.routed_pods:
-        facts.note_routed(pod)
-    for each in cluster.unread:
-        if each.kind in ("Node", "Pod"):
-            facts.note_partial()
-        if each.kind == "Pod" or not each.namespace:
-            facts.note_unread(each.kind, f"{each.resource} of other namespaces" if each.namespace else each.resource)
 
 
 def warn(warnings: Iterable[str]) -> None:

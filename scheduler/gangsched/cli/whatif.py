@@ -139,11 +139,13 @@ def _engines(options: ClusterOptions, other_config: tuple[str, ...], *, more_pod
     The second has admitted no job yet, so that the changes come first.
     """
     first = options.empty_engine()
+    second = evolve(options, config=other_config).empty_engine() if other_config else None
+    if second is not None:  # a pod keeps its schedulerName if either configuration has that profile
+        first.decoder.context.profiles += second.decoder.context.profiles
     with first.api_server.admitting_later():
         objects = options.load(first, more_pods=more_pods)
-        if not other_config:
+        if second is None:
             return first, first.fork()
-    second = evolve(options, config=other_config).empty_engine()
     warn(second.config.warnings)
     restore_context(second.decoder.context, export_context(first.decoder.context))
     second.api_server.workloads.applied.update(first.cluster.workloads)

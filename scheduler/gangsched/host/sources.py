@@ -17,6 +17,7 @@ from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.expansion import Expansions
 from gangsched.manifests.json_documents import Piece
+from gangsched.manifests.own_scheduler import routed
 from gangsched.manifests.present import Present
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source as Text
@@ -65,6 +66,7 @@ def read_sources(
             present = Present(decoder.context, now, is_applied=decoder.is_applying)
             with present.scanning():
                 present.note(manifest)
+            manifest = routed(decoder.context, manifest)
         return decoder.decode(manifest, now=now)
     # The decoder has not seen the objects that were applied as framework objects, so tell it which volume and
     # device kinds exist.

@@ -6,6 +6,3 @@ from gangsched.extras import missing_extra
 
 if find_spec("urllib3") is None:
     raise missing_extra("Reading a cluster", "cluster")
-
-DEFAULT_NAME = "gangsched"
-"""The ``schedulerName`` that ``gangsched schedule`` serves, unless it is given another."""

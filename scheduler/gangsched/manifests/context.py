@@ -106,6 +106,8 @@ class Context:
     strict: bool
     kinds: WorkloadKinds
     gates: Mapping[str, bool] = {}
+    profiles: tuple[str, ...] = ()
+    """The names of the engine's kube profiles."""
     where: str = ""
     label: str = ""
     skipped: dict[str, int] = Factory(dict)

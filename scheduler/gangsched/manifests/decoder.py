@@ -130,7 +130,7 @@ class Decoder:
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default, defaults, holds = context.global_default, context.defaults, context.holds.copy()
-        names = ("LimitRange", "input", KUEUE_OBJECTS, *TABLES)
+        names = ("LimitRange", "input", "unread", "unread outside", "routed", KUEUE_OBJECTS, *TABLES)
         tables = {name: context.facts.get(name, {}).copy() for name in names}
         was_dump = Facts(context.facts).is_dump
         had_kueue = has_kueue(context)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from gangsched.manifests.fields import Raw
@@ -125,7 +125,7 @@ class Facts:
 
     @property
     def latest_time(self) -> int | None:
-        """The newest time that the input shows, or the time of a live snapshot, in engine nanoseconds."""
+        """The newest time that the input shows, or the time of a snapshot, in engine nanoseconds."""
         text = self._get("input", "time")
         return int(text) if text else None
 
@@ -227,18 +227,21 @@ class Facts:
 
     @property
     def is_snapshot(self) -> bool:
-        """Whether the input was read from a live cluster, so that it lacks only what is ``unread``."""
+        """Whether the input is a whole snapshot of a cluster, so that it lacks only what is ``unread``."""
         return bool(self._get("input", "snapshot"))
 
     def note_snapshot(self) -> None:
         self._set("input", "snapshot", "true")
 
     def was_routed(self, pod: Pod) -> bool:
-        """Whether the pod names ``gangsched schedule`` in the cluster, and a snapshot gave it to another profile."""
+        """Whether the pod names ``gangsched schedule`` in the cluster, and the reader gave it to another profile."""
         return bool(self._get("routed", pod.key))
 
     def note_routed(self, pod_key: str) -> None:
         self._set("routed", pod_key, "true")
+
+    def forget_snapshot(self) -> None:
+        self._tables.get("input", {}).pop("snapshot", None)
 
     @property
     def is_partial(self) -> bool:
@@ -248,13 +251,20 @@ class Facts:
     def note_partial(self) -> None:
         self._set("input", "partial", "true")
 
-    @property
-    def unread(self) -> Mapping[str, str]:
-        """The resources that a live snapshot could not list: resource name -> kind."""
-        return self._tables.get("unread", {})
+    def unread(self, namespaces: Collection[str]) -> dict[str, str]:
+        """The resources that a snapshot could not list for objects in these namespaces: resource name -> kind."""
+        found = dict(self._tables.get("unread", {}))
+        for key, kind in self._tables.get("unread outside", {}).items():
+            listed_in, _, resource = key.partition("/")
+            if any(namespace != listed_in for namespace in namespaces):
+                found[f"{resource} outside namespace {listed_in}"] = kind
+        return found
 
     def note_unread(self, kind: str, resource: str) -> None:
         self._set("unread", resource, kind)
+
+    def note_unread_outside(self, namespace: str, kind: str, resource: str) -> None:
+        self._set("unread outside", f"{namespace}/{resource}", kind)
 
     # --- rules ------------------------------------------------------------------------------------------------------
 

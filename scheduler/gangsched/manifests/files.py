@@ -20,10 +20,12 @@ from gangsched.manifests.links import Links
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.marks import is_mark_of_kueue
 from gangsched.manifests.observations import note_ended_pod, warn_of_edit
+from gangsched.manifests.own_scheduler import routed
 from gangsched.manifests.present import Present
 from gangsched.manifests.reference_checks import ReferenceChecks
 from gangsched.manifests.resource_quota import relate_quotas
 from gangsched.manifests.server import is_from_server
+from gangsched.manifests.snapshots import Snapshots, is_snapshot_item
 from gangsched.manifests.sources import Source, open_sources, shown, unread_folders
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, HyperNode, Pod
@@ -99,6 +101,7 @@ def read_files(
             raise invalid(
                 "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
             )
+        reading.snapshots.note_facts()
         objects = reading.objects(beside, ReferenceChecks(known_nodes=known_nodes, known_queues=known_queues))
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
@@ -118,6 +121,7 @@ class _Reading:
         self._latest: dict[str, tuple[int, object]] = {}
         """Kind, namespace and name -> the index in ``_entries`` and the uid."""
         self.present = Present(decoder.context, now, is_applied=decoder.is_applying)
+        self.snapshots = Snapshots(decoder.context, is_applied=decoder.is_applying)
         self.has_documents = False
         self.is_dump = False
 
@@ -143,7 +147,12 @@ class _Reading:
             except InputError as error:
                 raise _Place(source, piece.document).of(error, piece.header or piece.content) from None
             for steps, manifest, event in members:
-                self._add(_Place(source, piece.document, steps), manifest, event)
+                place = _Place(source, piece.document, steps)
+                self.present.note(manifest)
+                if is_snapshot_item(manifest):
+                    self._add_snapshot(place, manifest)
+                    continue
+                self._add(place, manifest, event)
                 if self._progress and not len(self._entries) % _PROGRESS_STEP:
                     self._progress(source.name, len(self._entries), piece.end / len(source.text))
 
@@ -171,10 +180,18 @@ class _Reading:
         self._context.where, self._context.label = source.name, ""
         return [(path, item, event) for path, item in flattened(content, steps, self._context)]
 
+    def _add_snapshot(self, place: _Place, item: Raw) -> None:
+        try:
+            self.snapshots.take(place.source.name, item)
+        except InputError as error:
+            raise place.of(error, item) from None
+
     def _add(self, place: _Place, manifest: Raw, event: str) -> None:
         meta, kind, from_server = manifest.get("metadata"), manifest.get("kind"), is_from_server(manifest)
         self.is_dump |= from_server
-        self.present.note(manifest)
+        if from_server:
+            self.snapshots.count(place.source.name, manifest)
+            manifest = routed(self._context, manifest)
         entry: Raw | Pod = manifest
         if isinstance(meta, dict):
             key = f"{manifest.get('apiVersion')} {kind} {meta.get('namespace') or 'default'} {meta.get('name')}"

@@ -29,6 +29,7 @@ from gangsched.manifests.queues import read_queue, read_volcano_pod_group
 from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
+from gangsched.manifests.snapshots import is_snapshot_item
 from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -188,6 +189,8 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         known = None
     if known is not None:
         return known
+    if is_snapshot_item(manifest):  # it is no object of the cluster; ``read_files`` reads it
+        return None
     if manifest.get("format") == "gangsched-checkpoint":
         raise invalid("this is a checkpoint, not a manifest; open it in Python with Engine.load")
     for field in ("kind", "apiVersion"):

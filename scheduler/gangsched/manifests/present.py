@@ -12,6 +12,7 @@ from gangsched.manifests.facts import Facts, items_at, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.observations import last_seen
 from gangsched.manifests.server import is_from_server
+from gangsched.manifests.snapshots import is_snapshot_item
 from gangsched.manifests.times import SECOND, epoch_nanoseconds, rfc_3339
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
@@ -39,7 +40,7 @@ class Present:
     def note(self, manifest: Raw) -> None:
         if not self._is_heeded:
             return
-        texts: list[object] = [last_seen(manifest)]
+        texts: list[object] = [text_at(manifest, "spec", "time") if is_snapshot_item(manifest) else last_seen(manifest)]
         if is_from_server(manifest):
             self._has_jobs = self._has_jobs or _is_of_job(self._context, manifest)
             texts.append(manifest["metadata"].get("creationTimestamp"))

@@ -11,6 +11,7 @@ from gangsched.documents.errors import found
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.json_documents import JsonReader
 from gangsched.manifests.lists import flattened, list_item
+from gangsched.manifests.snapshots import is_snapshot_item
 from gangsched.traces.reading import TraceText
 from gangsched_framework.errors import InputError
 
@@ -84,4 +85,4 @@ def _objects(documents: Iterable[object]) -> Iterator[Raw]:
     for document in filter(None, documents):
         if not isinstance(document, dict):
             raise found("a document that is no object", "a List of Kubernetes objects")
-        yield from (manifest for _, manifest in flattened(document))
+        yield from (manifest for _, manifest in flattened(document) if not is_snapshot_item(manifest))

@@ -155,7 +155,8 @@ class Caveats:
 
     def _of_objects(self, objects: Sequence[Pod | Group], samples: Sequence[Pod]) -> Iterator[str]:
         """The reader's warnings about these objects, their workloads and queues, and the kinds that they use."""
-        if not self._noted and not self._facts.unread:
+        unlisted = self._facts.unread({obj.namespace for obj in objects})
+        if not self._noted and not unlisted:
             return
         in_sessions = any(map(self._view.in_sessions, samples))
         keys = _related_keys(objects, samples, in_sessions=in_sessions)
@@ -164,7 +165,7 @@ class Caveats:
         shared_kinds = _shared_kinds(samples, in_sessions=in_sessions)
         yield from self._of_shared_objects(shared_kinds, {obj.namespace for obj in objects})
         needed_kinds = shared_kinds | self._deciding_kinds(keys, samples)
-        if unread := [resource for resource, kind in self._facts.unread.items() if kind in needed_kinds]:
+        if unread := [resource for resource, kind in unlisted.items() if kind in needed_kinds]:
             yield f"what could not be listed in the cluster: {', '.join(unread)}"
 
     def _of_shared_objects(self, kinds: Container[str], namespaces: Container[str]) -> Iterator[str]:

@@ -188,7 +188,7 @@ def test_a_checkpoint_needs_no_kind_that_it_does_not_use(tmp_path):
 
 def test_a_snapshot_lists_its_resource():
     client = ScriptedClient(fallback=lambda _: {"metadata": {"resourceVersion": "1"}, "items": []})
-    snapshot(client, ["default-scheduler"], print, kinds=engine_with().decoder.context.kinds)
+    snapshot(client, print, kinds=engine_with().decoder.context.kinds)
     assert "/apis/workload.codeflare.dev/v1beta2/appwrappers" in [each.path for each in client.requests]
 
 

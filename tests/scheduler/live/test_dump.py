@@ -8,40 +8,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gangsched.live.client import kubeconfig
 from gangsched.live.client.resources import AUTOSCALER_STATUS, SNAPSHOT, collection_path
 from tests.claim_manifests import manifest
 from tests.docs.pages import ROOT, assert_shown, blocks
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.live.control_plane import collection
 from tests.scheduler.live.objects import nodes, pod
-from tests.scheduler.live.scripted import ScriptedClient, stored
 
 GUIDE = "docs/guides/dump.md"
 DUMP = ("dump", "--context", "prod")
-
-
-@pytest.fixture
-def serve(monkeypatch, tmp_path):
-    """Makes every context a server with these objects. It lacks each API group of which it has no object."""
-    monkeypatch.chdir(tmp_path)
-
-    def start(*manifests, forbidden=()):
-        held = [stored(each) for each in manifests]
-
-        def answer(request):
-            is_list = "limit" in request.params
-            if not is_list or request.path.endswith(forbidden):
-                return 403
-            items = [each for each in held if collection(each).replace("namespaces/default/", "") == request.path]
-            is_served = items or request.path.startswith("/api/")
-            return {"metadata": {"resourceVersion": "1"}, "items": items} if is_served else 404
-
-        client = ScriptedClient(fallback=answer)
-        monkeypatch.setattr(kubeconfig, "connect", lambda *_: client)
-        return client
-
-    return start
 
 
 def stuck_gang():
@@ -94,7 +68,10 @@ def test_there_is_no_dump_without_all_nodes_and_pods(serve, path):
 def test_another_forbidden_kind_draws_a_warning(serve):
     serve(*nodes(1), forbidden=("/resourcequotas",))
     result = gangsched(*DUMP)
-    assert (result.exit_code, len(json.loads(result.stdout)["items"])) == (0, 1)
+    assert (result.exit_code, [each["kind"] for each in json.loads(result.stdout)["items"]]) == (
+        0,
+        ["Snapshot", "Node"],
+    )
     assert "forbidden to list resourcequotas" in result.stderr
 
 

@@ -240,7 +240,7 @@ def test_a_user_without_rights_in_the_namespace_hears_of_its_pods_and_not_of_nod
     answer = client.fallback
     client.fallback = lambda r: response(403, json.dumps({"message": r.path})) if answer(r) == 403 else answer(r)
     with pytest.raises(ApiError, match="namespaces/theirs/pods"):
-        snapshot(client, ["default-scheduler"], print, "theirs")
+        snapshot(client, print, "theirs")
 
 
 def test_plain_http_carries_no_credentials_through_a_remote_proxy(config):

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,7 +11,7 @@ import pytest
 
 from tests.claim_manifests import manifest
 from tests.docs.pages import assert_shown, blocks
-from tests.scheduler.cli.command import gangsched_json
+from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.control_plane import ABSENT, GROUPS, INSTALLED, PODS, PROGRAMS, ControlPlane, eventually
 from tests.scheduler.live.objects import COSCHEDULING, crd, nodes
 
@@ -62,6 +63,27 @@ def test_both_ways_to_a_dump_give_the_same_answer(submitted):
         answers.append(gangsched_json("why", "job/train", "-f", str(dump)))
     assert answers[0] == answers[1]
     assert (answers[0]["observed"], answers[0]["pods"]) == (True, 2)
+
+
+@pytest.mark.parametrize("user", ["gangsched", "guest"])
+def test_a_dump_answers_as_the_cluster_does(submitted, user):
+    if user == "guest":
+        api, rule = (
+            "rbac.authorization.k8s.io/v1",
+            {"apiGroups": [""], "resources": ["nodes", "pods"], "verbs": ["list"]},
+        )
+        grant = {"roleRef": {"kind": "ClusterRole", "name": user}, "subjects": [{"kind": "User", "name": user}]}
+        submitted.create(
+            manifest(api, "ClusterRole", user, rules=[rule]), manifest(api, "ClusterRoleBinding", user, **grant)
+        )
+    cluster, dump = ("--kubeconfig", submitted.kubeconfig(user)), submitted.folder / f"{user}.json"
+    dump.write_text(eventually(lambda: gangsched("dump", *cluster).stdout))
+    for question in (["why"], ["run"], ["whatif", "--add-nodes", "1"], ["top", "jobs"]):
+        live, of_file = (gangsched(*question, *route, "-o", "json") for route in (cluster, ("-f", str(dump))))
+        assert (live.exit_code, json.loads(live.stdout)) == (of_file.exit_code, json.loads(of_file.stdout))
+    item, *_ = json.loads(dump.read_text())["items"]
+    assert not re.search("guest|serviceaccount|https|127", json.dumps(item))
+    assert ("could not be listed" in gangsched("why", "-f", str(dump)).stdout) == (user == "guest")
 
 
 def test_the_first_gang_is_bound(submitted):

@@ -39,7 +39,7 @@ def test_a_version_that_is_not_read_is_named(version, known):
     of_informer, of_snapshot = [], []
     informer = Informer(server(version), WATCHED, NoteLog(of_informer.append))
     list(informer.listed())
-    snapshot(server(version), ["default-scheduler"], NoteLog(of_snapshot.append))
+    snapshot(server(version), NoteLog(of_snapshot.append))
     for lines in (of_informer, of_snapshot, informer.unknown_versions().values()):
         assert [f"podgroups only as {API}/v2" in line for line in lines] == ([] if known else [True])
 

@@ -230,6 +230,6 @@ def test_a_snapshot_reads_the_status_where_it_may(may_read):
         return status(0, 1, 4) if is_status and may_read else lists(request)
 
     client.fallback = answer
-    (source,) = snapshot(client, ["default-scheduler"], told.append)
-    assert [item["kind"] for item in json.loads(source.text)["items"]] == ["Event", "Event"] + ["ConfigMap"] * may_read
+    _, *items = snapshot(client, told.append).items
+    assert [item["kind"] for item in items] == ["Event", "Event"] + ["ConfigMap"] * may_read
     assert any("cluster-autoscaler-status" in str(note) for note in told) != may_read

@@ -3,14 +3,12 @@
 import pytest
 
 from gangsched import Engine
-from gangsched.cli.inputs import apply_files
-from gangsched.live.recording.snapshot import Snapshot, Unread
-from gangsched.manifests.sources import Source
+from gangsched.live.client.resources import SNAPSHOT
+from gangsched.manifests.snapshots import Unread, snapshot_item
 from gangsched_framework.durations import DURATION, TIME_LIMIT
 from tests.scheduler.why.manifests import (
     GPU,
     VOLCANO,
-    as_list,
     dumped,
     job,
     loaded,
@@ -184,11 +182,13 @@ def test_a_workload_without_pods_is_known(train, expected):
     assert (answer.state, answer.cause) == expected
 
 
+def of_snapshot(objects, unread):
+    return loaded(snapshot_item("2026-03-01T10:00:00Z", (each.kind for each in SNAPSHOT), [], unread), *objects)
+
+
 def test_a_user_who_sees_one_namespace_is_not_told_that_the_pod_fits():
-    source = Source("cluster", as_list([node("n"), dumped(pod("p"), conditions=[REFUSED])]), is_json=True)
-    unread = Unread("Pod", "pods", "default", None), Unread("ResourceSlice", "resourceslices", "", None)
-    engine = Engine()
-    apply_files(engine, (), None, cluster=Snapshot((source,), "default", unread))
+    unread = Unread("Pod", "pods", "default"), Unread("ResourceSlice", "resourceslices")
+    engine = of_snapshot([node("n"), dumped(pod("p"), conditions=[REFUSED])], unread)
     answer = engine.why("p")
     assert (answer.state, answer.cause, len(answer.reported)) == ("waiting", "unknown", 1)
     assert "would start" not in answer.summary
@@ -207,10 +207,7 @@ def test_a_user_who_sees_one_namespace_is_not_told_that_the_pod_fits():
 def test_a_group_or_claim_that_may_not_be_listed_is_not_called_missing(kind, spec, also_unread):
     waiting = dumped(pod("p"), conditions=[REFUSED])
     waiting["spec"] |= spec
-    source = Source("cluster", as_list([node("n"), waiting]), is_json=True)
-    unread = tuple(Unread(each, f"{each.lower()}s", "", None) for each in (kind, *also_unread))
-    engine = Engine()
-    apply_files(engine, (), None, cluster=Snapshot((source,), "default", unread))
+    engine = of_snapshot([node("n"), waiting], [Unread(each, f"{each.lower()}s") for each in (kind, *also_unread)])
     answer = engine.why("p")
     assert (answer.cause, len(answer.reported)) == ("unknown", 1)
     assert f"{kind} objects could not be listed" in answer.summary

@@ -1,14 +1,13 @@
-"""A cluster's objects as sources for ``read_files``, so that they are read exactly as a dump is."""
+"""Lists a cluster's objects. ``gangsched dump`` prints the List, and ``--context`` reads it as it would that file."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator
 from contextlib import closing
+from datetime import UTC, datetime
 
 from attrs import frozen
 
-from gangsched.live import DEFAULT_NAME
 from gangsched.live.client.api import ApiError, Client, Manifest
 from gangsched.live.client.redact import redacted
 from gangsched.live.client.reflector import Reflector, UnknownVersion
@@ -16,6 +15,7 @@ from gangsched.live.client.resources import AUTOSCALER_STATUS, Key, Resource, sn
 from gangsched.manifests.autoscalers import OF_CLUSTER_AUTOSCALER, STATUS_NAME, is_scaling_event
 from gangsched.manifests.losses import tells_of_loss
 from gangsched.manifests.names import DNS_LABEL
+from gangsched.manifests.snapshots import Unread, snapshot_item
 from gangsched.manifests.sources import Source
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -23,87 +23,65 @@ from gangsched.notes import Tell, as_warning
 
 
 @frozen
-class Unread:
-    """A resource that was read in ``namespace`` only, or not at all if that is empty."""
-
-    kind: str
-    resource: str
-    namespace: str
-    error: ApiError
-
-    @property
-    def text(self) -> str:
-        if self.namespace:
-            return f"You may list {self.resource} in namespace {self.namespace} only, so the others are unknown."
-        if isinstance(self.error, UnknownVersion):
-            return f"The server has {self.resource} in a version that gangsched does not read, so they are unknown."
-        cause = "You may not list" if self.error.code == 403 else "The server failed to list"
-        return f"{cause} {self.resource}, so they are unknown."
-
-
-@frozen
 class Snapshot:
-    """A cluster's objects, with one source for each resource.
+    """A cluster's objects. The first of ``items`` is the Snapshot item, which describes the others.
 
-    ``namespace`` is the one that the user or the context names. ``routed_pods`` holds ``namespace/name`` of the pods of
-    ``gangsched schedule`` whose ``schedulerName`` was replaced.
+    ``name`` names the cluster in messages. ``namespace`` is the one that the user or the context names.
     """
 
-    sources: tuple[Source, ...]
+    name: str
+    items: list[Manifest]
     namespace: str | None
-    unread: tuple[Unread, ...]
-    routed_pods: tuple[str, ...] = ()
+    unread: dict[Unread, ApiError]
 
-    def __iter__(self) -> Iterator[Source]:
-        return iter(self.sources)
+    def document(self) -> Manifest:
+        return {"apiVersion": "v1", "kind": "List", "items": self.items}
+
+    def source(self) -> Source:
+        return Source(self.name, json.dumps(self.document()), is_json=True)
 
     def require_nodes(self) -> None:
         """Raise ApiError unless the nodes and all pods on them are known. A simulation needs both."""
-        for each in self.unread:
+        for each, error in self.unread.items():
             if each.kind in ("Node", "Pod"):
-                raise each.error
+                raise error
 
 
-def snapshot(
-    client: Client, profiles: Collection[str], tell: Tell, namespace: str | None = None, kinds: WorkloadKinds = BUILT_IN
-) -> Snapshot:
+def snapshot(client: Client, tell: Tell, namespace: str | None = None, kinds: WorkloadKinds = BUILT_IN) -> Snapshot:
     """List what the user may see. Raises ApiError if that includes no pods."""
     namespace = namespace or client.namespace
     DNS_LABEL.require(namespace or "default", "namespace")
-    sources: list[Source] = []
-    unread: list[Unread] = []
+    objects: list[Manifest] = []
+    unread: dict[Unread, ApiError] = {}
     groups: dict[Key, Manifest] = {}
-    routed_pods: list[str] = []
-    first, routed, client.tell = next(iter(profiles)), 0, tell
+    resources, client.tell = snapshot_resources(kinds), tell
     with closing(client):
-        for resource in snapshot_resources(kinds):
+        for resource in resources:
             listed = _list(client, resource, namespace or "default", unread)
             items = list(listed.values())
             if resource.kind == "PodGroup":
                 items = [group for key, group in listed.items() if groups.setdefault(key, group) is group]
             elif resource.kind == "Event":
                 items = [*filter(_is_about_scheduling, items), *_autoscaler_status(client, items, tell)]
-            elif DEFAULT_NAME not in profiles:
-                changed = [item["metadata"] for item in items if _route(item.get("spec"), first)]
-                routed += len(changed)
-                if resource.kind == "Pod":
-                    routed_pods = [f"{meta.get('namespace')}/{meta['name']}" for meta in changed]
-            if items:
-                text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
-                sources.append(Source(client.name, text, is_json=True))
-    result = Snapshot(tuple(sources), namespace, tuple(unread), tuple(routed_pods))
-    for each in unread:
+            objects += items
+    item = snapshot_item(_now(), (resource.kind for resource in resources), objects, unread)
+    result = Snapshot(client.name, [item, *objects], namespace, unread)
+    for each, error in unread.items():
         if each.kind == "Pod" and not each.namespace:
             if not namespace:  # a user who names a namespace may need no nodes
                 result.require_nodes()
-            raise each.error
-    if routed:
-        tell(f"schedulerName {DEFAULT_NAME}: using the profile {first}")
-    _warn(unread, tell)
+            raise error
+    for each, error in unread.items():
+        if not each.is_forbidden:
+            tell(as_warning(f"cannot list {each.resource}: {error}"))
     return result
 
 
-def _list(client: Client, resource: Resource, namespace: str, unread: list[Unread]) -> dict[Key, Manifest]:
+def _now() -> str:
+    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def _list(client: Client, resource: Resource, namespace: str, unread: dict[Unread, ApiError]) -> dict[Key, Manifest]:
     failure = None
     for scope in ("", namespace) if resource.namespaced else ("",):
         try:
@@ -118,10 +96,10 @@ def _list(client: Client, resource: Resource, namespace: str, unread: list[Unrea
                 break
         else:
             if failure is not None:
-                unread.append(Unread(resource.kind, str(resource), scope, failure))
+                unread[Unread(resource.kind, str(resource), scope, is_forbidden=True)] = failure
             return {ref.key: manifest for ref, manifest in changes if manifest is not None}
     assert failure is not None
-    unread.append(Unread(resource.kind, str(resource), "", failure))
+    unread[Unread(resource.kind, str(resource), is_forbidden=failure.code == 403)] = failure
     return {}
 
 
@@ -150,28 +128,3 @@ def _is_about_scheduling(event: Manifest) -> bool:
         reason = str(event.get("reason"))
         return reason in ("FailedScheduling", "Unschedulable") or is_scaling_event(reason, str(event.get("message")))
     return kind in ("PodGroup", "Workload") or event.get("type") == "Warning"
-
-
-def _route(spec: object, profile: str) -> int:
-    """Replace the default ``schedulerName`` of ``gangsched schedule`` with ``profile`` in all pod specs.
-
-    Returns the number of specs that changed.
-    """
-    if isinstance(spec, list):
-        return sum(_route(each, profile) for each in spec)
-    if not isinstance(spec, dict):
-        return 0
-    if own := spec.get("schedulerName") == DEFAULT_NAME:
-        spec["schedulerName"] = profile
-    return own + (0 if "containers" in spec else _route(list(spec.values()), profile))
-
-
-def _warn(unread: list[Unread], tell: Tell) -> None:
-    if names := ", ".join(each.resource for each in unread if each.error.code == 403 and not each.namespace):
-        tell(as_warning(f"forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)"))
-    if limited := [each for each in unread if each.namespace]:
-        kinds = ", ".join(dict.fromkeys(each.kind for each in limited))
-        tell(as_warning(f"read in namespace {limited[0].namespace} only: {kinds}"))
-    for each in unread:
-        if each.error.code != 403:
-            tell(as_warning(f"cannot list {each.resource}: {each.error}"))

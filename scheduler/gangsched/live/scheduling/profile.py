@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from attrs import asdict, evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig
-from gangsched.live import DEFAULT_NAME
 from gangsched.manifests.names import DNS_SUBDOMAIN
+from gangsched.manifests.own_scheduler import OWN_SCHEDULER
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.pod_spec import Requirement
 
@@ -25,7 +25,7 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
     profiles = {profile.scheduler_name: profile for profile in config.profiles}
     only = config.profiles[0] if len(profiles) == 1 else None
     if name is None:
-        name = only.scheduler_name if only and only.scheduler_name != "default-scheduler" else DEFAULT_NAME
+        name = only.scheduler_name if only and only.scheduler_name != "default-scheduler" else OWN_SCHEDULER
     DNS_SUBDOMAIN.require(name, "--scheduler-name")
     profile = profiles.get(name, only)
     if profile is None:

@@ -19,14 +19,15 @@ def unlisted_kind(cluster: Cluster, goal: Goal) -> str:
 
     The model sees such a group or claim as missing, although it may exist.
     """
-    if not cluster.facts.unread:
+    unread = cluster.facts.unread({pod.namespace for pod in goal.pending})
+    if not unread:
         return ""
     root, ungated = goal.job.root, list(filter(is_ungated, goal.pending))
     has_volumes, has_devices = any(map(volume_claims, ungated)), any(pod.spec.resource_claims for pod in ungated)
     needs = {"PodGroup": root is not None and cluster.jobs.forest.group(root) is None}
     needs |= dict.fromkeys(("PersistentVolumeClaim", "PersistentVolume"), has_volumes)
     needs |= dict.fromkeys(("ResourceClaim", "ResourceSlice", "DeviceClass"), has_devices)
-    return next(filter(needs.get, cluster.facts.unread.values()), "")
+    return next(filter(needs.get, unread.values()), "")
 
 
 def no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:

@@ -163,7 +163,7 @@ class Dumped:
             return f"{head}. {_RESTARTS_COUNT}"
         if (age(given, ended) or 0) > _EVENT_TTL:
             return f"{head}. The events of that time have probably expired: a cluster keeps them for 1 hour by default."
-        if "Event" in given.facts.unread.values():
+        if "Event" in given.facts.unread([text_at(manifest, "metadata", "namespace")]).values():
             return f"{head}. The events could not be listed."
         if not (given.losses.has_events or given.facts.is_snapshot):
             return f"{head}. It holds no events; add them to the dump."
