@@ -61,7 +61,11 @@ def test_both_ways_to_a_dump_give_the_same_answer(submitted):
         assert finish(shell(submitted, script, user="gangsched")) == ""  # the shipped role is enough
         assert "autoscalerStatus" in dump.read_text()
         answers.append(gangsched_json("why", "job/train", "-f", str(dump)))
-    assert answers[0] == answers[1]
+    # Only kubectl's file leaves open whether other namespaces have pods.
+    doubt = "; or pods that the input lacks take the room (it holds only those of namespace default)."
+    (reasons,) = answers[0]["details"]
+    assert answers[0] | {"details": [reasons.removesuffix(".") + doubt]} == answers[1]
+    assert "its scheduler (gangsched) is not running" in reasons
     assert (answers[0]["observed"], answers[0]["pods"]) == (True, 2)
 
 

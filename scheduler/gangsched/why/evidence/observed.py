@@ -9,6 +9,7 @@ from functools import cache
 from attrs import evolve
 
 from gangsched.manifests.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
+from gangsched.manifests.own_scheduler import OWN_SCHEDULER
 from gangsched.why.caveats import is_down
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
@@ -106,7 +107,7 @@ def blame_controller(given: Cluster, goal: Goal) -> Finding:
 
 def disagreement(given: Cluster, goal: Goal, victims: Sequence[str]) -> Finding:
     """The finding for a job that the model starts, but that waits in the real cluster."""
-    scheduler = goal.pending[0].scheduler_name
+    scheduler = OWN_SCHEDULER if given.facts.was_routed(goal.pending[0]) else goal.pending[0].scheduler_name
     evicting = f", by evicting {listed(victims)}" if victims else ""
     summary = f"it waits in the cluster, but the model would start it now{evicting}."
     reasons = [f"its scheduler ({scheduler}) is not running or has not tried it yet", "a rule is not modelled"]
