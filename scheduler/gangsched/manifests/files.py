@@ -152,6 +152,9 @@ class _Reading:
                 if is_snapshot_item(manifest):
                     self._add_snapshot(place, manifest)
                     continue
+                if is_from_server(manifest):
+                    self.snapshots.count(source.name, manifest)
+                    manifest = routed(self._context, manifest)
                 self._add(place, manifest, event)
                 if self._progress and not len(self._entries) % _PROGRESS_STEP:
                     self._progress(source.name, len(self._entries), piece.end / len(source.text))
@@ -189,9 +192,6 @@ class _Reading:
     def _add(self, place: _Place, manifest: Raw, event: str) -> None:
         meta, kind, from_server = manifest.get("metadata"), manifest.get("kind"), is_from_server(manifest)
         self.is_dump |= from_server
-        if from_server:
-            self.snapshots.count(place.source.name, manifest)
-            manifest = routed(self._context, manifest)
         entry: Raw | Pod = manifest
         if isinstance(meta, dict):
             key = f"{manifest.get('apiVersion')} {kind} {meta.get('namespace') or 'default'} {meta.get('name')}"
