@@ -9,10 +9,10 @@ from itertools import islice
 from typing import Any
 
 import click
-import yaml
 
 from gangsched.api import Engine
 from gangsched.cli.views.cycle_text import cycle_text
+from gangsched.documents.yaml_writing import as_yaml
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.errors import on_one_line
 
@@ -54,12 +54,5 @@ def print_document(document: Any, output: str) -> None:
             click.echo(_CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", text), nl=False)
         click.echo()
     else:
-        text = yaml.dump(document, Dumper=_Plain, sort_keys=False, allow_unicode=True, width=10**9)
+        text = as_yaml(document, allow_unicode=True, width=10**9)
         click.echo(text.rstrip("\n"))
-
-
-class _Plain(yaml.SafeDumper):
-    """A YAML dumper that repeats a shared value instead of writing an alias."""
-
-    def ignore_aliases(self, data: Any) -> bool:
-        return True

@@ -1,4 +1,4 @@
-"""Writes manifests as YAML that kubectl and our reader both read back unchanged."""
+"""Writes YAML that kubectl and our reader both read back unchanged."""
 
 from __future__ import annotations
 
@@ -21,5 +21,5 @@ class _Dumper(yaml.SafeDumper):
 _Dumper.add_representer(str, _Dumper.represent_str)
 
 
-def as_yaml(*documents: object) -> str:
-    return yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False)
+def as_yaml(*documents: object, allow_unicode: bool = False, width: int | None = None) -> str:
+    return yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False, allow_unicode=allow_unicode, width=width)
