@@ -31,6 +31,14 @@ def bytecode_cache_for_subprocesses(tmp_path_factory):
         yield
 
 
+@pytest.fixture(scope="session", autouse=True)
+def width_of_a_pipe():
+    """Tests and pages show tables at this width, whatever terminal runs them. Importing readline sets 80."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("COLUMNS", "120")
+        yield
+
+
 @pytest.fixture(autouse=True)
 def tables_are_replayed_both_ways():
     """Repeat each short job-level replay of any test on the engine, so that the test holds for both paths."""

@@ -21,7 +21,6 @@ def among_the_examples(tmp_path, monkeypatch):
     shutil.copytree(ROOT / "examples/why", tmp_path, dirs_exist_ok=True)
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COLUMNS", "120")
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ from tests.docs.pages import ROOT, assert_shown, follow
 
 @pytest.fixture(autouse=True)
 def empty_folder(tmp_path, monkeypatch):
-    monkeypatch.setenv("COLUMNS", "120")
     monkeypatch.chdir(tmp_path)
 
 

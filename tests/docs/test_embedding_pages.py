@@ -25,7 +25,6 @@ def blocks(page, language):
 @pytest.fixture
 def read(tmp_path, monkeypatch, capsys):
     """Follow a page in an empty folder: its commands, and then its Python. Returns the names that the page defines."""
-    monkeypatch.setenv("COLUMNS", "120")
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     (tmp_path / "examples").symlink_to(ROOT / "examples")

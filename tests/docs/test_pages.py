@@ -6,12 +6,6 @@ from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched
 
 
-@pytest.fixture(autouse=True)
-def width_of_a_pipe(monkeypatch):
-    """The pages show tables at this width, whatever terminal runs the tests."""
-    monkeypatch.setenv("COLUMNS", "120")
-
-
 def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     steps = list(follow("docs/tutorial.md"))

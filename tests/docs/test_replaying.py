@@ -23,7 +23,6 @@ from tests.scheduler.replay.play import moments, play
 def in_a_checkout(tmp_path, monkeypatch):
     """An otherwise empty folder with the examples, and the width at which the pages show tables."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COLUMNS", "120")
     Path("examples").symlink_to(ROOT / "examples")
 
 

@@ -128,7 +128,11 @@ def replay_keywords(gates: str, groups: str, gangs: str, job_gangs: str, **same:
     metavar="DURATION",
     help="How long a pool keeps an unneeded node.  [default: 10m]",
 )
-@click.option("--queues", metavar="FILE", help="Queue manifests. The replay then reports each queue's share.")
+@click.option(
+    "--queues",
+    metavar="FILE",
+    help="Volcano's Queues, or Kueue's queues and flavors. The replay then reports each queue's share.",
+)
 @click.option("--until", type=Moment(), help="Stop at this time, in seconds or such as 1d12h.")
 @click.option(
     "--load", type=float, default=1, metavar="FACTOR", help="Job tables: jobs arrive this many times as fast."
