@@ -99,6 +99,20 @@ def test_unfinished_workloads_run_until_the_export_or_are_left_out(saved):
     assert all(text in warnings(run) for text in ("still running", "never admitted", "not admitted again"))
 
 
+def test_a_finished_workload_whose_admission_was_withdrawn_has_run(saved):
+    """Kueue 0.15.0 writes these."""
+
+    def finished(name, seconds, *more):
+        manifest = workload(name, 0, None, 100, condition("Admitted", 100, "False", "Finished"), *more)
+        manifest["status"]["accumulatedPastExecutionTimeSeconds"] = seconds
+        return manifest
+
+    items = [finished("once", 70), finished("twice", 50, condition("Evicted", 80, "False", "QuotaReserved"))]
+    run = replay_trace(saved([*items, finished("unknown", None)]), "2x8gpu", quiet=True)
+    assert column(run, "duration") == {"once": 70, "twice": 20}
+    assert column(run, "recorded_wait") == {"once": 30, "twice": 80}
+
+
 @pytest.mark.parametrize(
     ("ready", "reason", "warns"), [(3, "Started", False), (40, "Started", True), (40, "Recovered", False)]
 )

@@ -102,7 +102,7 @@ class WorkloadReader:
         created = _time(manifest, "metadata", "creationTimestamp")
         conditions = _conditions(manifest)
         holding = {kind: each.since for kind, each in conditions.items() if each.holds}
-        admitted, finished = holding.get("Admitted"), holding.get("Finished")
+        admitted, finished = _last_admission(manifest, conditions), holding.get("Finished")
         last_change = max([created, *(each.since for each in conditions.values())])
         has_run = "Evicted" in conditions
         raw_sets = items_at(manifest, "spec", "podSets")
@@ -199,6 +199,20 @@ def _conditions(manifest: Raw) -> dict[str, _Condition]:
         holds = raw.get("status") in ("True", True)  # YAML reads True without quotes as a boolean
         conditions[text_at(raw, "type")] = _Condition(holds, since, text_at(raw, "reason"))
     return conditions
+
+
+def _last_admission(manifest: Raw, conditions: Mapping[str, _Condition]) -> int | None:
+    """When the Workload's current or final run began. None if it was never admitted, or not since its eviction."""
+    admitted = conditions.get("Admitted")
+    if admitted is None or admitted.holds:
+        return None if admitted is None else admitted.since
+    # Kueue 0.15.0 withdraws the admission when a Workload finishes, and keeps only the sum of its runs.
+    seconds = _whole(manifest, "status", "accumulatedPastExecutionTimeSeconds")
+    if admitted.reason != "Finished" or seconds is None:
+        return None
+    start, evicted = admitted.since - seconds * SECOND, conditions.get("Evicted")
+    # The sum includes the runs before an eviction. Evicted turned false when the last run got its quota.
+    return start if evicted is None or evicted.holds else max(start, evicted.since)
 
 
 def _started_slowly(ready: _Condition | None, admitted: int, finished: int | None) -> bool:
