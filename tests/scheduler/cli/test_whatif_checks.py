@@ -135,3 +135,18 @@ def test_only_the_check_for_stranded_jobs_judges_a_workload_without_pods(file):
     for checks in ("evicted", "evicted,stranded"):
         [caveat] = gangsched_json(*args, "--fail-on", checks)["notModelled"]
         assert caveat.startswith("the input has only the Workloads of job/default/a")
+
+
+@pytest.mark.parametrize(("quota", "stranded"), [(4, {}), (3, {"stranded": ["job/default/a", "job/default/b"]})])
+def test_without_nodes_a_quota_still_strands_workloads(file, quota, stranded):
+    workloads = file(flavor(), *queue("x", {"a": 8}), admitted_job("a", 4)[1], pending_job("b", 4)[1])
+    args = "-f", workloads, "--add", file(*queue("x", {"a": quota}))
+    assert found(*args) == stranded
+    [caveat] = json.loads(gangsched("whatif", *args, "--fail-on", "stranded", "-o", "json").stdout)["notModelled"]
+    assert caveat.startswith("the input has no nodes")
+
+
+def test_a_suspended_job_that_more_quota_starts_is_not_blamed_on_its_controller(file):
+    dump = file(node(), flavor(), *queue("x", {"a": 4}), *admitted_job("a", 4), *pending_job("b", 4))
+    document = gangsched_json("whatif", "-f", dump, "--add", file(*queue("x", {"a": 8})))
+    assert (len(document["starts"]), document["notModelled"]) == (1, [])

@@ -71,6 +71,8 @@ def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
     """
     if not pending or any(map(stands_for_dumped, pending)) or not is_observed(given, job):
         return False
+    if workload_key(pending[0]) in given.holds.suspended:  # that explains it, even if a change has resumed the job
+        return False
     # Ignore the pods that only wait for an earlier pod of their StatefulSet: they do not explain why that pod is
     # missing.
     obstacles = (given.rules.obstacle(pod) for pod in pending if pod.key in given.held)

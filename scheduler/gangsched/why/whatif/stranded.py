@@ -22,6 +22,10 @@ from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
 from gangsched_framework.volcano.infos import PENDING
 
+_NO_NODES = "the input has no nodes, so only a queue or a quota can strand a job"
+_WITHOUT_NODES = ("queue", "quota")
+"""The causes that can be judged without nodes."""
+
 
 class Stranded(NamedTuple):
     """``cause`` and ``summary`` say why the job cannot start on the emptied cluster."""
@@ -44,11 +48,12 @@ class _Run:
 def stranded_jobs(
     unchanged: Simulator, changed: Simulator, drained: Container[str]
 ) -> tuple[list[Stranded], list[str]]:
-    """The stranded jobs, and a caveat on those that cannot be judged. Call it before the engines run.
+    """The stranded jobs, and caveats on those that cannot be judged. Call it before the engines run.
 
     ``drained`` are the pods that the change itself evicted. A job that the change adds or deletes is not stranded.
     """
-    before, after = _Emptied(unchanged), _Emptied(changed)
+    has_nodes = bool(Inspector(unchanged.core).nodes)
+    before, after = _Emptied(unchanged, judges_nodes=has_nodes), _Emptied(changed, judges_nodes=has_nodes)
     changed_runs = {name: run for run in _next_runs(changed) for name in run.names}
     stranded, unjudged = [], []
     for old in _next_runs(unchanged):
@@ -61,8 +66,10 @@ def stranded_jobs(
             stranded += [Stranded(name, *obstacle) for name in old.names]
         elif old.is_running:
             unjudged += old.names
-    caveat = f"{listed(unjudged)} cannot start on the emptied cluster even without the change, so it is not judged"
-    return sorted(stranded), [caveat] if unjudged else []
+    caveats = [_NO_NODES] if changed_runs and not has_nodes else []
+    if unjudged:
+        caveats.append(f"{listed(unjudged)} cannot start on the emptied cluster even without the change")
+    return sorted(stranded), caveats
 
 
 def _is_deleted(run: _Run, unchanged: Simulator, changed: Simulator) -> bool:
@@ -126,8 +133,8 @@ def _runs_of_bare_workloads(engine: Simulator) -> Iterator[_Run]:
 class _Emptied:
     """A copy of the cluster with only the pods that belong to its nodes. It is made when it is first needed."""
 
-    def __init__(self, engine: Simulator) -> None:
-        self._original = engine
+    def __init__(self, engine: Simulator, *, judges_nodes: bool) -> None:
+        self._original, self._judges_nodes = engine, judges_nodes
 
     @cached_property
     def _engine(self) -> Simulator:
@@ -155,7 +162,8 @@ class _Emptied:
             jobs = (job for job in cluster.jobs.by_name.values() if job.pods and not belongs_to_node(job.pods[0]))
             if (waiting := next((job for job in jobs if not _has_started(cluster, job)), None)) is not None:
                 finding = diagnose(cluster, cluster.jobs.goal(waiting))
-                obstacle = finding.cause or "unknown", finding.summary
+                if self._judges_nodes or finding.cause in _WITHOUT_NODES:
+                    obstacle = finding.cause or "unknown", finding.summary
         _remove(engine, objects)
         return obstacle
 
