@@ -170,6 +170,14 @@ def test_local_queues_of_one_name_stay_apart(saved):
         assert [row["queue"] for row in each.queues] == ["one/x", "two/x"]
 
 
+def test_a_queue_keeps_its_label_when_its_namesake_is_removed(saved):
+    cluster_queue, local = kueue.queue("one", 8)
+    queues = [kueue.flavor(), cluster_queue, local | {"metadata": {"name": "x", "namespace": "one"}}]
+    items = [kueue.node(), *(workload(team, 0, 0, 60, namespace=team) for team in ("one", "two"))]
+    run = replay_trace(saved(items), policy="kueue", queues=queues, quiet=True)
+    assert (column(run, "queue"), column(run)) == ({"one": "one/x", "two": "two/x"}, {"one": 0, "two": None})
+
+
 @pytest.mark.parametrize(("spec", "wait"), [({}, 90), ({"priorityClassName": "high"}, 0)])
 def test_only_the_pods_own_priority_class_evicts_for_nodes(saved, spec, wait):
     items = [workload("low", 0, 0, 100), workload("high", 10, 10, 20, sets=[pod_set(**spec)], priority=9)]

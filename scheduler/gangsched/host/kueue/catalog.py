@@ -129,13 +129,17 @@ class Catalog:
         With ``by_name``, the name may also mean a LocalQueue of another namespace, or a ClusterQueue. The jobs of a
         table need that, since they have no namespace of their own.
         """
-        if by_name and (namespace, own := name.removeprefix(f"{namespace}/")) in self.local_queues:
-            name = own  # a list of Workloads writes NAMESPACE/NAME if several namespaces use the name
+        # A list of Workloads writes NAMESPACE/NAME if several namespaces use the name. The job keeps that label under
+        # any queues, so that a comparison can match its rows.
+        own = name.removeprefix(f"{namespace}/")
+        is_qualified = by_name and own != name and (namespace, own) in self.local_queues
+        if is_qualified:
+            name = own
         namespaces = self._namespaces_of.get(name, ())
         if by_name and namespace not in namespaces:
             namespace = min(namespaces, default=namespace)
         if (local := self.local_queues.get((namespace, name))) is not None:
-            return GateQueue(namespace, name, local.cluster_queue, len(namespaces) > 1)
+            return GateQueue(namespace, name, local.cluster_queue, is_qualified or len(namespaces) > 1)
         return GateQueue(namespace, name, name if by_name and name in self.cluster_queues else "", bool(namespaces))
 
     def atomic_request(self, check: str) -> tuple[str, ...] | None:
