@@ -75,6 +75,15 @@ def test_a_trace_says_that_it_skips_kueues_objects_even_if_they_are_invalid(tmp_
     assert "those objects in its trace or in --queues; not heeded: Cohort, ClusterQueue" in result.stderr
 
 
+def test_queues_that_replace_those_of_a_trace_draw_no_warning(tmp_path, written):
+    objects = node(), flavor(), *queue("x", 0), job("j", "x", seconds=5)
+    lines = {"gangsched_trace": 1}, *({"t": 0, "add": each} for each in objects)
+    (tmp_path / "t.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
+    queues = written(flavor(), *queue("x", 8))
+    result = gangsched("replay", str(tmp_path / "t.jsonl"), "--policy", "kueue", "--queues", queues)
+    assert (result.exit_code, "NEVER PLACED" in result.stdout, "skipped" in result.stderr) == (0, False, False)
+
+
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
 def test_the_policy_admits_a_job_whole_with_any_gangs(table, gangs):
     summary = gangsched_json("replay", table, "--nodes", "1x3gpu", "--policy", "kueue", "--gangs", gangs)

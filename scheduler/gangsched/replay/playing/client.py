@@ -176,7 +176,8 @@ class Client(Observer):
 
     def _send_to_kueue(self, event: TraceEvent, content: Raw) -> int:
         if not self.takes_kueue_objects:
-            if event.verb != "delete":
+            # Under Kueue, the user's queues replace the trace's, as asked. That needs no warning.
+            if event.verb != "delete" and not self._api.queues_in_kueue:
                 self._decode(event, content)  # outside a request, the decoder counts it as skipped
             return 0
         if event.verb == "delete":
