@@ -106,6 +106,16 @@ def evict_longest(read):
     return read("guides/preemption").EvictLongest
 
 
+@pytest.mark.parametrize("pods", [1, 2])
+def test_the_policy_spares_a_job_of_higher_priority(evict_longest, pods):
+    engine = Engine(policy="fifo", plugins=[evict_longest])
+    engine.apply(make_node("a").capacity(gpu=8, pods=110).obj(), make_pod("high").priority(1).requests(gpu=8).obj())
+    engine.run_until(timedelta(hours=2))
+    engine.apply(job("waiter", pods, None))
+    engine.run()
+    assert (list(engine.bindings), engine.evicted) == (["default/high"], {})
+
+
 def test_the_replay_without_the_policy(evict_longest):
     assert mean_of("waiting", "--nodes", "2x8gpu") == "4h 30m"
 
