@@ -248,7 +248,8 @@ def test_what_was_read_from_a_cluster_is_not_expanded(mark: Mapping[str, Any]) -
     "bad, want",
     [
         pytest.param(job(template=None), "Job/sum: `spec.template` is missing", id="no template"),
-        pytest.param(job(template=template()), 'spec.template.spec.restartPolicy: found text "Always"', id="a job that restarts for ever"),
+        pytest.param(job(template=template(restartPolicy="Always")), 'spec.template.spec.restartPolicy: found text "Always"', id="a job that restarts for ever"),
+        pytest.param(job(template=template()), "`spec.template.spec.restartPolicy` is missing; expected OnFailure or Never", id="a job without a restart policy"),
         pytest.param(job(parallelism=-1), "Job/sum: spec.parallelism: found number -1, but expected at least 0", id="negative parallelism"),
         pytest.param(job(parallelism=2**31 - 1), f"Job/sum: spec.parallelism: found {2**31 - 1} pods, but expected at most {MAX_PODS}", id="more pods than fit"),
         pytest.param(job(completionMode="Indexed", parallelism=2), "Job/sum: `spec.completions` is missing", id="indexed without completions"),

@@ -186,6 +186,14 @@ def of_snapshot(objects, unread):
     return loaded(snapshot_item("2026-03-01T10:00:00Z", (each.kind for each in SNAPSHOT), [], unread), *objects)
 
 
+@pytest.mark.parametrize("unread", [[], [Unread("PersistentVolumeClaim", "persistentvolumeclaims", "other")]])
+def test_a_snapshot_that_listed_claims_is_not_asked_for_them(unread):
+    volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]
+    engine = of_snapshot([node("n"), dumped(pod("p", volumes=volumes))], unread)
+    [warning] = (text for text in engine.decoder.warnings if '"data" not found' in text)
+    assert ("Add the output of" in warning) == bool(unread)
+
+
 def test_a_user_who_sees_one_namespace_is_not_told_that_the_pod_fits():
     unread = Unread("Pod", "pods", "default"), Unread("ResourceSlice", "resourceslices")
     engine = of_snapshot([node("n"), dumped(pod("p"), conditions=[REFUSED])], unread)

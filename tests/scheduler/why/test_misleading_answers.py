@@ -318,3 +318,10 @@ def test_a_misspelt_local_queue_is_named():
     labelled["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": "taem"}
     summary = loaded(node("n"), local, labelled).why("j").summary
     assert summary == "Kueue has not admitted its job: its namespace has no LocalQueue taem, only team."
+
+
+def test_free_gpus_that_no_allowed_node_holds_together_are_called_so():
+    tainted = node("c", taints=[{"key": "reserved", "effect": "NoSchedule"}])
+    busy = (pod(f"on-{name}", 4, nodeName=name) for name in "ab")
+    answer = loaded(node("a"), node("b"), tainted, *busy, pod("p", 6)).why("p")
+    assert "It may use 2 nodes, with 8 of 16 GPUs free, but at most 4 on one node." in answer.details

@@ -25,7 +25,7 @@ def connect(kubeconfig: str | None, context: str | None = None) -> Client:
     Without ``kubeconfig``, look for ``context`` in ``$KUBECONFIG``, or else in ``~/.kube/config``.
     """
     if "" in (kubeconfig, context) or not (kubeconfig or context):  # an unset shell variable must not pick a cluster
-        raise GangschedError("no cluster given: --kubeconfig needs a file, and --context a name")
+        raise GangschedError("no cluster given: use --context NAME or --kubeconfig FILE, with a value")
     paths = [kubeconfig] if kubeconfig else _search_path()
     where = ", ".join(paths)
     current, sections = _merged(paths)

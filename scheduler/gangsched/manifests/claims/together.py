@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 
 from gangsched.manifests.context import Context
+from gangsched.manifests.facts import Facts
 from gangsched_framework.claims.devices import (
     DeviceClass,
     DeviceObject,
@@ -133,8 +134,11 @@ class _References:
         return found if isinstance(found, kind) else None
 
     def _hint(self, kind: type[Stored]) -> str:
-        """A hint with the kubectl command that dumps ``kind``. '' if the input has an object of that kind."""
+        """A hint that the input lacks ``kind``, and how to dump it. '' if the input has an object of that kind."""
         if kind.__name__ in self._context.claim_kinds:
             return ""
+        facts = Facts(self._context.facts)
+        if facts.is_snapshot and kind.__name__ not in facts.unread([""]).values():  # it was listed in all namespaces
+            return f"; the cluster has no {kind.__name__}"
         resources = _DEVICES if issubclass(kind, DeviceObject) else _VOLUMES
         return f"; the input holds no {kind.__name__}. Add the output of: kubectl get {resources} -A -o yaml"

@@ -264,11 +264,11 @@ class Shortage:
             return ""
         requests = requests_of(self.pod.spec)
         name = min(requests, key=lambda name: (nodes.free(name)[allowed] // requests[name]).sum())
-        free, whole = (
-            number(name, nodes.free(name)[allowed].sum()),
-            amount(name, nodes.allocatable(name)[allowed].sum()),
-        )
-        return f"It may use {counted(int(allowed.sum()), 'node')}, with {free} of {whole} free."
+        free_by_node = nodes.free(name)[allowed]
+        free, whole = number(name, free_by_node.sum()), amount(name, nodes.allocatable(name)[allowed].sum())
+        is_scattered = free_by_node.max() < requests[name] <= free_by_node.sum()
+        largest = f", but at most {number(name, free_by_node.max())} on one node" if is_scattered else ""
+        return f"It may use {counted(int(allowed.sum()), 'node')}, with {free} of {whole} free{largest}."
 
     def _fit(self) -> str:
         count = self._fitting()

@@ -201,6 +201,8 @@ def _validate_fields(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> N
 
 
 def _validate_restart_policy(template: Raw, defaults: Mapping[str, Any], path: tuple[Step, ...]) -> None:
-    policy = (template.get("spec") or {}).get("restartPolicy") or defaults.get("restartPolicy") or "Always"
+    policy = (template.get("spec") or {}).get("restartPolicy") or defaults.get("restartPolicy")
+    if not policy:  # a pod's default is Always, which a Job does not allow
+        raise missing("restartPolicy", " or ".join(_RESTART_POLICIES)).under(*path, "template", "spec")
     if policy not in _RESTART_POLICIES:
         raise not_one_of(policy, _RESTART_POLICIES, *path, "template", "spec", "restartPolicy")
