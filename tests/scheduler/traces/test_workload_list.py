@@ -178,6 +178,15 @@ def test_a_queue_keeps_its_label_when_its_namesake_is_removed(saved):
     assert (column(run, "queue"), column(run)) == ({"one": "one/x", "two": "two/x"}, {"one": 0, "two": None})
 
 
+@pytest.mark.parametrize(("namespace", "warns"), [("one", False), ("two", True), ("default", False)])
+def test_a_job_that_gets_the_local_queue_of_another_namespace_draws_a_warning(saved, namespace, warns):
+    cluster_queue, local = kueue.queue("one", 8)
+    queues = [kueue.flavor(), cluster_queue, local | {"metadata": {"name": "x", "namespace": "one"}}]
+    items = [kueue.node(), workload("a", 0, 0, 60, namespace=namespace)]
+    run = replay_trace(saved(items), policy="kueue", queues=queues, quiet=True)
+    assert ("has no LocalQueue x, so its jobs use that of namespace one" in warnings(run)) == warns
+
+
 @pytest.mark.parametrize(("spec", "wait"), [({}, 90), ({"priorityClassName": "high"}, 0)])
 def test_only_the_pods_own_priority_class_evicts_for_nodes(saved, spec, wait):
     items = [workload("low", 0, 0, 100), workload("high", 10, 10, 20, sets=[pod_set(**spec)], priority=9)]

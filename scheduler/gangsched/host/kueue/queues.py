@@ -51,6 +51,12 @@ class Queues:
         """The Workload's LocalQueue, or None. A job that names a ClusterQueue gets one that points to it."""
         named = self._catalog.queue_named(workload.namespace, workload.local_queue, by_name=self._by_name)
         local = self._catalog.local_queues.get((named.namespace, named.name))
+        # "default" stands for no namespace: that of a table's jobs, and of queues that we generate.
+        if local and named.namespace != workload.namespace and "default" not in (named.namespace, workload.namespace):
+            self.assumed[workload.namespace, workload.local_queue] = (
+                f"namespace {workload.namespace} has no LocalQueue {named.name}, so its jobs use that of namespace"
+                f" {named.namespace}; a cluster would keep them waiting"
+            )
         return local or (LocalQueue(named.cluster_queue, "") if named.cluster_queue else None)
 
     def route(self, workload: Workload) -> tuple[Queue | None, str]:
