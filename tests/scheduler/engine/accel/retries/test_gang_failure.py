@@ -6,7 +6,9 @@ from random import Random
 import pytest
 
 from gangsched import Engine, replay_trace
+from gangsched.engine.accel.retries import skipper
 from gangsched.engine.accel.retries.gang_failure import GangFailure
+from gangsched.engine.accel.retries.slot_counts import SlotCounts
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched_framework.testing import make_pod, make_pod_group
 from tests.budget import seeds
@@ -20,6 +22,11 @@ OPTIONS = {
     "no placements": {"feature_gates": {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}},
     "two passes": {"group_scheduling": {"evaluation": "doubleRun", "preCheck": False}},
 }
+
+
+@pytest.fixture(params=[0, skipper.FEW_PODS], ids=["always counted", "counted in a backlog"])
+def few_pods(request, monkeypatch):
+    monkeypatch.setattr(skipper, "FEW_PODS", request.param)
 
 
 def wide_gang(rng, name):
@@ -69,7 +76,7 @@ def story(seed, *, idle, logged, **options):
 
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("seed", seeds(2, 40))
-def test_gangs_end_as_if_every_retry_ran(seed, options):
+def test_gangs_end_as_if_every_retry_ran(seed, options, few_pods):
     plain, log = story(seed, idle=False, logged=True, **OPTIONS[options])
 
     assert story(seed, idle=True, logged=True, **OPTIONS[options]) == (plain, log)
@@ -78,7 +85,7 @@ def test_gangs_end_as_if_every_retry_ran(seed, options):
 
 @pytest.mark.parametrize("column", ["pods", "nodes"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
-def test_a_replay_gives_the_same_summary(seed, column):
+def test_a_replay_gives_the_same_summary(seed, column, few_pods):
     rng = Random(seed)
     sizes = [(rng.randint(1, 7), rng.choice((2, 4, 8))) for _ in range(25)]
     rows = [
@@ -105,6 +112,15 @@ def test_a_wide_gang_is_tried_when_it_arrives_and_when_it_fits(monkeypatch, tmp_
     derived, plain = ((tmp_path / name / "decisions.jsonl").read_text() for name in ("run", "plain"))
     assert derived == plain
     assert derived.count('Unschedulable","pods') == 20  # one line for each number of slots
+
+
+@pytest.mark.parametrize(("gangs", "is_counted"), [(4, False), (5, True)])
+def test_small_gangs_are_counted_only_when_many_wait(monkeypatch, gangs, is_counted):
+    rows = [{"submit": 0, "duration": 100 * at, "gpus": 8} for at in range(1, 5)]
+    rows += [{"submit": 1, "duration": 10, "gpus": 32}] * gangs
+    counted = calls_of(monkeypatch, SlotCounts, "add")
+    replay_trace(rows, "4x8gpu", quiet=True)
+    assert bool(counted) == is_counted
 
 
 def test_the_reason_of_a_waiting_gang_is_that_of_its_last_skipped_retry(monkeypatch):
