@@ -26,6 +26,7 @@ from gangsched.engine.accel.sessions.rankings import Rankings
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.volcano.search import Search
 from gangsched.host.kueue import fair_sharing
+from gangsched.host.kueue.flavors import Assigner
 from gangsched.replay import run
 from gangsched_framework.volcano import Session
 from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements, SelectorIndex
@@ -107,6 +108,7 @@ OFF: dict[str, Switch] = {
     ),
     "cached hierarchy": _replacing((drf._Hierarchy, "catch_up", _always(False))),
     "hopeless fair searches": _replacing((fair_sharing._Search, "is_hopeless", _always(False))),
+    "single searches": _replacing((Assigner, "_has_searched_for_all", _always(False))),
     "label indexes": _replacing(
         (SelectorIndex, "candidates", lambda index, _pod: index._items), (PodIndex, "candidates", _pods_of_namespace)
     ),

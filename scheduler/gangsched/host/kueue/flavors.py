@@ -42,6 +42,8 @@ class _Verdict(NamedTuple):
     mode: Mode
     reach: int = 0
     """The height of the cohort subtree from which the Workload borrows; 0 if it does not borrow."""
+    victims: Sequence[Victim] = ()
+    """The victims that would make room for this resource alone."""
 
 
 _NO_FIT = _Verdict(Mode.NO_FIT)
@@ -68,6 +70,8 @@ class Assignment:
     """Its place once the victims are gone. If it needs victims and has none, its place on an empty cluster."""
     victims: Sequence[Victim] = ()
     progress: Progress = field(factory=dict)
+    victims_of_verdict: Sequence[Victim] = ()
+    """What the search found for the last pair that was added to ``short``."""
 
     @property
     def succeeds(self) -> bool:
@@ -175,9 +179,15 @@ class Assigner:
                     return result
         if queue.ledger is not None and (placer := self.placer(workload, queue, counts, result.flavors)).has_work:
             self._place(result, placer)
+        elif result.short and self._has_searched_for_all(result):
+            result.victims = result.victims_of_verdict
         elif result.short:
             result.victims = self._victims(Preemptor(workload, queue, result.usage, result.short))
         return result
+
+    def _has_searched_for_all(self, result: Assignment) -> bool:
+        """If only one flavor and resource is charged, the search for its verdict was that for the whole Workload."""
+        return len(result.usage) == 1 and not self._oracle
 
     def placer(self, workload: Workload, queue: Queue, counts: Sequence[int], chosen: Chosen) -> Placer:
         """The placer for a Workload in a queue that has a flavor with a Topology."""
@@ -239,7 +249,7 @@ class Assigner:
                 result.usage[key] = result.usage.get(key, 0) + amounts[resource]
             result.reach = max(result.reach, verdict.reach)
             if verdict.mode is not Mode.FIT:
-                result.short[key] = None
+                result.short[key], result.victims_of_verdict = None, verdict.victims
         return bool(best_verdicts)
 
     def _verdicts(self, result: Assignment, flavor: str, amounts: Mapping[str, int]) -> dict[str, _Verdict]:
@@ -274,7 +284,8 @@ class Assigner:
             victim.release()
         reach, _ = queue.reach(key, amount)
         restore(victims)
-        return _Verdict(Mode.PREEMPT if any(victim.queue is queue for victim in victims) else Mode.RECLAIM, reach)
+        mode = Mode.PREEMPT if any(victim.queue is queue for victim in victims) else Mode.RECLAIM
+        return _Verdict(mode, reach, victims)
 
     def _victims(self, preemptor: Preemptor) -> list[Victim]:
         strategies = self._config.fair_strategies

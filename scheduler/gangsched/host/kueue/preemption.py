@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from attrs import frozen
+from attrs import define
 
 from gangsched.host.kueue.quota import Queue, QuotaNode
 from gangsched.host.kueue.workload import Usage, Workload
@@ -28,7 +28,7 @@ class Victim(NamedTuple):
             self.queue.ledger.hold(self.workload, self.workload.placements.values())
 
 
-@frozen
+@define(eq=False)
 class Preemptor:
     """A Workload that needs ``usage`` in its queue.
 
