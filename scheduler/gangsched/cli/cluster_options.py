@@ -85,7 +85,9 @@ class ClusterOptions:
         With ``partial``, continue if nodes or pods cannot all be listed.
         """
         if not (self.files or self.more or self.kubeconfig or self.kube_context):
-            raise click.UsageError("no cluster given: use -f FILE, --context NAME or --kubeconfig FILE")
+            raise click.UsageError(
+                "no cluster given: name manifests with -f FILE, or use --context NAME or --kubeconfig FILE"
+            )
         is_live = self.kubeconfig is not None or self.kube_context is not None
         cluster = self._snapshot(engine, partial=partial) if is_live else None
         return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs, cluster, more_pods=more_pods)
