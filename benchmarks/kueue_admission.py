@@ -10,11 +10,9 @@ most 15 times.
 
 from __future__ import annotations
 
-import argparse
-
 from benchmarks import job_tables
 from benchmarks.job_tables import Job
-from benchmarks.replay_growth import cost, repeated
+from benchmarks.replay_growth import arguments, cost, repeated
 
 CASES = ("philly", "waiting", "queues")
 KUEUE = {"policy": "kueue"}
@@ -34,13 +32,7 @@ def all_at_once(count: int, queues: int) -> list[Job]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--jobs", type=int, default=10_000)
-    parser.add_argument("cases", nargs="*", metavar="CASE", help=", ".join(CASES))
-    asked = parser.parse_args()
-    if unknown := [name for name in asked.cases if name not in CASES]:
-        parser.error(f"unknown case {unknown[0]}")
+    asked = arguments(__doc__, CASES)
     philly = repeated(job_tables.philly(1000), max(1, asked.jobs // 1000))
     few = asked.jobs // 10
     pairs = {

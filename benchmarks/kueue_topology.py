@@ -12,7 +12,6 @@ each requires a rack. Goal: kueue-topology costs at most 2 times as much as kueu
 
 from __future__ import annotations
 
-import argparse
 from statistics import median
 from time import process_time
 from typing import Any
@@ -96,13 +95,7 @@ def replay(count: int, rounds: int) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--jobs", type=int, default=10_000)
-    parser.add_argument("cases", nargs="*", metavar="CASE", help=", ".join(CASES))
-    asked = parser.parse_args()
-    if unknown := [name for name in asked.cases if name not in CASES]:
-        parser.error(f"unknown case {unknown[0]}")
+    asked = replay_growth.arguments(__doc__, CASES)
     if "placement" in (asked.cases or CASES):
         placement(asked.rounds)
     if "replay" in (asked.cases or CASES):

@@ -50,6 +50,18 @@ def cost(jobs: Sequence[Job], options: dict[str, Any], rounds: int) -> Cost:
     return median_high(costs)
 
 
+def arguments(about: str, cases: Sequence[str]) -> argparse.Namespace:
+    """The command line of a benchmark that takes ``--rounds``, ``--jobs`` and some of its ``cases``."""
+    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--jobs", type=int, default=10_000)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=", ".join(cases))
+    asked = parser.parse_args()
+    if unknown := [name for name in asked.cases if name not in cases]:
+        parser.error(f"unknown case {unknown[0]}")
+    return asked
+
+
 def main() -> None:
     plain = job_tables.philly(1000)
     ranked = job_tables.with_priorities(plain)

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
-from itertools import islice
 from typing import Any
 
 import click
@@ -12,6 +10,7 @@ import click
 from gangsched.api import Engine
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, kubeconfig_options, plugin_option
+from gangsched.cli.output import json_parts
 from gangsched.documents.yaml_writing import as_yaml
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.snapshots import unread_warnings
@@ -44,15 +43,9 @@ def dump(kubeconfig: str | None, kube_context: str | None, plugins: tuple[str, .
     cluster.require_nodes()  # a simulation needs them, so the file would be of little use
     warn(unread_warnings(list(cluster.unread)))
     # Nothing is printed until all is listed. The text is ASCII, so it is the same under every locale.
-    for part in (_json_parts if output == "json" else _yaml_parts)(cluster.document()):
+    document = cluster.document()
+    for part in json_parts(document, only_ascii=True) if output == "json" else _yaml_parts(document):
         click.echo(part, nl=False)
-
-
-def _json_parts(document: dict[str, Any]) -> Iterator[str]:
-    chunks = json.JSONEncoder(indent=2).iterencode(document)
-    while part := "".join(islice(chunks, 10_000)):
-        yield part
-    yield "\n"
 
 
 def _yaml_parts(document: dict[str, Any]) -> Iterator[str]:

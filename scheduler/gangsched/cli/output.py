@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shutil
+from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
@@ -49,10 +50,16 @@ def print_text(text: str, *, err: bool = False) -> None:
 def print_document(document: Any, output: str) -> None:
     """Print a document as ``json`` or ``yaml``. Keys keep their order."""
     if output == "json":
-        chunks = json.JSONEncoder(indent=2, ensure_ascii=False).iterencode(document)
-        while text := "".join(islice(chunks, 10_000)):  # in parts, as a replay may list millions of bindings
+        for text in json_parts(document, only_ascii=False):
             click.echo(_CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", text), nl=False)
-        click.echo()
     else:
         text = as_yaml(document, allow_unicode=True, width=10**9)
         click.echo(text.rstrip("\n"))
+
+
+def json_parts(document: Any, *, only_ascii: bool) -> Iterator[str]:
+    """The JSON text in parts, as a replay may list millions of bindings."""
+    chunks = json.JSONEncoder(indent=2, ensure_ascii=only_ascii).iterencode(document)
+    while part := "".join(islice(chunks, 10_000)):
+        yield part
+    yield "\n"

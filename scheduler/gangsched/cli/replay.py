@@ -277,21 +277,26 @@ def replay(
     moments = explained[0].moments if explained else None
     if explained and not moments:
         warn([f"--explain: pod {explain} was never tried"])
-    if watch is not None:
-        watch.close(played.figures.records.end)
-    waits = {} if watch is None else watch.waits
-    warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in why if name not in waits)
+    waits = [] if watch is None else _waits(watch, why, played.figures.records.end)
     code = 1 if played.figures.skipped and not played.figures.pods_submitted else 0
     if output == "json":
         document = {**played.summary, "bindings": played.bindings}
-        document |= {"why": [wait.document() for wait in waits.values()]} if why else {}
+        document |= {"why": [wait.document() for wait in waits]} if why else {}
         print_document(document if moments is None else {**document, "explained": moments_document(moments)}, "json")
         return code
     if moments:
         print_text(moments_text(moments) + "\n")
     print_text(replay_text(played.figures, narrow_width()))
-    _print_waits(waits.values())
+    _print_waits(waits)
     return code
+
+
+def _waits(watch: WaitWatch, names: Iterable[str], end: int) -> list[Wait]:
+    """The waits of the jobs that ``--why`` names. A name that no job has draws a warning."""
+    watch.close(end)
+    absent = (name for name in names if name not in watch.waits)
+    warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in absent)
+    return list(watch.waits.values())
 
 
 # The code of `why` is imported on use, to keep the start of other replays short.

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from typing import Any
 
 import click
 
+from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
@@ -14,6 +16,7 @@ from gangsched.cli.views.why_text import failures_text, waiting_text
 from gangsched.gc_tuning import calm_collector
 from gangsched.why.caveats import Caveats
 from gangsched.why.evidence.obstacles import obstacles_of_pending
+from gangsched.why.model import Answer
 from gangsched.why.wording import with_caveats
 
 
@@ -47,20 +50,28 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     options.load(engine, partial=True)
     namespace = None if everywhere else options.namespace
     if name is None:
-        answers = engine.why(namespace=namespace)
-        caveats = Caveats(engine)
-        rules = [rule for each in answers for rule in each.not_modelled if rule not in caveats.missing_pods]
-        rules = [*dict.fromkeys((*obstacles_of_pending(engine, namespace), *rules, *caveats.of_pending(namespace)))]
-        bearing = {rule for each in answers for rule in each.not_modelled if rule not in each.beside_the_point}
-        idle = {rule for each in answers for rule in each.beside_the_point} - bearing - set(caveats.skipped)
-        shown = [rule for rule in rules if rule not in idle]
-        text = with_caveats(waiting_text(answers, screen_width(), namespace), shown, screen_width())
-        document: dict[str, Any] = {"jobs": [each.document() for each in answers], "notModelled": rules}
-        failures = engine.recent_failures(namespace=namespace)
-        document["failures"] = [each.document() for each in failures]
-        if failures:
-            text += f"\n\n{failures_text(failures, screen_width())}"
+        text, document = _every_job(engine, namespace)
     else:
         answer = engine.why(name, namespace=namespace)
         text, document = answer.text(screen_width()), answer.document()
     print_text(text) if output == "table" else print_document(document, output)
+
+
+def _every_job(engine: Engine, namespace: str | None) -> tuple[str, dict[str, Any]]:
+    """The waiting jobs and the recent failures, as text and as a document."""
+    answers, caveats, width = engine.why(namespace=namespace), Caveats(engine), screen_width()
+    rules = [rule for each in answers for rule in each.not_modelled if rule not in caveats.missing_pods]
+    rules = [*dict.fromkeys((*obstacles_of_pending(engine, namespace), *rules, *caveats.of_pending(namespace)))]
+    irrelevant = _irrelevant_rules(answers) - set(caveats.skipped)
+    shown = [rule for rule in rules if rule not in irrelevant]
+    text = with_caveats(waiting_text(answers, width, namespace), shown, width)
+    document: dict[str, Any] = {"jobs": [each.document() for each in answers], "notModelled": rules}
+    failures = engine.recent_failures(namespace=namespace)
+    document["failures"] = [each.document() for each in failures]
+    return f"{text}\n\n{failures_text(failures, width)}" if failures else text, document
+
+
+def _irrelevant_rules(answers: Sequence[Answer]) -> set[str]:
+    """The unmodelled rules that could change none of the answers. Only the document lists them."""
+    relevant = {rule for each in answers for rule in each.not_modelled if rule not in each.beside_the_point}
+    return {rule for each in answers for rule in each.beside_the_point} - relevant

@@ -64,8 +64,9 @@ def replay_all(
     """The run of each policy, the column of ``jobs`` that ``plan.by`` means, and the resamples."""
     log = NoteLog(common.note)
     with rereadable(list(named.values())) as every:
-        for index in filter(None, with_distinct_files(every)):  # the first replay starts at once anyway
-            check_files(with_own_plugins(every[index]))
+        for index in with_distinct_files(every):
+            if index > 0:  # the first replay starts at once, and so finds its own faults
+                check_files(with_own_plugins(every[index]))
         column, resample, seeds = _look_ahead(every, plan, log)
         warnings = log.warnings
         prints = common.on_note is None and not common.quiet

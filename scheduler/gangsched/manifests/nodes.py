@@ -13,6 +13,8 @@ from gangsched_framework.objects import ContainerImage, Node, Taint
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.resources import Resources
 
+_KUBELET_DOWN = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
+
 
 def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
     """Read a Node. If ``allocatable`` is absent, ``capacity`` is used."""
@@ -63,3 +65,8 @@ def _taint(raw: Raw) -> Taint:
 
 def _image(raw: Raw) -> ContainerImage:
     return ContainerImage(tuple(raw.get("names") or ()), raw.get("sizeBytes") or 0)
+
+
+def is_down(node: Node) -> bool:
+    """Whether the node has a taint that says its kubelet is down. No pod on such a node can finish terminating."""
+    return any(taint.key in _KUBELET_DOWN for taint in node.taints)

@@ -13,6 +13,7 @@ from gangsched.manifests.context import SkippedWorkload
 from gangsched.manifests.facts import Facts, has_server_uid, key_of, keys_of, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.manifests.marks import missing_for
+from gangsched.manifests.nodes import is_down
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import reports_pods
 from gangsched.manifests.unsupported import consequence
@@ -21,7 +22,7 @@ from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
-from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, EntityKey, Group, Node, Pod
+from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, EntityKey, Group, Pod
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
 _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
@@ -38,7 +39,6 @@ _CLAIM_NOT_FOUND = re.compile(r'persistentvolumeclaim "([^"]+)" not found')
 _FOR_ALL = ("Kustomization", "Table")
 _FOR_EVERY_POD = ("Node", "Pod", "Event", "ResourceQuota", "LimitRange")
 _OF_KUEUE = ("Workload", "LocalQueue", "ClusterQueue")
-_KUBELET_DOWN = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
 """Name prefixes of the resources that mean a share of one GPU. A node need not list them."""
@@ -280,11 +280,6 @@ class Caveats:
         for part in config.not_modelled:
             if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):
                 yield f"Volcano's {part} is not modelled"
-
-
-def is_down(node: Node) -> bool:
-    """Whether the node is not ready or unreachable."""
-    return any(taint.key in _KUBELET_DOWN for taint in node.taints)
 
 
 def _marks_of(objects: Sequence[Pod | Group]) -> list[str]:

@@ -211,9 +211,7 @@ class Kueue(Gate):
         if pod.terminal:
             self.pod_gone(pod.key)
             return pod
-        if pod.key in self._gone and self._admission.pod(pod.key) is None and has_controller(pod):
-            if (alone := self.members.workloads.get(f"Pod/{pod.key}")) is not None:
-                self._remove(alone)  # a replica's replacement gets a new Workload
+        self._end_workload_of_replaced_replica(pod)
         if pod.key not in self.members.of_pod:
             if self._core.pod(pod.key) is not None or (joined := self.members.join(pod)) is None:
                 return pod
@@ -232,6 +230,12 @@ class Kueue(Gate):
             self.members.changed[workload] = None
         is_new = not (pod.node_name or has_server_uid(pod) or self._core.pod(pod.key))
         return self.members.as_submitted(pod) if is_new else pod
+
+    def _end_workload_of_replaced_replica(self, pod: Pod) -> None:
+        """A replica has a Workload of its own, and its replacement gets a new one."""
+        if pod.key in self._gone and self._admission.pod(pod.key) is None and has_controller(pod):
+            if (alone := self.members.workloads.get(f"Pod/{pod.key}")) is not None:
+                self._remove(alone)
 
     def start_over(self, pods: Mapping[str, Pod]) -> Mapping[str, Pod]:
         if Facts(self._context.facts).is_dump:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 
 from attrs import define, field
 
-from gangsched.live.scheduling.nodes import is_unreachable
+from gangsched.manifests.nodes import is_down
 from gangsched_framework.objects import EntityKey, Group, Node, Pod, PodGroup
 
 _Owner = tuple[str, str] | None
@@ -54,7 +54,7 @@ class LostMembers:
         """Follow a change of any object. Returns the other pods that it makes lost, or no longer lost."""
         changed = new or old
         if isinstance(changed, Node):
-            return self._review(self._update_node(changed, works=new is not None and not is_unreachable(changed)))
+            return self._review(self._update_node(changed, works=new is not None and not is_down(changed)))
         if isinstance(changed, PodGroup):
             is_same_group = isinstance(old, PodGroup) and new is not None and old.uid == changed.uid
             roster = self._rosters.get(changed.key)

@@ -15,7 +15,6 @@ from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, PodSpec
 from gangsched_framework.resources import Resources
 
 _TERM = re.compile(r"!\s*([\w./-]+)|([\w./-]+)(?:\s*(==?|!=)\s*([\w.-]*)|\s+(in|notin)\s*\(([^()]+)\))?")
-_KUBELET_DOWN = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
 _OPERATORS = {"=": "In", "==": "In", "in": "In", "!=": "NotIn", "notin": "NotIn"}
 
 
@@ -85,11 +84,6 @@ def loss(old: Node, new: Node | None) -> str | None:
     if old.labels != new.labels or negative(new.allocatable.plus(old.allocatable, -1)):
         return f"node {old.name} changed its labels or lost resources"
     return None
-
-
-def is_unreachable(node: Node) -> bool:
-    """Whether the node has a taint that says its kubelet is down. No pod on such a node can finish terminating."""
-    return any(taint.key in _KUBELET_DOWN for taint in node.taints)
 
 
 def kept_off(spec: PodSpec, nodes: Collection[str]) -> PodSpec:

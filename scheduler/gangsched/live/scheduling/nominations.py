@@ -11,8 +11,8 @@ from gangsched.engine.model.settings import SECOND
 from gangsched.live.client.resources import Key, Ref
 from gangsched.live.scheduling.cache import Cache
 from gangsched.live.scheduling.guard import EvictionGuard
-from gangsched.live.scheduling.nodes import is_unreachable
 from gangsched.live.scheduling.setbacks import Reason, Setbacks
+from gangsched.manifests.nodes import is_down
 from gangsched_framework.objects import EntityKey, Node, Pod
 
 _OVERDUE = 60 * SECOND
@@ -57,9 +57,7 @@ class Nominations:
 
     def _stuck_by_node(self, pods: Sequence[Pod]) -> dict[str, list[Pod]]:
         now = self._cache.engine.now
-        unreachable = {
-            obj.name for obj in self._cache.objects.values() if isinstance(obj, Node) and is_unreachable(obj)
-        }
+        unreachable = {obj.name for obj in self._cache.objects.values() if isinstance(obj, Node) and is_down(obj)}
         stuck: dict[str, list[Pod]] = {}
         for pod in pods:
             overdue = pod.deletion_timestamp is not None and now > pod.deletion_timestamp + _OVERDUE
@@ -75,7 +73,7 @@ class Nominations:
         node = self._cache.objects.get(Key("Node", name))
         if node is None:
             return f"the nominated node {name} was deleted"
-        if is_unreachable(node) and stuck:
+        if is_down(node) and stuck:
             return f"the nominated node {name} is unreachable"
         if stuck:
             return f"pod {stuck[0].key} on the nominated node {name} is still terminating long after its grace period"

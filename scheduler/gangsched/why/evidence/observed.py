@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import cache
 
 from attrs import evolve
 
 from gangsched.manifests.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
+from gangsched.manifests.nodes import is_down
 from gangsched.manifests.own_scheduler import OWN_SCHEDULER
-from gangsched.why.caveats import is_down
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause, S
@@ -145,29 +145,43 @@ def _awaits_readiness(given: Cluster, goal: Goal) -> Finding | None:
 
 def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
     """Lines on pods that the count of bound pods does not describe: not created, not started, lost or leaving."""
-    lines = []
+    bound = [pod for pod in pods if pod.node_name and pod.key not in given.engine.bindings]
+    return [
+        *_not_created(given, after_run, pods),
+        *_not_running(given, bound),
+        *_leaving(given, after_run, bound),
+        *_rollout(given, pods, cause),
+        *only_in_model(given, after_run, cause),
+    ]
+
+
+def _not_created(given: Cluster, after_run: Cluster, pods: Sequence[Pod]) -> Iterator[str]:
     if absent := sum(
         not stands_for_dumped(pod) and not pod.node_name and pod.key not in after_run.held for pod in pods
     ):
         text = f"The cluster has not created {counted(absent, 'pod')} yet"
         if not (given.engine.decoder.context.has_cluster_pods or given.facts.is_snapshot):
             text = "The input holds no pod of this or any other job"
-        lines.append(f"{text}; the model expands the job's template.")
-    bound = [pod for pod in pods if pod.node_name and pod.key not in given.engine.bindings]
+        yield f"{text}; the model expands the job's template."
+
+
+def _not_running(given: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
     if starting := [pod.name for pod in bound if is_starting(pod)]:
-        lines.append(f"Bound, but not started by the kubelet: {listed(starting)}.")
+        yield f"Bound, but not started by the kubelet: {listed(starting)}."
     nodes = filter(None, map(given.view.nodes.get, dict.fromkeys(pod.node_name for pod in bound)))
     if lost := [node.name for node in nodes if is_down(node)]:
-        lines.append(f"Its pods on {listed(lost)} may not run: the node is not ready or unreachable.")
+        yield f"Its pods on {listed(lost)} may not run: the node is not ready or unreachable."
+
+
+def _leaving(given: Cluster, after_run: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
     if victims := [pod for pod in bound if pod.key in after_run.engine.evicted]:
         by = after_run.engine.evicted[victims[0].key]
-        lines.append(f"The model would evict {counted(len(victims), 'pod')} of it for {by}.")
-        lines += failure_lines(after_run, victims)
-    if leaving := [pod for pod in bound if pod.deleting]:
-        stuck = any(map(given.is_stuck_terminating, leaving))
+        yield f"The model would evict {counted(len(victims), 'pod')} of it for {by}."
+        yield from failure_lines(after_run, victims)
+    if deleting := [pod for pod in bound if pod.deleting]:
+        stuck = any(map(given.is_stuck_terminating, deleting))
         late = " The grace period has passed; check the finalizers and the node." if stuck else ""
-        lines.append(f"Being deleted: {listed(pod.name for pod in leaving)}.{late}")
-    return [*lines, *_rollout(given, pods, cause), *only_in_model(given, after_run, cause)]
+        yield f"Being deleted: {listed(pod.name for pod in deleting)}.{late}"
 
 
 def only_in_model(given: Cluster, after_run: Cluster, cause: Cause | None) -> list[str]:

@@ -61,14 +61,7 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
             needs = {name: n + taken[name] for name, n in requests_of(pod.spec).items()}
             larger |= {name: n for name, n in needs.items() if n > (have | larger).get(name, 0)}
         have |= larger
-        shown = listed(at_least(name, value) for name, value in (larger or have).items() if name != PODS)
-        if larger.keys() == {PODS}:  # pod slots are worth naming only if nothing else is larger
-            shown = at_least(PODS, larger[PODS])
-        like = f"like {model.name} but with {shown}" if larger else f"like {model.name} ({shown})"
-        if (model.labels, model.taints) != (node.labels, node.taints):
-            like += " as a worker"
-        if passing := [taint.key for taint in model.taints if is_passing(taint) and taint != CORDON]:
-            like += f" without the taint {listed(dict.fromkeys(passing))}"
+        like = _likeness(node, model, have, larger)
         if larger:
             written = {name: value * UNIT // per_unit(name) for name, value in have.items()}
             model = evolve(model, allocatable=resources_from_amounts(written), written_allocatable=written)
@@ -79,6 +72,19 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
         for where, labels_of in _placements(cluster, finding, model):
             make = partial(_added, cluster, kind, model, like, daemons, where, labels_of)
             yield prover.smallest(make, ceil(guess), most, per_node=1)
+
+
+def _likeness(node: Node, model: Node, amounts: Mapping[str, int], larger: Mapping[str, int]) -> str:
+    """Describes the new nodes by how they differ from ``node``. ``larger`` has the amounts that had to grow."""
+    shown = listed(at_least(name, value) for name, value in (larger or amounts).items() if name != PODS)
+    if larger.keys() == {PODS}:  # pod slots are worth naming only if nothing else is larger
+        shown = at_least(PODS, larger[PODS])
+    like = f"like {model.name} but with {shown}" if larger else f"like {model.name} ({shown})"
+    if (model.labels, model.taints) != (node.labels, node.taints):
+        like += " as a worker"
+    if passing := [taint.key for taint in model.taints if is_passing(taint) and taint != CORDON]:
+        like += f" without the taint {listed(dict.fromkeys(passing))}"
+    return like
 
 
 def _placements(cluster: Cluster, finding: Finding, model: Node) -> Iterator[tuple[Callable[[int], str], _Labels]]:
