@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from gangsched.documents.strict_yaml import MAX_DEPTH
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import Facts, key_of_manifest, text_at
+from gangsched.manifests.facts import Facts, dig, key_of_manifest
 from gangsched.manifests.fields import Raw
 
 OWN_SCHEDULER = "gangsched"
@@ -21,15 +21,16 @@ def routed(context: Context, dumped: Raw) -> Raw:
     spec = _with_scheduler(dumped.get("spec"), profile)
     if spec == dumped.get("spec"):
         return dumped
-    if dumped["kind"] == "Pod":
+    if dumped.get("kind") == "Pod":
         Facts(context.facts).note_routed(key_of_manifest(dumped).removeprefix("Pod/"))
     context.tell(f"schedulerName {OWN_SCHEDULER}: using the profile {profile}")
     return {**dumped, "spec": spec}
 
 
 def _may_hold_pod_spec(context: Context, manifest: Raw) -> bool:
-    kind = text_at(manifest, "kind")
-    return kind == "Pod" or kind.endswith("TrainingRuntime") or bool(context.kinds.of_manifest(manifest).api)
+    """A pod, a workload, or an object with a template that workloads refer to."""
+    has_template = dig(manifest, "spec", "template") is not None
+    return manifest.get("kind") == "Pod" or has_template or bool(context.kinds.of_manifest(manifest).api)
 
 
 def _with_scheduler(value: object, profile: str, depth: int = 0) -> object:
