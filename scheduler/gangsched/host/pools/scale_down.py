@@ -13,6 +13,7 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.host.pools.scale_up import is_gpu
 from gangsched.host.pools.simulation import Simulation
 from gangsched.manifests.own_annotations import ROW
+from gangsched.manifests.workloads.built_in import REPLICATED
 from gangsched_framework.durations import FOREVER, SECOND
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import Pod
@@ -21,7 +22,6 @@ from gangsched_framework.resources import CPU, MEMORY
 _PREFIX = "cluster-autoscaler.kubernetes.io/"
 _SAFE_TO_EVICT, _SAFE_VOLUMES = f"{_PREFIX}safe-to-evict", f"{_PREFIX}safe-to-evict-local-volumes"
 _DISABLED = f"{_PREFIX}scale-down-disabled"
-_REPLICATED = ("Job", "ReplicaSet", "ReplicationController", "StatefulSet")
 _SYSTEM_POD_TIMEOUT = 3600 * SECOND
 
 
@@ -110,7 +110,7 @@ class Planner:
         if (safe := pod.annotations.get(_SAFE_TO_EVICT)) in ("true", "false", "on-completion"):
             return 0 if safe == "true" else FOREVER
         is_of_table = ROW in pod.annotations  # a table's job is evicted as a batch Job is
-        if not is_of_table and (pod.owner is None or pod.owner[0] not in _REPLICATED):
+        if not is_of_table and (pod.owner is None or pod.owner[0] not in REPLICATED):
             return FOREVER
         if pod.spec.local_volumes and set(pod.spec.local_volumes) - set(
             pod.annotations.get(_SAFE_VOLUMES, "").split(",")

@@ -21,3 +21,6 @@ _OF_RAY = (RayCluster, RayJob, RayService)
 BUILT_IN = WorkloadKinds(
     kind() for kind in (*_OF_KUBERNETES, VolcanoJob, JobSet, LeaderWorkerSet, *_OF_KUBEFLOW, *_OF_RAY, SparkApplication)
 )
+
+REPLICATED = tuple(each.kind for each in (Job, ReplicaSet, ReplicationController, StatefulSet))
+"""The owners whose pods cluster-autoscaler evicts without an annotation. Its list is fixed, so no plugin can join."""
