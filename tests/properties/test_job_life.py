@@ -8,7 +8,7 @@ from gangsched import Bind, Engine, replay_trace
 from gangsched.host.jobs import JobIndex
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME
-from tests.budget import seeds
+from tests.budget import first, seeds
 from tests.scheduler.policies.test_on_release import use_the_oracle
 from tests.scheduler.replay.traces import add, write
 from tests.scheduler.why.manifests import conf, node, obj, owned_by, priority_class, queue, template, vcjob
@@ -19,6 +19,14 @@ CLUSTER = [
     *(queue(name, weight=weight) for name, weight in (("red", 1), ("blue", 2))),
     *(priority_class(name, value) for name, value in (("low", 1), ("high", 9))),
 ]
+
+LOOPING_SEED = 2
+"""Under Volcano, its jobs evict each other for ever. That takes many seconds, so only CI runs it."""
+
+
+def story_seeds(quick, total):
+    others = [seed for seed in range(total) if seed != LOOPING_SEED]
+    return [*first(quick, others), pytest.param(LOOPING_SEED, marks=[pytest.mark.slow, pytest.mark.slow_in_ci])]
 
 
 def workload(seed, scheduler):
@@ -66,14 +74,14 @@ def after_last_arrival(jobs, scheduler):
 
 
 def starts(binds):
-    first = {}
+    earliest = {}
     for time, pod, _ in binds:
-        first.setdefault(pod.removeprefix("default/")[:3], time / SECOND)
-    return first
+        earliest.setdefault(pod.removeprefix("default/")[:3], time / SECOND)
+    return earliest
 
 
 @pytest.mark.parametrize("scheduler", CONFIGS)
-@pytest.mark.parametrize("seed", seeds(4, 60))
+@pytest.mark.parametrize("seed", story_seeds(3, 60))
 def test_an_engine_a_replay_and_a_forecast_give_the_same_start_times(tmp_path, scheduler, seed):
     jobs = workload(seed, scheduler)
     engine, binds = after_last_arrival(jobs, scheduler)
@@ -99,7 +107,7 @@ def test_an_engine_a_replay_and_a_forecast_give_the_same_start_times(tmp_path, s
 
 
 @pytest.mark.parametrize("scheduler", CONFIGS)
-@pytest.mark.parametrize("seed", seeds(3, 40))
+@pytest.mark.parametrize("seed", story_seeds(2, 40))
 def test_a_fork_and_a_checkpoint_go_on_alike_from_any_step(tmp_path, scheduler, seed):
     engine, _ = after_last_arrival(workload(seed, scheduler), scheduler)
     engine.run(max_cycles=Random(seed).randrange(40))

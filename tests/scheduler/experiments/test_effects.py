@@ -115,6 +115,7 @@ def test_a_partial_day_joins_the_last_whole_one():
     assert Days.of(arrivals[:4], cut=8 * DAY * SECOND) == (3, [0, 0, 1, 2])
 
 
+@pytest.mark.slow
 def test_two_equal_teams_that_swap_their_weights_seldom_have_a_winner(tmp_path):
     """The resamples alone would name several."""
     effects = [headline(null_comparison(seed, tmp_path, days=5, seeds=4)) for seed in range(12)]
