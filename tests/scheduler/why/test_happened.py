@@ -11,6 +11,26 @@ from gangsched.cli.views.why_text import failures_text
 from gangsched.cli.why import why
 from gangsched.live.client.redact import redacted
 from gangsched.live.recording.snapshot import _is_about_scheduling
+from tests.scheduler.why.loss_records import (
+    LOST,
+    MARKED,
+    PLACED,
+    PREEMPTED,
+    STOPPED,
+    UNREACHABLE,
+    URGENT,
+    at,
+    cluster,
+    condition,
+    cordoned,
+    disrupted,
+    ended,
+    event,
+    failed,
+    member,
+    of_node,
+    train,
+)
 from tests.scheduler.why.manifests import (
     as_list,
     dumped,
@@ -25,60 +45,6 @@ from tests.scheduler.why.manifests import (
     vcjob,
 )
 
-LOST = "train-x7k2p"
-CORDON = "node.kubernetes.io/unschedulable"
-
-
-def at(clock):
-    return f"2026-03-02T{clock}Z"
-
-
-def event(reason, message, clock="10:50:00", name=LOST, kind="Pod", uid=None, **more):
-    subject = {"kind": kind, "name": name, "namespace": "default", "uid": name if uid is None else uid}
-    fields = {"involvedObject": subject, "reason": reason, "message": message, "lastTimestamp": at(clock), **more}
-    return dumped(obj("v1", "Event", f"{name}.{reason}.{clock}", **fields))
-
-
-def condition(kind, reason, message="", clock="10:50:01", status="True"):
-    return {"type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": at(clock)}
-
-
-def train(name="train", **spec):
-    return job(name, 1, **{"scheduling": None, "backoffLimit": 0, **spec})
-
-
-def failed(reason="BackoffLimitExceeded", clock="10:50:01", **spec):
-    return dumped(train(**spec), failed=1, conditions=[condition("Failed", reason, clock=clock)])
-
-
-def member(name=LOST, of="train", clock="10:00:00", on="n", gpus=0, **status):
-    meta = {**owned_by("batch/v1", "Job", of), "creationTimestamp": at(clock)}
-    return dumped(pod(name, gpus, meta=meta, nodeName=on, priority=0), **{"phase": "Running", **status})
-
-
-def ended(reason="Error", code=137, state="state", **more):
-    terminated = {"exitCode": code, "reason": reason, "finishedAt": at("10:50:00"), "message": "a line of the log"}
-    return [{"name": "main", state: {"terminated": terminated}, **more}]
-
-
-def disrupted(reason, message=""):
-    return member(phase="Failed", conditions=[condition("DisruptionTarget", reason, message, "10:50:00")])
-
-
-def cordoned(clock="10:49:58"):
-    return dumped(
-        node("m", unschedulable=True, taints=[{"key": CORDON, "effect": "NoSchedule", "timeAdded": at(clock)}])
-    )
-
-
-URGENT = dumped(
-    pod("urgent-b", 0, meta=owned_by("batch/v1", "Job", "urgent"), nodeName="n", priority=9), phase="Running"
-)
-PREEMPTED = event("Preempted", "Preempted by pod urgent-b on node n")
-PLACED = event("Scheduled", f"Successfully assigned default/{LOST} to m", "10:00:00")
-STOPPED = event("Killing", "Stopping container main", source={"component": "kubelet", "host": "m"})
-MARKED = event("TaintManagerEviction", f"Marking for deletion Pod default/{LOST}", uid="")
-UNREACHABLE = dumped(node("m", taints=[{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]))
 LOST_LATER = dumped(node("m", taints=[{**UNREACHABLE["spec"]["taints"][0], "timeAdded": at("17:00:00")}]))
 EVICTED_FROM_M = member(
     on="m", phase="Failed", conditions=[condition("DisruptionTarget", "EvictionByEvictionAPI", "", "10:50:00")]
@@ -117,8 +83,8 @@ CAUSES = {
     "cordon long before it": ([cordoned("03:00:00"), EVICTED_FROM_M], "drain", "probably"),
     "cordon that had ended": (
         [
-            event("NodeNotSchedulable", "", "10:20:00", "m", "Node"),
-            event("NodeSchedulable", "", "10:30:00", "m", "Node"),
+            of_node("NodeNotSchedulable", "10:20:00"),
+            of_node("NodeSchedulable", "10:30:00"),
             EVICTED_FROM_M,
         ],
         "eviction",
@@ -144,10 +110,6 @@ CAUSES = {
     "exit": ([member(phase="Failed", containerStatuses=ended(code=3))], "exit", "code 3"),
     "pod's deadline": ([member(phase="Failed", reason="DeadlineExceeded")], "deadline", "activeDeadlineSeconds"),
 }
-
-
-def cluster(*manifests):
-    return loaded(dumped(node("n")), URGENT, *manifests)
 
 
 def as_snapshot(manifests):
