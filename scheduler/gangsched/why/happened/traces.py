@@ -115,7 +115,9 @@ class Traces:
             if current is not None and of_engine(self.given, current.creation_timestamp) < time:
                 uid = current.uid
             else:
-                earlier = [each for each in traces if (each.time_of("Scheduled") or 0) <= time]
+                # A pod that the dump still holds is first in ``traces``, although it is the newest.
+                placed = sorted(traces, key=lambda each: each.time_of("Scheduled") or 0)
+                earlier = [each for each in placed if (each.time_of("Scheduled") or 0) <= time]
                 uid = next((each.uid for each in earlier[::-1] if current is None or each.uid != current.uid), "")
         if (known := next((each for each in traces if each.uid == uid), None)) is not None:
             return known
