@@ -121,6 +121,7 @@ class Lifecycle:
                 self.workloads.succeeded(known)
                 self.clock.succeeded(known)
             self.clock.forget(pod.key)
+            self.clock.recount_job_of(pod)
         elif pod.group_key is not None:
             self._raise_group_priority(pod.group_key, pod)
         if known is not None and known.uid != pod.uid:
@@ -444,9 +445,10 @@ class Lifecycle:
         self.loops.progressed()
         pods = [pod for pod in map(self.admission.pod, departure.keys) if pod is not None]
         for pod in sorted(pods, key=lambda pod: bool(pod.node_name)):
+            has_succeeded = not pod.deleting or pod.key in self.victims  # a victim may finish in its grace period
             self.victims.forget(pod.key)
             self._remove(pod)
-            if not pod.deleting:
+            if has_succeeded:
                 self.workloads.succeeded(pod)
                 self.clock.succeeded(pod)
             for observer in self.observers:

@@ -11,6 +11,7 @@ from gangsched.host.loops import EVICTIONS_IN_A_LOOP
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME
 from gangsched_framework.testing import make_pod, make_pod_group, make_pods
+from tests.scheduler.host.running import HIGH, URGENT, app, created, places, ran, then
 from tests.scheduler.replay.traces import add, write
 from tests.scheduler.why.manifests import (
     VOLCANO,
@@ -28,40 +29,12 @@ from tests.scheduler.why.manifests import (
     vcjob,
 )
 
-HIGH = priority_class("high", 9)
-URGENT = pod("urgent", priorityClassName="high", nodeSelector={"kubernetes.io/hostname": "a"})
 PREEMPT = {
     "actions": "enqueue, allocate, preempt",
     "tiers": [
         {"plugins": [{"name": "priority"}, {"name": "gang", "enablePreemptable": False}, {"name": "predicates"}]}
     ],
 }
-
-
-def app(kind, name, each=None, **spec):
-    each = each or template()
-    each = {"metadata": {"labels": {"app": name}}, "spec": {**each["spec"], "restartPolicy": "Always"}}
-    return obj("apps/v1", kind, name, spec={"selector": {"matchLabels": {"app": name}}, "template": each, **spec})
-
-
-def ran(*manifests, config=None, **options):
-    engine = loaded(*manifests, config=config, **options)
-    engine.run()
-    return engine
-
-
-def then(engine, *manifests):
-    engine.apply(*manifests)
-    engine.run()
-    return engine
-
-
-def places(engine):
-    return {each.name: each.node_name for each in engine.cluster.pods.values()}
-
-
-def created(engine):
-    return sorted(each.name for each in engine.core.world.pods.values())
 
 
 # --- victims ----------------------------------------------------------------------------------------------------------
