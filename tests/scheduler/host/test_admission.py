@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import Engine
+from tests.scheduler.host.running import started
 from tests.scheduler.why import manifests as short
 from tests.scheduler.why.manifests import (
     dumped,
@@ -125,3 +126,143 @@ def test_a_quota_that_refuses_a_stateful_sets_claim_keeps_its_pod_from_being_cre
     assert list(engine.core.world.pods) == list(engine.bindings) == ["default/db-0", "default/db-1"]
     answer = engine.why("db")
     assert (answer.cause, answer.remedies[0].kind) == ("quota", "raise-quota")
+
+
+def hard(**limits):
+    return obj("v1", "ResourceQuota", "q", spec={"hard": {name.replace("_", "."): n for name, n in limits.items()}})
+
+
+def held(engine):
+    """Why each pod is not created."""
+    admission = engine.lifecycle.admission
+    return {each.name: admission.rules().obstacle(each).text for each in admission.held.values()}
+
+
+REQUESTS = {"name": "a", "image": "app", "resources": {"requests": {"cpu": 1}}}
+
+
+@pytest.mark.parametrize(
+    ("limits", "spec", "said"),
+    [
+        ({"requests_cpu": 1}, {"containers": [REQUESTS]}, ""),
+        ({"requests_cpu": "999m"}, {"containers": [REQUESTS]}, "it would exceed requests.cpu of ResourceQuota q"),
+        ({"limits_cpu": 9}, {"containers": [REQUESTS]}, "ResourceQuota q needs limits.cpu on every container"),
+        ({"limits_cpu": 9}, {}, ""),
+        ({"cpu": 9, "memory": 9}, {"cpu": 0}, "ResourceQuota q needs cpu, memory on every container"),
+        (
+            {"cpu": 9},
+            {"initContainers": [{"name": "i", "image": "app"}]},
+            "ResourceQuota q needs cpu on every container",
+        ),
+        ({"cpu": 9}, {"cpu": 0, "resources": {"requests": {"cpu": 1}}}, ""),
+    ],
+)
+def test_what_a_quota_asks_of_a_pod(limits, spec, said):
+    assert held(loaded(hard(**limits), pod("p", 0, **spec))) == ({"p": said} if said else {})
+
+
+def test_a_quota_that_is_exceeded_lets_in_a_pod_that_asks_for_none_of_it():
+    nothing = {"name": "a", "image": "app", "resources": {"limits": {short.GPU: 0}}}
+    engine = loaded(node("n"), pod("running", nodeName="n"), quota(4), pod("p", containers=[nothing]), pod("q", 1))
+    assert list(held(engine)) == ["q"]
+
+
+STORAGE = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 5}}}
+
+
+def with_claims():
+    spec = {
+        "selector": {"matchLabels": {"app": "db"}},
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": STORAGE}],
+    }
+    each = template(0, meta={"labels": {"app": "db"}}, restartPolicy="Always")
+    return obj("apps/v1", "StatefulSet", "db", spec={**spec, "template": each})
+
+
+def volume_claim(name, **meta):
+    return obj("v1", "PersistentVolumeClaim", name, meta, spec=STORAGE)
+
+
+def counted(claims):
+    return dumped(
+        hard(persistentvolumeclaims=1), hard={"persistentvolumeclaims": 1}, used={"persistentvolumeclaims": claims}
+    )
+
+
+@pytest.mark.parametrize(
+    ("others", "is_held"),
+    [
+        ([hard(persistentvolumeclaims=1)], False),
+        ([hard(persistentvolumeclaims=1), volume_claim("other")], True),
+        ([hard(persistentvolumeclaims=1), dumped(volume_claim("other"))], True),
+        ([hard(persistentvolumeclaims=1), volume_claim("other", namespace="lab")], False),
+        ([hard(persistentvolumeclaims=1), volume_claim("data-db-0")], False),
+        ([counted(0), volume_claim("other")], True),
+        ([counted(0), dumped(volume_claim("other"))], False),
+        ([counted(1)], True),
+    ],
+)
+def test_a_quota_counts_each_claim_of_its_namespace_once(others, is_held):
+    engine = loaded(*others)
+    engine.apply(with_claims())
+    assert list(held(engine)) == ["db-0"] * is_held
+
+
+def test_a_quota_on_claims_does_not_hold_a_pod_with_an_ephemeral_volume():
+    volume = {"name": "tmp", "ephemeral": {"volumeClaimTemplate": {"spec": STORAGE}}}
+    assert held(loaded(hard(persistentvolumeclaims=0), pod("p", volumes=[volume]))) == {}
+
+
+def test_a_held_pod_keeps_its_place_in_line_when_it_is_updated():
+    engine = loaded(node("n", 64), quota(0), pod("z"), pod("a"))
+    engine.apply(pod("z", meta={"labels": {"new": "yes"}}))
+    engine.apply(quota(8))
+    assert bound(engine) == ["z"]
+
+
+def test_a_held_pod_that_somebody_binds_exists():
+    engine = loaded(node("n"), quota(0), pod("p"))
+    engine.apply(pod("p", nodeName="n"))
+    assert (held(engine), engine.cluster.nodes["n"].free.get(short.GPU)) == ({}, 0)
+
+
+def test_a_quota_does_not_take_back_a_pod_that_exists():
+    engine = loaded(pod("p"))
+    engine.apply(quota(0))
+    engine.apply(pod("p", meta={"labels": {"new": "yes"}}), dumped(pod("old")))
+    assert held(engine) == {}
+
+
+def test_a_pod_that_leaves_by_itself_frees_its_quota():
+    engine = loaded(node("n", 64), quota(8), pod("p"), pod("q"))
+    assert bound(engine) == ["p"]
+    engine.core.delete(engine.core.pod("default/p"))
+    assert bound(engine) == ["q"]
+
+
+@pytest.mark.parametrize(("exist", "names"), [(False, ["j-00000", "p"]), (True, ["j-00000"])])
+def test_in_a_replay_a_quota_holds_only_the_pods_of_workloads(exist, names):
+    engine = started(quota(0), listed_pods_exist=exist).fork()
+    engine.apply(job("j", 1), pod("p"))
+    assert sorted(held(engine)) == names
+
+
+def test_each_pod_of_an_ordered_stateful_set_waits_for_the_one_before_it():
+    engine = loaded(*stateful_set(1, ordinals={"start": 5}))
+    waits = "podManagementPolicy OrderedReady waits until s-{} is ready"
+    assert held(engine) == {"s-6": waits.format(5), "s-7": waits.format(6)}
+    engine.delete("pod/s-5")
+    assert held(engine) == {"s-7": waits.format(6)}
+
+
+@pytest.mark.parametrize("workload", [stateful_set(1), [vcjob("j")]], ids=["ordered", "volcano"])
+def test_beside_real_controllers_no_pod_waits_for_order_or_for_volcano(workload):
+    engine = Engine()
+    engine.host.controllers.enabled = False
+    engine.apply(*workload)
+    assert held(engine) == {}
+
+
+def test_the_shares_count_the_held_pods_of_a_job_without_their_requests():
+    (shares,) = loaded(node("n", 64), quota(8), job("j", 3)).shares().jobs
+    assert (shares.key, shares.pods, shares.request[short.GPU]) == ("podgroup/default/j", 3, 8)

@@ -3,12 +3,15 @@
 import json
 
 import pytest
+from attrs import evolve
 
 from gangsched import Engine, replay_trace
 from gangsched.live.recording.record import Recorder
 from gangsched.live.recording.snapshot import snapshot
 from gangsched.manifests.dumps.snapshots import snapshot_item
+from gangsched_framework.testing import make_pod_group
 from tests.scheduler.cli.command import gangsched
+from tests.scheduler.host.running import evict, ran
 from tests.scheduler.live.scripted import ScriptedClient, changed, stored
 from tests.scheduler.why.manifests import conf, dumped, job, node, obj, pod, template
 
@@ -34,8 +37,8 @@ def in_rack():
     return job("j", 1, scheduling={"schedulingConstraints": {"topology": [{"key": "rack"}]}})
 
 
-def spread():
-    rule = {"maxSkew": 1, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {}}
+def spread(**selector):
+    rule = {"maxSkew": 1, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule", **selector}
     return pod("p", topologySpreadConstraints=[rule])
 
 
@@ -44,7 +47,15 @@ def spread():
     [
         ("v1.38.0-gke.100", [LOW, URGENT], [f"{SAID}; victims may differ"]),
         ("v1.38.0", [in_rack()], [f"{SAID}; topology domains may differ"]),
-        ("v1.38.0", [spread()], [f"{SAID}; spreading with an empty selector may differ"]),
+        ("v1.38.0", [spread(labelSelector={})], [f"{SAID}; spreading with an empty selector may differ"]),
+        ("v1.38.0", [spread()], []),
+        ("v1.38.0", [spread(labelSelector={"matchLabels": {"app": "a"}})], []),
+        ("v1.38.0", [LOW, pod("huge", 99, priority=1)], [f"{SAID}; victims may differ"]),
+        ("v1.38.0", [LOW, pod("high", 0, priority=1), pod("equal", priority=0)], []),
+        ("v1.38.0", [evolve(make_pod_group("g").obj(), parent_name="top")], [f"{SAID}; trees of groups may differ"]),
+        ("v1.38.0", [LOW, URGENT, in_rack()], [f"{SAID}; victims and topology domains may differ"]),
+        ("v1.39.0", [pod("p", schedulerName="other")], []),
+        ("v1.39.0", [pod("p", schedulerName="volcano")], []),
         ("v1.38.0", [LOW, job("j")], []),
         ("v1.37.2", [LOW, URGENT], []),
         ("v1.4.0", [LOW, URGENT], []),
@@ -59,6 +70,9 @@ def test_only_an_answer_that_could_differ_says_so(version, manifests, wanted):
 def test_volcanos_victims_do_not_depend_on_the_release():
     theirs = [pod("low", nodeName="n", schedulerName="volcano"), pod("high", priority=9, schedulerName="volcano")]
     assert said(node_of("v1.38.0"), *theirs, config=conf("allocate, preempt")) == []
+    engine = ran(node_of("v1.38.0"), *theirs, config=conf("allocate, preempt"))
+    evict(engine, next(iter(engine.cluster.nodes["n"].pods)).name)
+    assert engine.surprises == []
 
 
 @pytest.mark.parametrize("question", ["run", "run -o wide", "why job/urgent", "why", "explain podgroup/urgent"])

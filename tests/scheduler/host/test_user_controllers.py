@@ -1,19 +1,24 @@
 """Users' controllers, by every way in which a plugin comes."""
 
 import json
+from datetime import timedelta
 from importlib.metadata import EntryPoint
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from gangsched import ConfigurationError, Engine, GangschedError, GangschedWarning, PluginError, replay_trace
 from gangsched.controllers import Controller
 from gangsched_framework import registry
-from gangsched_framework.durations import SECOND
+from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import Pod
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.kueue_manifests import node
 from tests.pool_manifests import job
 from tests.scheduler.cli.command import gangsched
+from tests.scheduler.host.running import app, places
+from tests.scheduler.why.manifests import dumped, template
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 RUN_AFTER = f"{EXAMPLES / 'run_after.py'}:RunAfter"
@@ -174,3 +179,164 @@ def test_an_installed_controller_runs_only_if_it_is_named(monkeypatch):
     for engine in engines:
         engine.run()
     assert [list(engine.cluster.nodes) for engine in engines] == [[], ["late"]]
+
+
+class Once(Diary):
+    """It calls ``act`` in its next ``reconcile``."""
+
+    name = "once"
+    act = None
+
+    def reconcile(self, client):
+        act, self.act = self.act, None
+        if act is not None:
+            act(client)
+
+
+def acting(act, *objects, **options):
+    once = Once()
+    engine = engine_with(once, *objects, **options)
+    engine.run_ready()
+    once.lines, once.act = [], act
+    engine.apply(node("spare", gpus=0))
+    return engine, once
+
+
+def bare(name, **fields):
+    return evolve(make_pod(name).requests(gpu=64).obj(), **fields)
+
+
+def test_it_hears_of_a_pod_that_it_deletes_or_that_is_lost_or_fails():
+    failed = make_pod("failed").phase("Failed").obj()
+
+    def act(client):
+        client.delete("pod/waiting")
+        client.evict(client.cluster.pods["default/running"])
+        client.apply(failed)
+
+    engine, once = acting(act, bare("running"), bare("waiting"), bare("failed", node_name="other"))
+    assert once.lines == [("deleted", "waiting"), ("deleted", "failed"), ("deleted", "running")]
+    assert (dict(engine.cluster.pods), engine.evicted) == ({}, {"default/running": "controller/once"})
+
+
+def test_a_waiting_pod_whose_job_has_ended_counts_as_deleted():
+    group = make_pod_group("g").min_count(1).annotation(DURATION, "9s").obj()
+    members = (make_pod(name).requests(gpu=64).in_group("g").obj() for name in "pq")
+    engine, once = acting(None, group, members, finish_by_duration=True)
+    engine.run()
+    assert once.lines == [("deleted", "q"), ("succeeded", "p")]
+
+
+def test_evict_ignores_a_pod_that_does_not_run():
+    pods = bare("waiting", scheduler_name="other"), bare("leaving", node_name="n", deletion_timestamp=1)
+    engine, once = acting(lambda client: client.evict(*pods, bare("gone", node_name="n")), *pods)
+    assert (once.lines, len(engine.cluster.pods)) == ([], 2)
+
+
+def test_the_earliest_timer_is_kept_and_fires_once():
+    def act(client):
+        for delay in (30, timedelta(milliseconds=1500), 20):
+            client.requeue_after(delay)
+
+    engine, _ = acting(act)
+    assert engine.fork().next_due() == engine.next_due() == 1_500_000_000
+    engine.advance(2)
+    assert engine.next_due() is None
+
+
+def test_a_timer_of_zero_is_refused():
+    with pytest.raises(PluginError, match="requeue_after: found 0, but expected a time above 0"):
+        acting(lambda client: client.requeue_after(0))
+
+
+@pytest.mark.parametrize(
+    ("call", "argument"), [("apply", node()), ("delete", "n"), ("evict", bare("p")), ("requeue_after", 1)]
+)
+def test_the_client_works_only_inside_reconcile(call, argument):
+    acting((clients := []).append)
+    with pytest.raises(GangschedError, match=f"^{call}: a controller may change the cluster only inside reconcile$"):
+        getattr(clients[0], call)(argument)
+
+
+def test_it_reconciles_after_a_binding_but_not_after_a_refusal():
+    class Counting(Controller):
+        def reconcile(self, client):
+            seen.append(sum(bool(pod.node_name) for pod in client.cluster.pods.values()))
+
+    seen = []
+    engine_with(Counting, bare("p"), bare("q")).run()
+    assert seen == [0, 1]
+
+
+def test_its_new_node_gets_daemon_pods_at_once_and_replaces_one_that_is_down():
+    engine, once = acting(None, app("DaemonSet", "logs", template(0)))
+    engine.api_server.fail_node(engine.core.node("n"))
+    once.act = lambda client: client.apply(node("n", gpus=1))
+    engine.delete("node/spare")
+    assert places(engine) == {"logs-n": "n"}
+    engine.api_server.repair_node("n")
+    assert engine.cluster.nodes["n"].free.get("nvidia.com/gpu") == 1
+
+
+class HoldsAll(Once):
+    def holds(self, pod):
+        return self.reason(pod)
+
+    def reason(self, pod):
+        return "two\nlines"
+
+
+def test_a_reason_is_shown_on_one_line():
+    summary = engine_with(HoldsAll(), bare("p")).why("p").summary
+    assert summary.endswith("the controller once holds it: two\\nlines.")
+
+
+def test_it_neither_acts_nor_holds_beside_real_controllers():
+    engine = Engine(plugins=[holding := HoldsAll()])
+    engine.host.controllers.enabled = False
+    engine.apply(node(), bare("p"))
+    engine.run()
+    assert (holding.lines, list(engine.bindings)) == ([], ["default/p"])
+
+
+def test_it_does_not_resume_a_suspended_job():
+    suspended = job("a")
+    suspended["spec"]["suspend"] = True
+    engine = engine_with(Diary(), dumped(suspended))
+    engine.run()
+    assert list(places(engine).values()) == [""]
+
+
+class Broken(Controller):
+    def __init__(self):
+        raise ValueError("no\nway")
+
+
+class HalfSaved(Controller):
+    def export_state(self): ...
+
+
+@pytest.mark.parametrize(
+    ("plugins", "said"),
+    [
+        ([Once, HoldsAll], 'controller "once" is given twice; set another name in one of them'),
+        ([Broken], 'controller "Broken": its constructor raised ValueError: no\\nway'),
+        ([HalfSaved], 'controller "HalfSaved": define both export_state and restore_state, or neither'),
+    ],
+)
+def test_a_controller_that_cannot_work_is_refused(plugins, said):
+    with pytest.raises(ConfigurationError) as caught:
+        Engine(plugins=plugins)
+    assert str(caught.value) == said
+
+
+def test_a_restless_controller_is_stopped_after_1000_rounds():
+    class Counting(Controller):
+        def reconcile(self, client):
+            rounds.append(client.now)
+            client.apply(again)
+
+    rounds, again = [], make_node("again").obj()
+    with pytest.raises(PluginError, match="in 1,000 rounds at one instant"):
+        Engine(plugins=[Counting]).run()
+    assert len(rounds) == 1000

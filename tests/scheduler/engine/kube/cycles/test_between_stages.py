@@ -1,0 +1,49 @@
+"""Changes that arrive in the middle of a cycle, and writes that a host makes afterwards."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from gangsched.engine.model.decisions import Nominate
+from gangsched_framework.objects import PodStatus
+from gangsched_framework.status import error
+from tests.scheduler.engine.kube.cycles.harness import Cluster, FilterByPod, binds, codes, node, pod, victims
+
+
+@pytest.mark.parametrize(
+    ("cpus", "is_broken", "code"),
+    [([], False, "UnschedulableAndUnresolvable"), ([1], False, "Unschedulable"), ([1], True, "Error")],
+    ids=["no node", "no room", "a plugin's error"],
+)
+def test_a_node_that_comes_while_a_plain_pod_fails_is_not_lost(cpus: list[int], is_broken: bool, code: str) -> None:
+    answers = {"p": error("broken")} if is_broken else {}
+    nodes = [node("small", cpu) for cpu in cpus]
+    cluster = Cluster(
+        nodes, pod("p", cpu=1 if is_broken else 2), plugins=[("filter", FilterByPod, {"answers": answers})]
+    )
+    assert codes(cluster.cycle(after_algorithm=lambda: cluster.add(node("late")))) == {"p": code}
+    cluster.delete("p")
+    cluster.add(pod("q", cpu=4))
+    assert binds(cluster.cycle()) == {"q": "late"}
+
+
+def test_a_victim_that_goes_before_the_preemption_is_not_evicted() -> None:
+    cluster = Cluster(node("n", cpu=2), pod("a", on="n"), pod("b", on="n"), pod("high", cpu=2, priority=5))
+    assert victims(cluster.cycle(after_algorithm=lambda: cluster.delete("a"))) == ["b"]
+    assert cluster.nominated() == {"high": "n"}
+
+
+def test_a_preemptor_clears_the_nomination_of_a_lower_pod_on_its_node() -> None:
+    waiting = evolve(pod("mid", cpu=2, priority=3), status=PodStatus(nominated_node_name="n"))
+    cluster = Cluster(node("n", cpu=2), pod("low", cpu=2, on="n"), waiting, pod("high", cpu=2, priority=5))
+    report = cluster.cycle()
+    assert [each for each in report.decisions if isinstance(each, Nominate)] == [Nominate("default/mid", "")]
+    assert cluster.nominated() == {"high": "n"}
+
+
+def test_a_status_without_a_node_makes_a_bound_pod_wait_again() -> None:
+    cluster = Cluster(node("n"), pod("p", on="n"))
+    cluster.core.update_status(cluster.pod("p"), "", PodStatus())
+    assert cluster.where == {"p": "active"}
+    assert (binds(cluster.cycle()), cluster.used_cpu()) == ({"p": "n"}, {"n": 1000})

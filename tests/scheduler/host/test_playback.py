@@ -1,0 +1,99 @@
+"""Eviction loops: what counts as one, what ends it, and how a simulation jumps over it."""
+
+import pytest
+
+from gangsched import replay_trace
+from gangsched.host.loops import EVICTIONS_IN_A_LOOP, EvictionLoop, Loops
+from gangsched_framework.durations import SECOND
+from tests.scheduler.host.running import HIGH, app, evict, lasting, ran, then
+from tests.scheduler.replay.traces import add, write
+from tests.scheduler.why.manifests import loaded, node, pod, queue, template, vcjob
+
+LOOPING = {"actions": "allocate, reclaim", "tiers": [{"plugins": [{"name": "priority"}, {"name": "conformance"}]}]}
+WEB = EvictionLoop((("node/any", "statefulset/default/web", "default/web-0"),))
+
+
+def test_the_queues_timers_fire_while_time_jumps_over_a_loop(tmp_path, monkeypatch):
+    """A parked pod is retried after five minutes, so it is due when the jump ends."""
+    monkeypatch.setattr("gangsched.host.playback.LOOP_EVICTIONS_PLAYED", 1)
+    first = node("a"), queue("red"), queue("blue"), vcjob("old", 1, queue="blue"), pod("p", nodeSelector={"no": "node"})
+    events = [*(add(0, each) for each in first), add(5, vcjob("new", 1, queue="red")), add(1001, HIGH)]
+    reports = []
+    trace = write(tmp_path / "t.jsonl", events)
+    replay_trace(trace, config=LOOPING, quiet=True, on_start=lambda engine: engine.on_report.append(reports.append))
+    assert [each.time // SECOND for each in reports if each.entity == "pod/default/p"] == [0, 1001]
+
+
+def evict_web(engine, times):
+    for _ in range(times):
+        evict(engine, "web-0")
+        engine.run_ready()
+
+
+@pytest.mark.parametrize(
+    ("between", "is_progress"),
+    [
+        (lambda engine: engine.fork(), False),
+        (lambda engine: engine.advance(5), False),
+        (lambda engine: engine.advance(100), True),
+        (lambda engine: engine.apply(HIGH), True),
+        (lambda engine: engine.apply(pod("waiting", 99)), True),
+        (lambda engine: engine.delete("pod/timed"), True),
+    ],
+    ids=["a fork", "time", "an end", "an object", "a pod", "a deletion"],
+)
+def test_ten_evictions_of_one_pod_are_a_loop_unless_something_makes_progress(between, is_progress):
+    engine = loaded(node("a"), app("StatefulSet", "web"), pod("timed", 0, meta=lasting(100)), finish_by_duration=True)
+    engine.run_ready()
+    evict_web(engine, EVICTIONS_IN_A_LOOP - 1)
+    assert engine.eviction_loop is None
+    engine = between(engine) or engine
+    evict_web(engine, 1)
+    assert engine.eviction_loop == engine.fork().eviction_loop == (None if is_progress else WEB)
+
+
+def test_the_binding_of_a_pod_that_replaces_no_victim_ends_a_loop():
+    engine = ran(node("a"), app("StatefulSet", "web", template(1)))
+    engine.apply(pod("new", 1))
+    for _ in range(EVICTIONS_IN_A_LOOP):
+        evict(engine, "web-0")
+        engine.core.update(engine.cluster.pods["default/web-0"].bound_to("a"))
+    assert engine.eviction_loop == WEB
+    assert then(engine).eviction_loop is None
+    assert engine.fork().surprises == [
+        "eviction loop: node/any evicts statefulset/default/web again and again, "
+        "because the victims come back and take their room again"
+    ]
+
+
+def test_a_loop_names_the_pods_that_are_evicted_repeatedly_and_their_latest_preemptor():
+    loops = Loops()
+    loops.evicted("p", "P", "early")
+    for _ in range(EVICTIONS_IN_A_LOOP - 1):
+        loops.evicted("p", "P", "X")
+    loops.evicted("q", "Q", "Y")
+    assert loops.current.document() == [{"by": "X", "job": "P", "pod": "p"}]
+    loops.evicted("q", "Q", "Y")
+    assert loops.current.jobs == ("X", "P", "Y", "Q")
+    loops.evicted("q", "Q", "Z")
+    assert loops.current.jobs == ("X", "P", "Z", "Q")
+    loops.progressed()
+    assert (loops.current, len(loops.seen)) == (None, 3)
+
+
+@pytest.mark.parametrize(
+    ("second", "said"),
+    [
+        (
+            "localqueue/q",
+            "Kueue evicts P, Q again and again, because pods find no node within waitForPodsReady.timeout",
+        ),
+        (
+            "X",
+            "localqueue/q evicts P, X evicts Q again and again, "
+            "because the victims come back and take their room again",
+        ),
+    ],
+)
+def test_a_loop_is_blamed_on_kueues_timeout_only_if_that_is_behind_every_eviction(second, said):
+    assert str(EvictionLoop((("localqueue/q", "P", "p"), (second, "Q", "q")))) == said
