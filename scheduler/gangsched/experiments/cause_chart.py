@@ -48,6 +48,13 @@ class _Stays(NamedTuple):
     amount: Floats
 
 
+class _Use(NamedTuple):
+    """For each row of nodes and interval: the amount in use on a node, and the colour of the largest queue."""
+
+    per_node: Floats
+    colour: Floats
+
+
 def causes_over_time(runs: Sequence[Run], labels: Sequence[str], start: float, end: float) -> Figure:
     edges, (unit, seconds) = np.linspace(start, end, POINTS + 1), time_unit(end)
     counted = size_unit([run.jobs for run in runs])
@@ -59,14 +66,16 @@ def causes_over_time(runs: Sequence[Run], labels: Sequence[str], start: float, e
     stays = [_stays_of(run, counted) for run in runs]
     nodes = sorted({node for each in stays for node in each.node}, key=_naturally)
     queue_colours = _queue_colours(stays, start, end)
+    uses = [_use_of(each, nodes, queue_colours, edges) for each in stays]
+    fullest = max(use.per_node.max() for use in uses)
 
     figure, columns = _panels(len(runs), len(stacks) + 1)
-    for run, label, own, (*above, where) in zip(runs, labels, stays, columns, strict=True):
+    for run, label, use, (*above, where) in zip(runs, labels, uses, columns, strict=True):
         above[0].set_title(short(label, 100 // min(len(runs), _MOST_ACROSS)), size=10, weight="bold")
         for axes, key in zip(above, stacks, strict=True):
             _stack(axes, run, key, cause_colours, edges, seconds)
         extent = start / seconds, end / seconds, max(len(nodes), 1), 0
-        where.imshow(_picture(own, nodes, queue_colours, edges), aspect="auto", interpolation="none", extent=extent)
+        where.imshow(_picture(use, fullest), aspect="auto", interpolation="none", extent=extent)
         where.set(xlim=extent[:2], xlabel=unit)
         where.grid(visible=False)
     for row in zip(*columns, strict=True):  # one scale for all runs
@@ -158,8 +167,7 @@ def _queue_colours(stays: Sequence[_Stays], start: float, end: float) -> dict[st
     return {queue: colour for (queue, _), colour in zip(used.most_common(), _QUEUE_COLOURS, strict=False)}
 
 
-def _picture(stays: _Stays, nodes: Sequence[str], colours: Mapping[str, str], edges: Floats) -> Floats:
-    """A pixel for each node and interval. It has the colour of the largest queue, and is paler the less is in use."""
+def _use_of(stays: _Stays, nodes: Sequence[str], colours: Mapping[str, str], edges: Floats) -> _Use:
     rows = max(1, min(len(nodes), _MOST_ROWS))
     row_of = {node: at * rows // len(nodes) for at, node in enumerate(nodes)}
     layer_of = {queue: at for at, queue in enumerate(colours)}
@@ -178,7 +186,12 @@ def _picture(stays: _Stays, nodes: Sequence[str], colours: Mapping[str, str], ed
     used = np.diff(used_so_far).reshape(len(colours) + 1, rows, -1) / np.diff(edges)
 
     per_node = used.sum(axis=0) / np.bincount(list(row_of.values()) or [0])[:, None]
-    strength = (per_node / max(per_node.max(), 1e-6)).clip(0, 1)[..., None]
     palette = np.array([to_rgb(colour) for colour in (*colours.values(), _OTHER_QUEUES)])
-    picture: Floats = 1 - strength * (1 - palette[used.argmax(axis=0)])
+    return _Use(per_node, palette[used.argmax(axis=0)])
+
+
+def _picture(use: _Use, fullest: float) -> Floats:
+    """A pixel for each node and interval. It is paler the less is in use, against the ``fullest`` node of any run."""
+    strength = (use.per_node / max(fullest, 1e-6)).clip(0, 1)[..., None]
+    picture: Floats = 1 - strength * (1 - use.colour)
     return picture

@@ -169,7 +169,7 @@ def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
     counted = size_unit([run.jobs for run in runs])
     counted = counted if all(_utilisation(run, counted) for run in runs) else "pods"
     for number, run in enumerate(runs):
-        waiting = span_means([(job["created"], until, 1) for job, until in run.waits()], edges)
+        waiting = span_means(_waits_of_whole_jobs(run), edges)
         for axes, means in ((use, usage(run, edges, counted)), (backlog, waiting)):
             axes.plot(middles(edges) / seconds, means, color=_colour(number))
     label = "running pods" if counted == "pods" else f"{SIZE_UNITS[counted]} utilisation"
@@ -178,6 +178,14 @@ def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
         use.yaxis.set_major_formatter(PercentFormatter(1))
     backlog.set(xlabel=f"time ({unit})", ylabel="waiting jobs", xlim=(start / seconds, end / seconds), ylim=(0, None))
     return figure
+
+
+def _waits_of_whole_jobs(run: Run) -> list[tuple[float, float, float]]:
+    """A span for each job. A tree of groups is one job, as in the tables."""
+    given_up = {job["job"]: until for job, until in run.waits() if job["placed"] is None}
+    return [
+        (job["created"], given_up[job["job"]] if job["placed"] is None else job["placed"], 1) for job in run.whole_rows
+    ]
 
 
 def usage(run: Run, edges: Floats, unit: str) -> Floats:
