@@ -163,7 +163,7 @@ def _settings(runs: Sequence[Run], labels: Sequence[str]) -> list[str]:
 
 def _setting(run: Run) -> str:
     options, summary = run.options, run.summary
-    trace, nodes = options.get("trace"), options.get("nodes")
+    trace, cluster = options.get("trace"), _cluster(options)
     source = f" of {os.path.basename(trace)}" if isinstance(trace, str | os.PathLike) else ""
     changes = [
         f"{name} {_word(options[name])}"
@@ -171,13 +171,20 @@ def _setting(run: Run) -> str:
         if options.get(name) not in (None, _DEFAULTS.get(name))
     ]
     jobs = f"The jobs{source}" + (f" ({', '.join(changes)})" if changes else "")
-    parts = nodes if isinstance(nodes, list | tuple) else [nodes]
-    is_named = all(isinstance(each, str | os.PathLike) for each in parts)
-    cluster = " + ".join(os.path.basename(_word(each)) for each in parts) if is_named else ""
     gpus = summary.get("gpu_seconds", {}).get("capacity", 0) / (run.end or 1)
     size = f"{round(gpus):,} GPUs{'' if abs(gpus - round(gpus)) < 0.001 else ' on average'}" if gpus else ""
     where = f"{cluster} ({size})" if cluster and size else cluster or size
     return f"{jobs}, replayed on {where}." if where else f"{jobs}."
+
+
+def _cluster(options: Options) -> str:
+    """The files and shapes of the nodes, with the added nodes and the pools. Empty unless each has a name."""
+    given = [options.get("nodes"), *(options[name] for name in ("add_nodes", "pool") if options.get(name) is not None)]
+    parts = [part for each in given for part in (each if isinstance(each, list | tuple) else [each])]
+    if not all(isinstance(each, str | os.PathLike) for each in parts):
+        return ""
+    # A shape may name a resource or a label, which has a slash.
+    return " + ".join(name if "=" in name else os.path.basename(name) for name in map(_word, parts))
 
 
 def _main_cause(split: SplitDocument | None) -> str:
@@ -264,7 +271,8 @@ def replay_command(options: Options) -> str:
             value = ",".join(f"{key}={_word(each)}" for key, each in value.items())
         several = isinstance(value, list | tuple) and all(isinstance(each, str | os.PathLike) for each in value)
         for each in listed(value) if several or name in ("config", "plugins") else [value]:
-            if each is not False and each not in (None, "", [], _DEFAULTS.get(name)):
+            is_table = getattr(each, "ndim", 0) > 0  # comparing a DataFrame or an array gives no single answer
+            if is_table or (each is not False and each not in (None, "", [], _DEFAULTS.get(name))):
                 words += [flag] if each is True else [flag, _word(each)]
     return shlex.join(words)
 
