@@ -57,7 +57,7 @@ class Names:
         """Such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
         parts = self._parts(candidate)
         counts = {name: count for name, count in self.counts(candidate).items() if count}
-        words = [parts["nodes"]] if "nodes" in self.axes else []
+        words = [candidate.base] if candidate.base and "nodes" in self.axes else []
         if counts:
             words.append(" and ".join(f"{count:,} {name} node{'s' * (count > 1)}" for name, count in counts.items()))
         name = " plus ".join(words) or ("no added node" if self.shapes else "")
@@ -155,7 +155,7 @@ def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
 def _distance(judged: Judged) -> tuple[int, int, float]:
     """How far a setting is from the goals: its unserved jobs, its missed rows, and then its largest gap."""
     missed = [each for each in judged.verdicts if not each["met"]]
-    gaps = (abs((each["measured"] or 0) - (each["limit"] or 0)) / (each["limit"] or 1) for each in missed)
+    gaps = (abs((each["measured"] or 0) - (each["limit"] or 0)) / abs(each["limit"] or 1) for each in missed)
     return max(each["never_placed"] + each["stopped"] for each in missed), len(missed), max(gaps)
 
 

@@ -206,7 +206,7 @@ class Sweep(ShownAsText):
         for setting, run in {setting_of(run): run for run in self.runs}.items():
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
             figures = (_with_interval(cells.get((setting, name))) for name in headlines)
-            lines.append([*("-" if run[axis] is None else str(run[axis]) for axis in axes), str(count), *figures])
+            lines.append([*(_label(run[axis]) for axis in axes), str(count), *figures])
         return lines
 
     @cached_property
@@ -216,10 +216,10 @@ class Sweep(ShownAsText):
     def _effects(self) -> Cells:
         axes, lines = self._axes, []
         for row in self._headline_effects:
-            against = ", ".join(str(row["against"][axis]) for axis in axes if row["against"][axis] != row[axis])
+            against = ", ".join(_label(row["against"][axis]) for axis in axes if row["against"][axis] != row[axis])
             effect = cast(Effect, row)
             change = f"{change_text(effect)} ({evidence_text(effect)})"
-            lines.append([*(str(row[axis]) for axis in axes), against, change])
+            lines.append([*(_label(row[axis]) for axis in axes), against, change])
         return [[*map(str.upper, axes), "AGAINST", "MEAN TIME IN LINE"], *lines] if lines else []
 
     def _advice(self) -> list[str]:
@@ -248,6 +248,11 @@ def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:
 
 def setting_of(row: Row) -> Setting:
     return tuple(row[axis] for axis in AXES)
+
+
+def _label(value: object) -> str:
+    """``nodes`` is None for the trace's own cluster."""
+    return "-" if value is None else str(value)
 
 
 def _sentence(warning: str) -> str:
