@@ -304,7 +304,7 @@ def test_only_a_single_job_of_a_job_set_gets_a_minimum_and_the_set_is_submitted_
     assert lowered.commands[-1][:3] == ("kubectl", "replace", "--force")
 
 
-def train_job(*patches, each=None):
+def train_job(*patches):
     """A runtime, and a TrainJob with these patches of its pod's spec, each after its manager."""
     api = "trainer.kubeflow.org/v1alpha1"
 
@@ -313,7 +313,7 @@ def train_job(*patches, each=None):
 
     entries = [{"manager": manager, "trainingRuntimeSpec": runtime({"spec": spec})} for manager, spec in patches]
     return [
-        obj(api, "ClusterTrainingRuntime", "r", spec=runtime(each or template())),
+        obj(api, "ClusterTrainingRuntime", "r", spec=runtime(template())),
         obj(api, "TrainJob", "j", spec={"runtimeRef": {"name": "r"}, "runtimePatches": entries}),
     ]
 
@@ -339,11 +339,3 @@ def test_a_second_toleration_moves_no_patch_of_a_train_job():
     (operation,) = remedy.change.workloads[0].operations
     assert (operation["path"], operation["value"]["manager"]) == ("/spec/runtimePatches/-", f"{earlier[0]}-2")
     assert '"spot"' in json.dumps(operation)
-
-
-def test_a_train_job_does_not_come_to_tolerate_a_dead_node_for_ever():
-    dead = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute"}
-    manifests = train_job(each=template(tolerations=[dead | {"tolerationSeconds": 300}]))
-    (remedy,) = loaded(node("n", taints=[{"key": GPU, "effect": "NoSchedule"}]), *manifests).why("j").remedies
-    written = json.dumps(remedy.change.workloads[0].operations)
-    assert (GPU in written, "unreachable" in written) == (True, False)

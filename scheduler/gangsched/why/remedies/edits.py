@@ -20,11 +20,16 @@ A merge patch of ``containers`` itself would replace the whole list.
 """
 
 
-def edit_templates(kind: WorkloadKind, manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> None:
-    """Apply ``patch``, a merge patch of the spec of ``pod``, to every pod template of the manifest."""
-    # With a new class, drop `priority`, since admission sets it. Tolerations are appended to the template's own.
+def added_tolerations(pod: Pod, patch: Mapping[str, Any]) -> list[Manifest]:
+    """The tolerations that ``patch``, a merge patch of the spec of ``pod``, lists after the pod's own."""
+    return list(patch.get("tolerations", ())[len(set(pod.spec.tolerations)) :])
+
+
+def edit_templates(kind: WorkloadKind, manifest: Manifest, patch: Mapping[str, Any]) -> None:
+    """Apply ``patch``, a merge patch of a pod's spec, to every pod template. Its tolerations are left out."""
+    # With a new class, drop `priority`, since admission sets it.
     patch = {**patch, "priority": None} if patch.get("priorityClassName") else dict(patch)
-    added = patch.pop("tolerations", [])[len(set(pod.spec.tolerations)) :]
+    patch.pop("tolerations", None)
     resources = patch.pop(CONTAINER_RESOURCES, {})
     lowered = patch.pop(LOWER_REQUESTS, {})
     for holder, field in list(kind.pod_specs(manifest)):
@@ -33,8 +38,6 @@ def edit_templates(kind: WorkloadKind, manifest: Manifest, patch: Mapping[str, A
             if more := resources.get(container.get("name")):
                 container["resources"] = apply_merge_patch(container.get("resources") or {}, more)
             _lower_requests(container, lowered.get(container.get("name"), {}))
-        if new := [each for each in added if each not in (spec.get("tolerations") or ())]:
-            spec["tolerations"] = [*(spec.get("tolerations") or ()), *new]
 
 
 def _lower_requests(container: Manifest, most: Mapping[str, str]) -> None:

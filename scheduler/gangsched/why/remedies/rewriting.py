@@ -19,7 +19,13 @@ from gangsched.manifests.workloads.editing import Manifest
 from gangsched.why.documents import LOWER_REQUESTS
 from gangsched.why.model import Change, WorkloadEdit
 from gangsched.why.remedies.commands import edited_key, restarts_job
-from gangsched.why.remedies.edits import CONTAINER_RESOURCES, edit_annotations, edit_templates, json_patch
+from gangsched.why.remedies.edits import (
+    CONTAINER_RESOURCES,
+    added_tolerations,
+    edit_annotations,
+    edit_templates,
+    json_patch,
+)
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, PriorityClass
@@ -110,8 +116,11 @@ def _with_patches(
         if "metadata" in patch:
             edit_annotations(edited, patch["metadata"]["annotations"], given.pods[pod.key])
         else:
-            edit_templates(kind, edited, patch["spec"], given.pods[pod.key])
-            kind.edit_beside_templates(edited, [(obj, each.get("spec", {})) for obj, each in of_pods])
+            of_specs = [(given.pods[obj.key], each.get("spec", {})) for obj, each in of_pods]
+            edit_templates(kind, edited, patch["spec"])
+            kind.edit_beside_templates(edited, of_specs)
+            if added := [(obj, new) for obj, each in of_specs for new in added_tolerations(obj, each)]:
+                kind.add_tolerations(edited, added, given.engine.decoder.context)
     return edited
 
 

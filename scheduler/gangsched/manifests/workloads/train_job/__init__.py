@@ -6,24 +6,20 @@ from collections.abc import Sequence
 from itertools import count
 
 from gangsched.documents.errors import invalid
+from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.editing import Manifest, PodPatch
 from gangsched.manifests.workloads.job_set import JobSet
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.train_job.failure import on_lost_pod
-from gangsched.manifests.workloads.train_job.pods import expand_train_job
+from gangsched.manifests.workloads.train_job.pods import expand_train_job, written_tolerations
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Pod
 
 _MANAGER = "gangsched.dev/tolerations"
 _PATCHABLE = {"nodeSelector", "affinity", "tolerations", "schedulingGates"}
 """The scheduling fields of a pod that a TrainJob may set (PodSpecPatch). All others belong to its runtime."""
-_ADDED_BY_ADMISSION = [
-    {"key": f"node.kubernetes.io/{name}", "operator": "Exists", "effect": "NoExecute"}
-    for name in ("not-ready", "unreachable")
-]
-"""A pod's spec does not keep their ``tolerationSeconds``. Written without them, they would hold it on a dead node."""
 
 
 class TrainJob(WorkloadKind):
@@ -44,23 +40,28 @@ class TrainJob(WorkloadKind):
         return "if its runtime has volumeClaimPolicies, their claims may be deleted"
 
     def edit_beside_templates(self, manifest: Manifest, patches: Sequence[PodPatch]) -> None:
-        """Add tolerations as overrides of its runtime's template. Their field depends on the Trainer version.
+        """Raises InputError for a field that no override may have.
 
-        Raises InputError for a field that no override may have. ``kubectl replace --force`` would delete the job, and
-        the API server would then refuse the new one.
+        ``kubectl replace --force`` would delete the job, and the API server would then refuse the new one.
         """
         if refused := {name for _, patch in patches for name in patch} - _PATCHABLE:
             raise invalid(f"a TrainJob cannot override {min(refused)}", "spec")
-        spec = manifest["spec"]
+
+    def add_tolerations(self, manifest: Manifest, added: Sequence[tuple[Pod, Raw]], context: Context) -> None:
+        """Add them as overrides of its runtime's template. Their field depends on the Trainer version.
+
+        An override replaces the whole list, so it repeats the written one. A pod's spec would not do for that: it does
+        not keep ``tolerationSeconds``, and it has what admission has added.
+        """
+        spec, written = manifest["spec"], written_tolerations(context, manifest)
         field = next(
             (name for name in ("podSpecOverrides", "podTemplateOverrides") if spec.get(name)), "runtimePatches"
         )
-        lists = {pod.labels.get(self.role_label): patch.get("tolerations") for pod, patch in patches}
-        new = {
-            name: {"tolerations": [each for each in tolerations if each not in _ADDED_BY_ADMISSION]}
-            for name, tolerations in lists.items()
-            if name and tolerations
-        }
+        new: dict[str, Manifest] = {}
+        for pod, each in added:
+            if (name := pod.labels.get(self.role_label, "")) in written and each not in written[name]:
+                written[name].append(each)
+                new[name] = {"tolerations": written[name]}
         present = spec.get(field) or []
         entries: list[Manifest]
         if field == "runtimePatches":

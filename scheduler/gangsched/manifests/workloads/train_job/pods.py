@@ -7,7 +7,7 @@ from copy import deepcopy
 from typing import Any, NamedTuple
 
 from gangsched.documents.errors import found, invalid, printable
-from gangsched.manifests.dumps.facts import Facts, dig
+from gangsched.manifests.dumps.facts import Facts, dig, items_at, text_at
 from gangsched.manifests.objects.hypernodes import read_network_topology
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.context import Context
@@ -33,11 +33,7 @@ def read_training_runtime(context: Context, manifest: Raw, meta: Metadata) -> No
 def expand_train_job(workload: Workload) -> list[ClusterObject]:
     """The pods of the runtime's JobSet. Its ``scheduling`` or its ``podGroupPolicy`` puts them in groups."""
     spec, meta = workload.spec, workload.meta
-    reference = spec.get("runtimeRef") or {}
-    kind, name = reference.get("kind") or "ClusterTrainingRuntime", reference.get("name")
-    if not name:
-        raise invalid("found nothing, but expected the name of a runtime", "spec", "runtimeRef", "name")
-    runtime = workload.context.training_runtimes.get(f"{meta.namespace if kind == 'TrainingRuntime' else ''}/{name}")
+    kind, name, runtime = _runtime(workload.context, meta.namespace, spec)
     if runtime is None:
         reason = f"{printable(kind)} {printable(name)} is not in the input; add it with -f"
         workload.context.skip_workload(workload.manifest, reason)
@@ -45,9 +41,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     if workload.suspended(spec, "spec"):
         return []
     workload.count(spec.get("trainer") or {}, "numNodes", 1, "spec", "trainer")
-    template = runtime.get("template") or {}
-    for patch in spec.get("runtimePatches") or ():
-        template = _patched(template, (patch.get("trainingRuntimeSpec") or {}).get("template") or {})
+    template = _with_runtime_patches(runtime, spec)
     job_set = _job_set(workload, template, runtime)
     annotations = {**texts(template.get("metadata") or {}, "annotations"), **texts(spec, "annotations")}
     try:
@@ -73,6 +67,31 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
         priority_class=next((pod.priority_class_name for pod in reversed(pods) if pod.priority_class_name), ""),
     )
     return (as_gang if any(value is not None for value in policy.values()) else assume_gang)(workload, pods, gang)
+
+
+def written_tolerations(context: Context, manifest: Raw) -> dict[str, list[Raw]]:
+    """The tolerations of each replicated job, as its runtime and the TrainJob write them. Empty without the runtime."""
+    spec = manifest["spec"]
+    _, _, runtime = _runtime(context, text_at(manifest, "metadata", "namespace") or "default", spec)
+    jobs = () if runtime is None else items_at(_with_runtime_patches(runtime, spec), "spec", "replicatedJobs")
+    pods = ((job, _with_overrides(dig(job, "template", "spec", "template") or {}, spec, job)) for job in jobs)
+    return {text_at(job, "name"): list(items_at(pod, "spec", "tolerations")) for job, pod in pods}
+
+
+def _runtime(context: Context, namespace: str, spec: Raw) -> tuple[str, str, Raw | None]:
+    """The kind, the name and the spec of the TrainJob's runtime. The spec is None if the input lacks it."""
+    reference = spec.get("runtimeRef") or {}
+    kind, name = reference.get("kind") or "ClusterTrainingRuntime", reference.get("name")
+    if not name:
+        raise invalid("found nothing, but expected the name of a runtime", "spec", "runtimeRef", "name")
+    return kind, name, context.training_runtimes.get(f"{namespace if kind == 'TrainingRuntime' else ''}/{name}")
+
+
+def _with_runtime_patches(runtime: Raw, spec: Raw) -> Raw:
+    template: Raw = runtime.get("template") or {}
+    for patch in spec.get("runtimePatches") or ():
+        template = _patched(template, (patch.get("trainingRuntimeSpec") or {}).get("template") or {})
+    return template
 
 
 def _job_set(workload: Workload, template: Raw, runtime: Raw) -> Raw:
