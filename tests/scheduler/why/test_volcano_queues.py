@@ -141,7 +141,7 @@ def test_proportion_ignores_deserved_and_reclaims_by_weight():
 
 
 def test_a_remedy_names_the_job_whose_room_it_takes():
-    remedies = siblings()
+    remedies = siblings(deserved={GPU: 4})
     assert remedies["raise-queue-deserved"].displaces == ("podgroup/default/first",)
     assert remedies["raise-queue-limit"].displaces == ()
 

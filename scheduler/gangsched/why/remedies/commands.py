@@ -205,13 +205,14 @@ def _is_immutable(patch: Mapping[str, Any]) -> bool:
 def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str, Any]]]:
     """Group objects by namespace and patch, one command for each. Pods and groups of a workload are skipped.
 
-    Their workload is edited instead.
+    Their workload is edited instead. Each of Volcano's queues has its own command, since their order matters.
     """
     found: dict[tuple[str, str], tuple[list[ClusterObject], Mapping[str, Any]]] = {}
     for obj, patch in change.patch:
         if patch and not (isinstance(obj, Pod | Group) and obj.workload):
             written = request_operations(obj, patch) if isinstance(obj, Pod) else []
-            objects, _ = found.setdefault((getattr(obj, "namespace", ""), _json(written or patch)), ([], patch))
+            scope = obj.name if isinstance(obj, Queue) else getattr(obj, "namespace", "")
+            objects, _ = found.setdefault((scope, _json(written or patch)), ([], patch))
             objects.append(obj)
     return found.values()
 

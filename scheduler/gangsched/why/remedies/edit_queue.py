@@ -82,7 +82,7 @@ def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
             raised.setdefault(queue, {})[name] = max(value, ceil(value * (present + more) / enough))
         raised[first][resource] = (present + more) * step
         patch, texts = [], []
-        for queue, values in raised.items():
+        for queue, values in _parents_first(cluster, raised).items():
             capability = {**(queue.capability or {}), **{r: n * UNIT // per_unit(r) for r, n in values.items()}}
             written = {name: quantity(name, value) for name, value in values.items()}
             patch.append((evolve(queue, capability=capability), {"spec": {"capability": written}}))
@@ -92,6 +92,23 @@ def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
 
     most = max(enough, ceil(cluster.nodes.allocatable(resource).sum() / step))
     yield prover.smallest(remedy, enough - present, most - present)
+
+
+def _parents_first(cluster: Cluster, raised: Mapping[Queue, Mapping[str, int]]) -> dict[Queue, dict[str, int]]:
+    """The new capabilities of one lineage, from the top down, with each at least as high as those below it.
+
+    Volcano's webhook refuses a capability above an ancestor's, other than the root's. An ancestor's 0 is no limit.
+    """
+    found: dict[Queue, dict[str, int]] = {}
+    below: dict[str, int] = {}
+    for queue in filter(None, map(cluster.view.queues.get, lineage(cluster, next(iter(raised)).name))):
+        values, has = dict(raised.get(queue, {})), _stored(queue.capability)
+        if queue.name != "root":
+            values |= {name: max(n, values.get(name, 0)) for name, n in below.items() if 0 < has[name] < n}
+        if values:
+            found[queue] = values
+        below |= values
+    return dict(reversed(found.items()))
 
 
 def raise_weight(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -144,7 +161,7 @@ def raise_deserved(cluster: Cluster, finding: Finding, prover: Prover) -> Iterat
     if queue is None or queue.name not in cluster.shares or not _uses(cluster, finding, "capacity"):
         return
     held, deserved, limit = cluster.shares[queue.name].allocated, _stored(queue.deserved), _stored(queue.capability)
-    needs = {name: value for name, value in total_of(finding.needed).items() if name != PODS}
+    needs = {name: value for name, value in total_of(finding.needed).items() if _may_deserve(cluster, queue, name)}
     wanted = {name: round(held.get(name, 0) * per_unit(name)) + value for name, value in needs.items()}
     raised = {name: value for name, value in wanted.items() if value > deserved[name]}
     if not raised or any(value > limit.get(name, value) for name, value in raised.items()):
@@ -158,13 +175,20 @@ def raise_deserved(cluster: Cluster, finding: Finding, prover: Prover) -> Iterat
         if lowered := {
             r: max(least[r], theirs[r] - n + deserved[r]) for r, n in raised.items() if theirs[r] > least[r]
         }:
-            change = Change(patch=(patch, _with_amounts(other, "deserved", lowered)))
+            lowering = _with_amounts(other, "deserved", lowered)
             both = f"{text}, and lower that of queue {other.name} to {_amounts_text(lowered)}"
-            if _within_parent(cluster, raised, patch[0], change.patch[1][0]):
-                yield prover.proved(Remedy("raise-queue-deserved", both, change))
+            if _within_parent(cluster, raised, patch[0], lowering[0]):
+                # Lower first, since the webhook checks the sum after each command.
+                yield prover.proved(Remedy("raise-queue-deserved", both, Change(patch=(lowering, patch))))
 
 
-def _within_parent(cluster: Cluster, resources: Iterable[str], raised: Queue, *others: Any) -> bool:
+def _may_deserve(cluster: Cluster, queue: Queue, resource: str) -> bool:
+    """Volcano's webhook gives a child none of a resource that its parent's ``deserved`` lacks. The root is exempt."""
+    parent = cluster.view.queues.get(queue.parent) if queue.parent != "root" else None
+    return resource != PODS and (parent is None or resource in (parent.deserved or {}))
+
+
+def _within_parent(cluster: Cluster, resources: Iterable[str], raised: Queue, *others: Queue) -> bool:
     """Whether the children's total ``deserved`` stays within their parent's. Volcano's webhook requires that."""
     queues = {**cluster.view.queues, **{queue.name: queue for queue in (raised, *others)}}
     parent = queues.get(raised.parent) if raised.parent != "root" else None
@@ -192,19 +216,26 @@ def allow_reclaim(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
 
 
 def lower_guarantee(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Lower the guarantee of another queue, in whole CPUs, Gi or devices."""
+    """Lower the guarantee of another queue, in whole CPUs, Gi or devices.
+
+    Volcano's webhook refuses a guarantee below the sum of the children's.
+    """
     limit = finding.attempt.limit
     if limit is None or limit.name not in ("deserved", "realCapability"):
         return
     name = limit.resource
     step = 2**30 if in_bytes(name) else per_unit(name)
 
+    def spare(queue: Queue) -> int:
+        children = (each for each in cluster.view.queues.values() if each.parent == queue.name)
+        return _stored(queue.guarantee)[name] - sum(_stored(each.guarantee)[name] for each in children)
+
     def remedy(queue: Queue, by: int) -> Remedy:
-        value = max(0, _stored(queue.guarantee)[name] - by * step)
+        value = _stored(queue.guarantee)[name] - min(by * step, spare(queue))
         text = f"lower the guarantee of queue {queue.name} to {amount(name, value)}"
         return Remedy("lower-queue-guarantee", text, Change(patch=(_with_amounts(queue, "guarantee", {name: value}),)))
 
     others = [queue for queue in cluster.view.queues.values() if queue.name not in (limit.queue, "root")]
     guess = ceil((limit.used + limit.requested - limit.allowed) * per_unit(name) / step)
-    for queue in sorted(others, key=lambda queue: -_stored(queue.guarantee)[name])[:3]:
-        yield prover.smallest(partial(remedy, queue), guess, ceil(_stored(queue.guarantee)[name] / step))
+    for queue in sorted(others, key=spare, reverse=True)[:3]:
+        yield prover.smallest(partial(remedy, queue), guess, ceil(spare(queue) / step))
