@@ -1,12 +1,33 @@
-"""Remedies that edit Kueue's objects."""
+"""Remedies for a job that waits for Kueue."""
 
 import json
 import re
 
 import pytest
 
-from tests.kueue_manifests import API, GPU, after, cluster, flavor, groups, job, kueue, node, queue
+from tests.dump_manifests import pending_job
+from tests.kueue_manifests import (
+    API,
+    BLOCK,
+    GPU,
+    RACK,
+    after,
+    asking,
+    cluster,
+    flavor,
+    groups,
+    host,
+    job,
+    kueue,
+    node,
+    placing_flavor,
+    queue,
+    queued,
+    template,
+    topology,
+)
 from tests.scheduler.why.manifests import dumped, loaded, obj, owned_by
+from tests.scheduler.why.offers import HERE, add, patches, remove
 
 
 def remedy_of(engine, kind, name="j"):
@@ -93,3 +114,183 @@ def test_a_quota_raised_in_plain_manifests_also_works_when_they_are_applied_anew
     remedy = remedy_of(cluster(*queue("q", 4), *jobs), "raise-nominal-quota")
     quota = int(re.search(r"gpu=(\d+)", remedy.text)[1])
     assert after(cluster(*queue("q", quota), *jobs))["j"] == 1
+
+
+def offered(engine, kind, name="j"):
+    remedy = remedy_of(engine, kind, name)
+    return [remedy.text, *remedy.shell_lines()]
+
+
+def test_a_quota_for_the_job_alone_is_found_although_one_for_the_jobs_ahead_would_fill_the_nodes():
+    engine = cluster(queue("x", 2), job("holder", "x", 2), job("wide", "x", 9), job("j", "x", 1), gpus=11)
+    assert offered(engine, "raise-nominal-quota") == [
+        f"raise the nominalQuota of ClusterQueue x to {GPU}=3 in flavor a",
+        patches("clusterqueue/x", {"spec": {"resourceGroups": groups({"a": "3"})}}),
+    ]
+
+
+def with_cpus(manifest, cpus):
+    manifest["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"] = {"cpu": cpus}
+    return manifest
+
+
+def of_resources(gpus, cpus, **limits):
+    quotas = [{"name": name, "nominalQuota": amount, **limits} for name, amount in ((GPU, gpus), ("cpu", cpus))]
+    return [{"coveredResources": [GPU, "cpu"], "flavors": [{"name": "a", "resources": quotas}]}]
+
+
+@pytest.mark.parametrize(("cpus", "raised"), [(2, ""), (3, ", cpu=2 in flavor a")])
+def test_only_the_resources_that_are_short_are_raised(cpus, raised):
+    own = queue("x", 0, cohortName="c", resourceGroups=of_resources(1, 1, borrowingLimit=1))
+    lender = queue("y", 0, cohortName="c", resourceGroups=of_resources(9, 9))
+    engine = cluster(own, lender, with_cpus(job("j", "x", gpus=3), cpus))
+    assert remedy_of(engine, "raise-nominal-quota").text == (
+        f"raise the nominalQuota of ClusterQueue x to {GPU}=2 in flavor a{raised}"
+    )
+    assert remedy_of(engine, "raise-borrowing-limit").text == (
+        f"raise the borrowingLimit of ClusterQueue x to {GPU}=2 in flavor a{raised}"
+    )
+
+
+def test_a_resource_group_that_the_job_does_not_use_keeps_its_quota():
+    unused = {
+        "coveredResources": ["cpu"],
+        "flavors": [{"name": "b", "resources": [{"name": "cpu", "nominalQuota": 0}]}],
+    }
+    engine = cluster(flavor("b"), queue("x", 0, resourceGroups=[*groups({"a": 1}), unused]), job("j", "x", 2))
+    assert offered(engine, "raise-nominal-quota")[1] == patches(
+        "clusterqueue/x", {"spec": {"resourceGroups": [*groups({"a": "2"}), unused]}}
+    )
+
+
+def test_a_stopped_local_queue_is_patched_in_its_namespace():
+    cluster_queue, local = queue("x", 9, stopPolicy="None")
+    mine = job("j", "x")
+    local["spec"]["stopPolicy"] = "Hold"
+    local["metadata"]["namespace"] = mine["metadata"]["namespace"] = "lab"
+    assert offered(cluster(cluster_queue, local, mine), "clear-stop-policy") == [
+        "set the stopPolicy of LocalQueue x to None",
+        patches("localqueue/x --namespace=lab", {"spec": {"stopPolicy": "None"}}),
+    ]
+
+
+def test_a_deactivated_workload_is_patched_by_its_own_name():
+    owner, workload = pending_job("j", 1)
+    workload["spec"]["active"] = False
+    assert offered(loaded(node(), flavor(), *queue("x", 9), owner, workload), "reactivate-workload") == [
+        "set active to true in Workload job-j",
+        patches(f"workload.kueue.x-k8s.io/job-j {HERE}", {"spec": {"active": True}}),
+    ]
+
+
+def test_only_the_blocked_head_of_a_strict_queue_is_deleted_or_passed():
+    engine = cluster(queue("x", 4, queueingStrategy="StrictFIFO"), job("head", "x", 5), job("next", "x"), job("j", "x"))
+    assert offered(engine, "delete-jobs") == [
+        "delete job/default/head (ahead of it in a StrictFIFO queue)",
+        f"kubectl delete job/head {HERE}",
+    ]
+    assert offered(engine, "set-queueing-strategy") == [
+        "set the queueingStrategy of ClusterQueue x to BestEffortFIFO"
+        "; smaller jobs may then keep job/default/head waiting",
+        patches("clusterqueue/x", {"spec": {"queueingStrategy": "BestEffortFIFO"}}),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("pods", "awaited"), [(1, "job/default/h0"), (9, "job/default/h0, job/default/h1, job/default/h2 and 6 more")]
+)
+def test_it_waits_for_as_many_holders_as_it_needs(pods, awaited):
+    engine = cluster(queue("x", 9), *(job(f"h{n}", "x") for n in range(9)), job("j", "x", pods))
+    assert offered(engine, "wait-for-jobs") == [f"wait for {awaited} to end"]
+
+
+def deployment(name, replicas):
+    each = template()
+    each["metadata"]["labels"], each["spec"]["restartPolicy"] = {"app": name}, "Always"
+    return queued(
+        "apps/v1", "Deployment", name, "x", replicas=replicas, selector={"matchLabels": {"app": name}}, template=each
+    )
+
+
+def test_a_job_is_deleted_and_a_deployment_is_scaled_down_if_both_hold_the_quota():
+    engine = cluster(queue("x", 4), job("a", "x", 2), deployment("web", 2))
+    engine.run_ready()
+    engine.apply(job("j", "x", 3))
+    assert offered(engine, "delete-jobs") == [
+        "delete job/default/a and scale deployment/default/web from 2 to 1 to free the quota",
+        f"kubectl delete job/a {HERE}",
+        f"kubectl scale deployment/web {HERE} --replicas=1",
+    ]
+
+
+def test_a_holder_that_cannot_start_is_deleted_and_not_waited_for():
+    stuck = job("stuck", "x", 1, gpus=8)
+    assert offered(cluster(queue("x", 8), stuck, job("j", "x"), gpus=4), "delete-jobs") == [
+        "delete job/default/stuck to free the quota",
+        f"kubectl delete job/stuck {HERE}",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("quota", "expected"), [(0, []), (1, [(1, "scale deployment/default/j from 3 to 1, the number that Kueue admits")])]
+)
+def test_a_deployment_is_scaled_to_its_running_replicas_but_not_to_none(quota, expected):
+    remedies = cluster(queue("x", quota), deployment("j", 3)).why("deploy/j").remedies
+    assert [(each.count, each.text) for each in remedies if each.kind == "lower-replicas"] == expected
+
+
+# --- topology ---------------------------------------------------------------------------------------------------------
+
+
+def in_hall(hosts, mine):
+    return loaded(*hosts, topology(), placing_flavor(), *queue("x", 99), mine)
+
+
+def in_rack(pods, level=RACK):
+    return asking(job("j", "x", pods, 4), required_topology=level)
+
+
+def test_a_required_level_becomes_a_preferred_one():
+    path = "/spec/template/metadata/annotations/kueue.x-k8s.io~1podset-"
+    remedy = remedy_of(in_hall([host("b-r1-1"), host("b-r2-1")], in_rack(2)), "soften-topology")
+    assert remedy.text == (
+        "change kueue.x-k8s.io/podset-required-topology to kueue.x-k8s.io/podset-preferred-topology,"
+        f" so that its pods may span more than one {RACK}"
+    )
+    assert remedy.change.workloads[0].operations == (
+        remove(f"{path}required-topology"),
+        add(f"{path}preferred-topology", RACK),
+    )
+
+
+def test_a_pod_set_that_requires_another_level_keeps_it():
+    pods = {
+        "a": (2, asking(template(4), required_topology=RACK)),
+        "b": (1, asking(template(1), required_topology=BLOCK)),
+    }
+    jobs = [
+        {"name": name, "template": {"spec": {"parallelism": size, "completions": size, "template": each}}}
+        for name, (size, each) in pods.items()
+    ]
+    job_set = queued("jobset.x-k8s.io/v1alpha2", "JobSet", "j", "x", replicatedJobs=jobs)
+    (edit,) = remedy_of(
+        in_hall([host("b-r1-1", 5), host("b-r2-1")], job_set), "soften-topology", "jobset/j"
+    ).change.workloads
+    assert [each["path"].split("/")[3] for each in edit.operations] == ["0", "0"]
+
+
+def test_the_rack_with_the_most_room_is_uncordoned():
+    cordoned = [host(name, unschedulable=True) for name in ("b-r1-1", "b-r1-2", "b-r2-2")]
+    other_pool = host("b-r1-3", 64, unschedulable=True, taints=[{"key": "team", "effect": "NoSchedule"}])
+    engine = in_hall([*cordoned, other_pool, host("b-r2-1"), host("b-r2-3", 8, unschedulable=True)], in_rack(2))
+    assert offered(engine, "uncordon") == ["uncordon b-r2-3", "kubectl uncordon node/b-r2-3"]
+
+
+@pytest.mark.parametrize(
+    ("mine", "where"),
+    [(in_rack(2), f" to {RACK} b/r1"), (in_rack(2, BLOCK), f" to {BLOCK} b"), (job("j", "x", 2, 4), "")],
+)
+def test_new_nodes_are_added_to_the_domain_that_the_job_requires(mine, where):
+    assert offered(in_hall([host("b-r1-1")], mine), "add-nodes") == [
+        f"add 1 node like b-r1-1 (4 GPUs, 256 CPUs, 1Ti memory){where}"
+    ]

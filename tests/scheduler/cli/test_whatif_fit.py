@@ -1,0 +1,91 @@
+"""``whatif --fit`` counts the copies of a workload, each with its own groups, claims and labels."""
+
+import pytest
+
+from tests.scheduler.cli.whatif_answers import document, lines, whatif
+from tests.scheduler.why.manifests import dumped, job, node, obj, pod, priority_class, queue, template, vcjob
+from tests.scheduler.why.situations import HOST, REQUIRED, app, plain, running_on
+
+
+def copies(folder, cluster, *workload):
+    fit = document(folder, cluster, "--fit", list(workload))["fit"]
+    return fit["copies"], fit["pods"], fit["cause"]
+
+
+@pytest.mark.parametrize(("gpus", "head"), [(3, "0 copies fit"), (4, "1 copy fits"), (9, "2 copies fit")])
+def test_the_answer_says_what_one_more_copy_lacks(tmp_path, gpus, head):
+    first, second = lines(tmp_path, [node("a", gpus)], "--fit", [job("j", 2, template(2))])
+    assert (first, second.split(": ")[:2]) == (f"{head}, of 2 pods each.", ["One more", "capacity"])
+
+
+@pytest.mark.parametrize(("most", "fitting"), [(7, 3), (1, 1)])
+def test_the_search_says_that_it_has_ended_at_its_limit(tmp_path, monkeypatch, most, fitting):
+    monkeypatch.setattr("gangsched.why.whatif.fit.MAX_PODS", most)
+    first, second = lines(tmp_path, [node("a")], "--fit", [job("j", 2, template(0))])
+    assert (int(first.split()[0]), second) == (fitting, f"More may fit: the search ends at {most} pods.")
+
+
+def test_a_copy_that_would_evict_does_not_fit(tmp_path):
+    cluster = [node("a"), priority_class("high", 9), running_on("old", 4)]
+    assert document(tmp_path, cluster, "--fit", [pod("p", 4, priorityClassName="high")])["fit"] == {
+        "copies": 1,
+        "pods": 1,
+        "cause": "capacity",
+        "summary": "it would evict 1 pod.",
+    }
+
+
+@pytest.mark.parametrize(
+    "workload",
+    [
+        [plain(suspend=True)],
+        [pod("p"), pod("q", nodeName="a")],
+        [pod("p"), pod("q") | {"spec": pod("q")["spec"] | {"nodeName": "a"}, "status": {"phase": "Succeeded"}}],
+    ],
+    ids=["no pod", "a bound pod", "a finished pod"],
+)
+def test_only_pending_pods_can_be_copied(tmp_path, workload):
+    result = whatif(tmp_path, [node("a")], "--fit", workload)
+    assert (result.exit_code, result.stderr.splitlines()[-1].partition(".json ")[2]) == (
+        2,
+        "must describe pending pods only; give a workload that is not suspended",
+    )
+
+
+def test_standard_input_cannot_be_read_twice(tmp_path):
+    result = whatif(tmp_path, [node("a")], "--fit", "-")
+    assert result.stderr.endswith("--fit reads its input twice, so it cannot use standard input; name a file\n")
+
+
+def test_each_copy_has_its_own_group(tmp_path):
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
+    pods = (pod(name, 2, schedulingGroup={"podGroupName": "g"}) for name in "ab")
+    assert copies(tmp_path, [node("a", 11)], group, *pods) == (2, 2, "capacity")
+
+
+def test_the_labels_that_name_a_copy_keep_only_its_own_pods_apart(tmp_path):
+    term = {
+        "labelSelector": {"matchExpressions": [{"key": "app", "operator": "In", "values": ["a"]}]},
+        "topologyKey": HOST,
+    }
+    web = app("Deployment", "a", gpus=2, replicas=2)
+    web["spec"]["template"]["spec"]["affinity"] = {"podAntiAffinity": {REQUIRED: [term]}}
+    assert copies(tmp_path, [node("a"), node("b")], web) == (4, 2, "capacity")
+
+
+def test_the_copies_share_a_queue_and_a_class_that_have_the_jobs_name(tmp_path):
+    labels = {"labels": {"scheduling.volcano.sh/queue-name": "j"}}
+    mine = vcjob("j", 1, template(2, meta=labels), queue="j", priorityClassName="j")
+    assert copies(
+        tmp_path, [node("a")], queue("j", capability={"nvidia.com/gpu": 6}), priority_class("j", 1), mine
+    ) == (3, 1, "queue")
+
+
+def test_manifests_with_generated_or_long_names_are_copied_apart(tmp_path):
+    generated = [pod("", 1) | {"metadata": {"generateName": name}} for name in ("a-", "b-")]
+    long = plain(f"{'x' * 23}-{'y' * 39}", each=template(1))
+    assert copies(tmp_path, [node("a")], *generated, long) == (2, 3, "capacity")
+
+
+def test_a_copy_of_a_dumped_job_starts_from_the_beginning(tmp_path):
+    assert copies(tmp_path, [node("a")], dumped(plain(size=2, each=template(2)), succeeded=1)) == (2, 2, "capacity")

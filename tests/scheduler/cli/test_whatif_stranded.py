@@ -1,0 +1,102 @@
+"""What the next run of a job needs on the emptied cluster, for ``whatif --fail-on stranded``."""
+
+import pytest
+
+from tests import dump_manifests as dump
+from tests import kueue_manifests as kueue
+from tests.scheduler.cli.whatif_answers import document, lines
+from tests.scheduler.why.manifests import (
+    GPU,
+    VOLCANO,
+    dumped,
+    node,
+    obj,
+    priority_class,
+    queue,
+    quota,
+    template,
+)
+from tests.scheduler.why.situations import plain, running_on, torch
+
+CHECK = "--fail-on", "stranded"
+IN_KUEUE = [kueue.node(), kueue.flavor(), *kueue.queue("x", 8)]
+
+
+def stranded(folder, cluster, *change):
+    return [(each["job"], each["cause"]) for each in document(folder, cluster, *change, *CHECK).get("stranded", [])]
+
+
+def test_a_stranded_job_has_a_row_with_its_cause(tmp_path):
+    cluster, summary = [node("a"), node("b", 4), running_on("p")], "pod p needs 8 GPUs; the largest node has 4."
+    assert lines(tmp_path, cluster, "--delete", "node/a", *CHECK)[-3:] == [
+        "STRANDED WHY, ON THE EMPTIED CLUSTER",
+        f"pod/default/p pod-too-large: {summary}",
+        "The check FAILS; stranded: pod/default/p.",
+    ]
+
+
+@pytest.mark.parametrize(("workload", "is_stranded"), [(plain(size=2), False), (torch(1, template()), True)])
+def test_a_job_without_a_group_needs_one_pod_that_can_work(tmp_path, workload, is_stranded):
+    assert bool(stranded(tmp_path, [node("a"), node("b"), workload], "--delete", "node/b")) == is_stranded
+
+
+@pytest.mark.parametrize(("minimum", "expected"), [(1, []), (2, [("podgroup/default/g", "capacity")])])
+def test_an_elastic_gang_needs_only_its_minimum(tmp_path, minimum, expected):
+    group = obj(
+        "scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": minimum}}}
+    )
+    pods = (running_on(name, on=name, schedulingGroup={"podGroupName": "g"}) for name in "ab")
+    assert stranded(tmp_path, [node("a"), node("b"), dumped(group), *pods], "--add", [node("b", 0)]) == expected
+
+
+def test_the_next_run_of_a_volcano_group_must_be_admitted_again(tmp_path):
+    group = dumped(
+        obj(VOLCANO, "PodGroup", "g", spec={"minMember": 1, "queue": "q", "minResources": {GPU: 8}}), phase="Running"
+    )
+    member = running_on("p", 1, meta={"annotations": {"scheduling.k8s.io/group-name": "g"}}, schedulerName="volcano")
+    cluster = [node("a"), queue("q"), group, member]
+    assert stranded(tmp_path, cluster, "--add", [queue("q", capability={GPU: 4})]) == [("podgroup/default/g", "queue")]
+
+
+@pytest.mark.parametrize(("hard", "expected"), [(8, []), (7, [("pod/default/p", "quota")])])
+def test_the_emptied_cluster_has_no_other_user_of_a_quota(tmp_path, hard, expected):
+    def counting(most):
+        amounts = {f"requests.{GPU}": most}
+        return dumped(quota(most), hard=amounts, used={f"requests.{GPU}": 12})
+
+    assert stranded(tmp_path, [node("a"), counting(16), running_on("p")], "--add", [counting(hard)]) == expected
+
+
+def test_a_job_outside_kueue_is_judged_beside_those_in_it(tmp_path):
+    cluster = [
+        *IN_KUEUE,
+        node("a"),
+        running_on("p", nodeSelector={"kubernetes.io/hostname": "a"}),
+        *dump.admitted_job("j", 1),
+    ]
+    assert stranded(tmp_path, cluster, "--delete", "node/a") == [("pod/default/p", "constraint")]
+
+
+def test_a_job_keeps_its_classes_if_others_are_deleted(tmp_path):
+    classes = kueue.priority_class(1), kueue.priority_class(2), priority_class("low", 1), priority_class("high", 9)
+    mine = kueue.job("j", "x", priority=1)
+    mine["spec"]["template"]["spec"]["priorityClassName"] = "low"
+    cluster = [*IN_KUEUE, *classes, mine]
+    assert stranded(tmp_path, cluster, "--delete", [classes[1], classes[3]]) == []
+    assert document(tmp_path, cluster, "--delete", [classes[2]], *CHECK)["stranded"] == [
+        {
+            "job": "job/default/j",
+            "cause": "invalid",
+            "summary": "its PriorityClass low is deleted, so the API server refuses its pods.",
+        }
+    ]
+
+
+def test_a_change_that_brings_kueue_strands_a_job_above_its_quota(tmp_path):
+    cluster = [kueue.node(), kueue.job("j", "x", 4)]
+    assert stranded(tmp_path, cluster, "--add", [kueue.flavor(), *kueue.queue("x", 3)]) == [("job/default/j", "queue")]
+
+
+def test_a_file_of_workloads_is_not_said_to_hold_no_job(tmp_path):
+    cluster = [*IN_KUEUE, dump.admitted_job("j", 4)[1]]
+    assert document(tmp_path, cluster, "--add", kueue.queue("x", 4), *CHECK) == {"failOn": {"stranded": []}}
