@@ -156,8 +156,8 @@ def beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
                 return f"no flavor of ClusterQueue {queue.name} suits its pods; for flavor {names[0]}, {why}"
             total[resource] = total.get(resource, 0) + each * count
             largest = max(((name, resource) for name in usable), key=queue.capacity)
-            if total[resource] > sum(queue.capacity((name, resource)) for name in names):
-                whole = f"the whole quota of ClusterQueue {queue.name}{_borrowing_limit(queue, largest)}"
+            if total[resource] > (in_all := sum(queue.capacity((name, resource)) for name in names)):
+                whole = f"the whole quota of ClusterQueue {queue.name}{_borrowing_limit(queue, largest, in_all)}"
                 return f"it needs {amount(resource, total[resource])}, more than {whole}"
             if each * count > queue.capacity(largest):
                 needs = amount(resource, each * count)
@@ -167,10 +167,10 @@ def beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
     )
 
 
-def _borrowing_limit(queue: Queue, key: FlavorResource) -> str:
+def _borrowing_limit(queue: Queue, key: FlavorResource, in_all: int) -> str:
     if queue.parent is None:
         return ""
-    text = f" and all that it may borrow ({number(key[1], queue.capacity(key))} in all)"
+    text = f" and all that it may borrow ({number(key[1], in_all)} in all)"
     if capped := next((node for node in queue.path() if node.ceiling.get(key) == node.capacity(key)), None):
         return f"{text}; the borrowingLimit of {capped.name} decides that"
     others = (node for each in queue.root.queues() for node in each.path() if node not in queue.path())
