@@ -16,7 +16,7 @@ def sign_of_scheduler(cluster: Cluster, pod: Pod) -> str:
     name = pod.scheduler_name
     for other in cluster.view.pods.values():
         runs_it = other.namespace == name or other.name.startswith(f"{name}-")
-        if runs_it and other.node_name and has_server_uid(other):
+        if runs_it and other.node_name and has_server_uid(other) and other.key not in cluster.engine.bindings:
             return f"pod {other.key} seems to run it"
     if has_server_uid(pod) and (cluster.facts.signs(keys_of(pod)[0]) or cluster.facts.reports(keys_of(pod)[0])):
         return "the cluster has reported on the pod"
