@@ -14,6 +14,8 @@ from tests.scheduler.why.manifests import (
 )
 from tests.scheduler.why.situations import (
     LATE,
+    MOUNT,
+    OF_TRAIN,
     app,
     event_of,
     failed_create,
@@ -97,3 +99,40 @@ def test_a_deployment_quotes_the_event_of_its_replica_set():
     assert loaded(node("n"), running(gpus=0), *manifests).why("deploy/d").reported == (
         "deployment/d: FailedCreate: denied",
     )
+
+
+def test_only_a_refusal_is_quoted_of_a_waiting_pods_conditions():
+    conditions = [
+        {"type": "PodScheduled", "status": "False", "message": "no room"},
+        {"type": "Ready", "status": "False", "message": "not ready"},
+        {"type": "example.com/PreScheduled", "status": "True", "message": "passed"},
+    ]
+    (answer,) = loaded(node("n"), running(), dumped(pod("p"), conditions=conditions)).why()
+    assert answer.reported == ("pod/p: PodScheduled: no room",)
+
+
+def test_three_reports_are_quoted_and_a_pod_that_did_fit_comes_last():
+    fitting = refused("a", OF_TRAIN, "it fits")
+    fitting["status"]["conditions"][0]["reason"] = "Schedulable"
+    pods = [refused(name, OF_TRAIN, f"no room for {name * 2}") for name in "bcde"]
+    (answer,) = loaded(node("n"), running(), fitting, pod_event("a", "FailedScheduling", "it fits"), *pods).why()
+    assert answer.reported[0] == "pod/b: Unschedulable: no room for bb"
+    assert len(answer.reported) == 3
+
+
+def test_a_message_that_is_part_of_another_is_not_quoted():
+    said = event_of("Job", "train", "FailedCreate", "no room")
+    (answer,) = loaded(node("n"), running(), refused("p", OF_TRAIN, "there is no room for it"), said).why()
+    assert answer.reported == ("pod/p: Unschedulable: there is no room for it",)
+
+
+def test_the_warning_of_a_claim_is_quoted_for_its_pod():
+    said = event_of("PersistentVolumeClaim", "c", "ProvisioningFailed", "no disk") | {"type": "Warning"}
+    claim = obj("v1", "PersistentVolumeClaim", "c", spec={})
+    (answer,) = loaded(node("n"), claim, said, refused("p", **MOUNT)).why()
+    assert answer.reported == ("pod/p: Unschedulable: no room", "persistentvolumeclaim/c: ProvisioningFailed: no disk")
+
+
+def test_a_warning_without_a_reason_is_a_fault_too():
+    (answer,) = loaded(node("a"), starting(LATE), pod_event("p", "", "it broke", type="Warning")).why()
+    assert answer.summary == "the kubelet has not started 1 pod on a, and the cluster reports Warning."

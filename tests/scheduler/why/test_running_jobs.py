@@ -1,8 +1,11 @@
 """A pod that runs: ``why`` answers for the rest of its job, or says why the pod has its node."""
 
+import re
+
 import pytest
 
 from tests.scheduler.cli.command import gangsched_json
+from tests.scheduler.why.loss_records import snapshot
 from tests.scheduler.why.manifests import as_list, dumped, job, loaded, node, owned_by, pod
 from tests.scheduler.why.situations import OF_TRAIN, started, waiting
 
@@ -92,3 +95,61 @@ def test_a_protection_is_not_misplaced_if_the_pods_have_it_too(is_on_pod):
     owner["metadata"] |= protection
     answer = loaded(node("n"), owner, started(meta=OF_TRAIN | (protection if is_on_pod else {}))).why("train")
     assert any("does not look" in line for line in answer.details) != is_on_pod
+
+
+def with_cpus(name, cpus, gpus=0, **more):
+    manifest = node(name, gpus)
+    manifest["status"]["allocatable"] |= {"cpu": cpus, **more}
+    return manifest
+
+
+SCRATCH = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+EPHEMERAL = [{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": SCRATCH}}}]
+TODAY = "The cluster may have differed when it was placed. For all scores of today: gangsched explain pod/default/p"
+
+
+@pytest.mark.parametrize(
+    ("objects", "comparison"),
+    [
+        ([node("n"), node("small", 4), started("p")], r"fits no other node than n\."),
+        ([node("n"), node("other"), started("p")], r"scores \d+ on both n and other\."),
+        (
+            [with_cpus("n", 4), with_cpus("big", 8), started("p", 0, cpu=2)],
+            r"scores \d+ on n and \d+ on big: NodeResourcesFit -25\.",
+        ),
+        (  # huge pages are no devices, so the best other node is compared
+            [
+                with_cpus("n", 4, 8),
+                with_cpus("big", 8, **{"hugepages-2Mi": "1Gi"}),
+                with_cpus("small", 2),
+                started("p", 0, cpu=2),
+            ],
+            r"scores \d+ on n and \d+ on big: NodeResourcesFit -25\.",
+        ),
+    ],
+)
+def test_a_running_pod_is_compared_with_the_best_other_node(objects, comparison):
+    first, second = loaded(*objects).why("p").details
+    assert re.fullmatch(f"Placed alone today, p {comparison}", first), first
+    assert second == f"{TODAY} --no-run"
+
+
+@pytest.mark.parametrize(
+    ("objects", "details"),
+    [
+        ([started("p", meta=owned_by("apps/v1", "DaemonSet", "d"))], ()),
+        ([dumped(pod("p", nodeName="absent"), phase="Running")], ()),
+        ([started("p"), snapshot("Pod")], ()),
+        ([started("p", volumes=EPHEMERAL)], (f"{TODAY} --no-run",)),
+    ],
+    ids=["daemon", "node is not in the input", "pods are not in the input", "claim is not in the input"],
+)
+def test_no_scores_are_given_if_the_pod_has_no_choice_or_the_input_is_incomplete(objects, details):
+    assert loaded(node("n"), node("other"), *objects, on_warning=len).why("p").details == details
+
+
+def test_the_pod_that_is_explained_is_one_beside_devices_that_it_does_not_use():
+    pods = (
+        dumped(pod(name, 0, meta=OF_TRAIN, nodeName=on), phase="Running") for name, on in (("a", "cpu"), ("p", "n"))
+    )
+    assert loaded(node("n"), node("cpu", 0), *pods).why("train").details[-1] == f"{TODAY} --no-run"
