@@ -105,11 +105,13 @@ class WaitWatch(ReadOnlyHook):
                 wait.coarse = {cause: split(wait.root, spans) for cause, spans in wait.spans().items()}
 
     def _find_arrivals(self, player: Player) -> None:
-        gangs, pods, forest = player.ledger.gangs, player.ledger.pods, Inspector(player.engine.core).forest
-        new: list[Pod | Group] = [each.pod for each in islice(reversed(pods.values()), len(pods) - self._pods)]
-        for gang in islice(reversed(gangs.values()), len(gangs) - self._gangs):
+        ledger, forest = player.ledger, Inspector(player.engine.core).forest
+        # A restart or a reused name adds a record at the end too, and moves the earlier one to the past records.
+        gangs, pods = len(ledger.gangs) + len(ledger.past_gangs), len(ledger.pods) + len(ledger.past_pods)
+        new: list[Pod | Group] = [each.pod for each in islice(reversed(ledger.pods.values()), pods - self._pods)]
+        for gang in islice(reversed(ledger.gangs.values()), gangs - self._gangs):
             new += forest.climb(gang.group.key, 4) or [gang.group]
-        self._gangs, self._pods = len(gangs), len(pods)
+        self._gangs, self._pods = gangs, pods
         for obj in reversed(new):
             names = names_of(obj)
             for text in [text for text in self._unseen if _is_named(text, obj, names)]:
