@@ -155,8 +155,20 @@ def warnings(result: ReplayResult, records: Records, options: ReplayOptions) -> 
         yield f"nodes that did not exist at their outage: {1 + len(others):,}; the first is {printable(first)}"
     if result.failures is not None:
         yield from _late_outages(result.failures.listed, result.end, is_cut=options.until is not None)
-    if result.failures is not None and result.failures.is_hopeless and result.work_left:
+    if result.failures is not None and result.failures.is_hopeless:
+        yield from _gave_up(result)
+
+
+def _gave_up(result: ReplayResult) -> Iterator[str]:
+    """No warning if only jobs that never ran still wait, since further outages are no help to them."""
+    restarted = (record for record in result.ledger.pods.values() if record.restarts and record.duration is not None)
+    if result.work_left or any(record.bound is None and record.gone is None for record in restarted):
         yield "the replay gave up, since thousands of outages passed and no job ended; try --checkpoint"
+    elif result.has_unplayed_events:
+        yield (
+            "the replay gave up before the end of the trace, since thousands of outages passed and no job arrived; "
+            "try a longer --mtbf"
+        )
 
 
 def _late_outages(outages: Sequence[Outage], end: int, *, is_cut: bool) -> Iterator[str]:

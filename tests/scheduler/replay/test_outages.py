@@ -7,7 +7,9 @@ from unittest.mock import patch
 import pytest
 
 from gangsched import Engine, GangschedError, ReplayOptions, compare, replay_trace, sweep
+from gangsched.replay.playing import failures as drawn
 from tests.pool_manifests import job, member, pool
+from tests.scheduler.replay.noted import noted
 
 
 def node(name, cordoned=False, **labels):
@@ -211,3 +213,55 @@ def test_compare_shows_the_jobs_that_outages_stopped():
     result = compare(jobs, nodes="2x8gpu", policies=policies, quiet=True)
     assert [(each["evictions"], each["jobs_stopped"]) for each in result.table] == [(0, 0), (0, 1)]
     assert re.search(r"^stopped by outages +0 +1$", str(result), re.MULTILINE)
+
+
+# --- outages without end ----------------------------------------------------------------------------------------------
+
+NO_END = "the replay gave up, since thousands of outages passed and no job ended; try --checkpoint"
+NO_ARRIVAL = (
+    "the replay gave up before the end of the trace, since thousands of outages passed and no job arrived; "
+    "try a longer --mtbf"
+)
+HOUR = 3600
+
+
+@pytest.fixture
+def failing_hourly(monkeypatch):
+    """The replay gives up after 2 outages, plus 20 for each node."""
+    monkeypatch.setattr(drawn, "MOST_IN_VAIN", 2)
+
+    def play(*jobs, nodes="1x8gpu", repair=1, **options):
+        rows = [{"submit": hour * HOUR, "duration": seconds, "gpus": gpus} for hour, seconds, gpus in jobs]
+        return noted(rows, nodes=nodes, policy="fifo", mtbf=HOUR, repair=repair, **options)
+
+    return play
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_the_replay_gives_up_after_too_many_outages(failing_hourly, nodes):
+    summary = failing_hourly((0, 900 * HOUR, 8), nodes=f"{nodes}x8gpu").summary
+    assert summary["failures"]["outages"] == 2 + 20 * nodes + 1
+
+
+@pytest.mark.parametrize(("hours", "seconds"), [(range(0, 60, 10), 1), ([0] * 60, HOUR / 2)], ids=["arrivals", "ends"])
+def test_an_arrival_or_an_end_makes_it_count_anew(failing_hourly, hours, seconds):
+    found = failing_hourly(*((hour, seconds, 8) for hour in hours))
+    assert (found.summary["gangs"]["finished"], found.warnings) == (len(hours), [])
+
+
+def test_it_says_that_it_gave_up_while_a_job_runs(failing_hourly):
+    assert failing_hourly((0, 900 * HOUR, 8), nodes="2x8gpu").warnings == [NO_END]
+
+
+def test_it_says_so_too_if_the_last_outage_has_stopped_the_job(failing_hourly):
+    assert failing_hourly((0, 900 * HOUR, 8)).warnings == [NO_END]
+
+
+@pytest.mark.parametrize(("until", "warnings"), [(None, [NO_ARRIVAL]), (60 * HOUR, [NO_ARRIVAL]), (59 * HOUR, [])])
+def test_it_says_so_if_it_leaves_out_later_jobs(failing_hourly, until, warnings):
+    assert failing_hourly((0, 1, 8), (60, 1, 8), until=until).warnings == warnings
+
+
+def test_a_job_that_never_fits_makes_it_neither_longer_nor_warn(failing_hourly):
+    found = failing_hourly((0, 1, 8), (2, 1, 64), nodes="4x8gpu", repair=9 * HOUR)
+    assert (found.summary["end_seconds"], found.warnings) == (2 * HOUR, [])

@@ -59,6 +59,8 @@ class ReplayResult:
     """Whether some job was still making progress at the end."""
     node_time: NodeTime | None = field(default=None, kw_only=True)
     has_later_arrivals: bool = field(default=False, kw_only=True)
+    has_unplayed_events: bool = field(default=False, kw_only=True)
+    """Whether the replay has ended before an event that ``until`` does not leave out."""
 
     @property
     def bindings(self) -> dict[str, str]:
@@ -306,6 +308,9 @@ class Player(Observer):
         awaits_repair = self.failures is not None and self.failures.awaits_repair()
         return (awaits_repair or self._playback.timer_may_start_a_job()) and self._has_waiting_pods()
 
+    def _has_unplayed_events(self) -> bool:
+        return self._next_event is not None and (self.until is None or self._next_event.time <= self.until)
+
     def _result(self) -> ReplayResult:
         end = self._playback.last_change
         work_left = self.engine.api_server.progress.next_due() is not None
@@ -342,4 +347,5 @@ class Player(Observer):
             work_left=work_left,
             node_time=self._node_time,
             has_later_arrivals=self.until is not None and self._next_event is not None,
+            has_unplayed_events=self._has_unplayed_events(),
         )
