@@ -200,3 +200,73 @@ def test_a_sort_key_that_the_constructor_replaces_takes_the_engine():
             return job.arrival
 
     assert path(plugins=[Chosen]) == "engine"
+
+
+@pytest.mark.parametrize(("minimum", "expected"), [(1, "engine"), (2, "job-level")])
+def test_only_a_minimum_below_the_number_of_pods_takes_the_engine(minimum, expected):
+    assert path([ROWS[0] | {"pods": 2, "minimum": minimum}]) == expected
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        ({"tracing": True}, "--trace"),
+        ({"idle": False}, "the option idle"),
+        ({"on_start": lambda engine: None}, "--explain or on_start"),
+        ({"gangs": "flat"}, "--gangs"),
+        ({"seed": 1, "resample": "chance"}, "--resample chance"),
+        ({"resample": "chance"}, None),
+        ({"policy": "fifo", "retry": "backoff"}, "--retry backoff"),
+        ({"policy": None, "retry": "on-release"}, "the plugin DefaultPreemption"),
+        ({"group_scheduling": {"preCheck": False}}, "a configuration that differs from the presets"),
+        ({"queues": [Queue("a", weight=0)]}, "the weight of queue a"),
+        ({"queues": [Queue("a", state="Closed")]}, "the state of a queue"),
+        ({"nodes": []}, "a cluster without nodes, or with a name used twice"),
+        ({"nodes": [Node("n", allocatable=Resources(2**55))]}, "the size of node n"),
+        ({"nodes": [Node("n", allocatable=Resources(2**55 - 1))]}, None),
+        ({"trace": [each | {"memory": 2**55} for each in ROWS]}, "the size of a job"),
+        ({"trace": [each | {"topology": "rack"} for each in ROWS], "nodes": "1x8gpu,rack=1"}, "a job with a topology"),
+        ({"trace": [*ROWS, *(ROWS[0] | {"name": "j", "role": role} for role in "ab")]}, "a job with several roles"),
+    ],
+)
+def test_the_note_names_the_first_reason_for_the_engine(options, reason, monkeypatch):
+    monkeypatch.setattr(run, "LONG_REPLAY", len(ROWS))
+    lines = []
+    path(on_note=lines.append, **options)
+    slow = "note: this replay takes the full engine, which is several times slower, because of "
+    assert [line.removeprefix(slow) for line in lines if line.startswith(slow)] == ([reason] if reason else [])
+
+
+def nested(depth):
+    return 1 if not depth else (nested(depth - 1),)
+
+
+def merges(self, job):
+    known = self.value
+    known |= {job.key: 1}
+    return len(known)
+
+
+def reads(self, job):
+    return job.arrival if self.value else 0
+
+
+@pytest.mark.parametrize(
+    ("members", "is_plain"),
+    [
+        ({"value": (1, "a")}, True),
+        ({"value": frozenset({1})}, True),
+        ({"value": (1, [])}, False),
+        ({"value": staticmethod(math.floor)}, True),
+        ({"value": staticmethod(os.getpid)}, False),
+        ({"value": nested(8)}, True),
+        ({"value": nested(9)}, False),
+        ({"value": {"a": 1}}, True),
+        ({"value": {"a": 1}, "sort_key": merges}, False),
+        ({"value": 1, "__getitem__": reads}, False),
+        ({"value": 1, "__call__": reads}, False),
+    ],
+)
+def test_a_plain_sort_key_uses_only_what_cannot_change(members, is_plain):
+    plugin = type("Mine", (), {"sort_key": reads, **members})
+    assert plain_key.reads_only_plain_fields(plugin, plugin()) == is_plain

@@ -1,8 +1,11 @@
 """EASY backfilling on the job-level path, where the engine is the reference."""
 
+import json
+
 import pytest
 
 from gangsched import replay_trace
+from tests.scheduler.replay.noted import columns, noted, row
 
 
 @pytest.mark.parametrize("full_engine", [False, True], ids=["job-level", "engine"])
@@ -15,3 +18,24 @@ def test_a_job_passes_if_its_limit_ends_no_later_than_the_reservation(limit, wai
     replay = replay_trace([running, blocked, passing], nodes="1x8gpu", policy="easy", full_engine=full_engine)
 
     assert [job["wait"] for job in replay.jobs] == [0, 99, wait]
+
+
+@pytest.mark.parametrize("policy", ["strict-fifo", "easy"])
+def test_a_job_that_fails_on_the_empty_cluster_blocks_nobody_and_is_tried_again_at_each_release(policy):
+    """The wide job's third pod has 4 GPUs, and takes a node that one of its ten pods of 8 GPUs needs."""
+    jobs = [row("wide", gpus=84, memory="84Gi"), row("a", 1, 9), row("b", 10, 5), row("c", 20, 5)]
+    replay = noted(jobs, nodes=["10x8gpu", "1x16gpu,memory=4Gi"], policy=policy)
+    assert columns(replay.jobs, "name placed") == [("wide", None), ("a", 1), ("b", 10), ("c", 20)]
+    assert (replay.summary["path"], replay.summary["cycles"]) == ("job-level", 3 + 4)
+
+
+def test_a_job_that_is_refused_for_the_reservation_says_so(tmp_path):
+    """Two GPUs are spare beside the reservation. The last job's first pod would take both."""
+    jobs = [row("running", gpus=4, pods=2), row("first", 1, gpus=6, pods=6), row("last", 2, 500, 4, pods=2)]
+    replay = noted(jobs, nodes="4x2gpu", policy="easy", until=50, out=tmp_path)
+    assert replay.summary["path"] == "job-level"
+    assert replay.jobs[2]["why"] == "0/4 nodes are available: the free nodes are reserved for the first waiting job."
+    assert json.loads((tmp_path / "decisions.jsonl").read_text().splitlines()[-1])["pods"] == {
+        "default/job-000003-0": {"code": "Unschedulable"},
+        "default/job-000003-1": {"code": "Unschedulable", "plugins": ["EasyBackfill"]},
+    }

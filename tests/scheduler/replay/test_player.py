@@ -223,3 +223,43 @@ def test_a_tree_is_placed_when_enough_of_its_children_are(tmp_path: Path) -> Non
     assert is_placed(result.ledger, root)
     result.ledger.pod_deleted("default/g2-0")
     assert not is_placed(result.ledger, root)
+
+
+def volcano_gang(*others: Any) -> tuple[Ledger, list[Any]]:
+    """A ledger with a group that needs two pods, of which a has just been bound."""
+    ledger = Ledger()
+    ledger.node_added(make_node("n1").capacity(cpu=9, pods=10).obj())
+    ledger.group_added(make_pod_group("g").min_count(2).obj())
+    for each in (make_pod("a").requests(cpu=1), *others):
+        ledger.pod_added(each.in_group("g").scheduler("volcano").obj(), None)
+    return ledger, [ledger.pod_bound("default/a", "n1")]
+
+
+@pytest.mark.parametrize(("cpu", "has_succeeded"), [(0, False), (1, True)])
+def test_only_volcano_counts_a_member_that_has_succeeded_or_requests_nothing(cpu: int, has_succeeded: bool) -> None:
+    ledger, bound = volcano_gang(make_pod("b").requests(cpu=cpu) if cpu else make_pod("b"))
+    if has_succeeded:
+        ledger.pod_bound("default/b", "n1")
+        ledger.pod_finished("default/b")
+    check_bindings(ledger, bound, sessions=True)
+    with pytest.raises(CheckFailed, match="below its minimum"):
+        check_bindings(ledger, bound)
+
+
+def test_a_volcano_gang_below_its_minimum_is_noticed() -> None:
+    ledger, bound = volcano_gang(make_pod("b").requests(cpu=1))
+    with pytest.raises(CheckFailed, match="pod default/a was bound although podgroup/default/g is below its minimum"):
+        check_bindings(ledger, bound, sessions=True)
+
+
+@pytest.mark.parametrize(
+    "member", [make_pod("a").scheduler("volcano"), make_pod("a").in_group("absent")], ids=["no group", "unknown group"]
+)
+def test_a_pod_without_a_known_group_needs_only_a_node_that_exists(member: Any) -> None:
+    ledger = Ledger()
+    ledger.pod_added(member.obj(), None)
+    bound = [ledger.pod_bound("default/a", "n1")]
+    with pytest.raises(CheckFailed, match="pod default/a was bound to n1, which does not exist"):
+        check_bindings(ledger, bound, sessions=True)
+    ledger.node_added(make_node("n1").capacity(pods=1).obj())
+    check_bindings(ledger, bound, sessions=True)

@@ -3,10 +3,12 @@
 import csv
 import errno
 import itertools
+import json
 import os
 import shutil
 import signal
 import sys
+from hashlib import sha256
 
 import pytest
 
@@ -103,3 +105,46 @@ def test_a_kill_at_any_step_leaves_a_whole_run(tmp_path):
         left.append(whole.index(contents(out)))
     assert left == sorted(left)
     assert set(left) == {0, 1}
+
+
+def test_run_json_holds_each_option_as_its_flag_takes_it_and_a_hash_of_each_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    files = {
+        "jobs.csv": "submit,duration,gpus\n0,9,1\n",
+        "config.yaml": "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration}",
+        "speeds.csv": "model,speed\nB,3\n",
+        f"{tmp_path}/mine.py": "class Mine:\n    def score(self, state, pod, node):\n        return 0\n",
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    as_flags = {
+        "nodes": ["1x8gpu,model=A"],
+        "config": ["config.yaml"],
+        "plugins": [f"{tmp_path}/mine.py:Mine"],
+        "pool": ["0..1x8gpu,model=B", "0..1x4gpu,model=B"],
+        "speed": ["A=2", "speeds.csv"],
+        "add_nodes": "1x8gpu,model=A",
+    }
+    others = {"price": {"A": 1, "B": 2.5}, "slowdown": {"rack": 1.5}, "restart_cost": "1m", "boot": "2m", "until": 3}
+    replay_trace("jobs.csv", out="run", format="auto", feature_gates={"GenericWorkload": True}, **as_flags, **others)
+    stored = json.loads((tmp_path / "run" / "run.json").read_text())
+    assert stored["options"] == as_flags | {
+        **dict.fromkeys(("queues", "format", "columns", "policy", "retry")),
+        "trace": "jobs.csv",
+        "pod_per_gpu": False,
+        "lenient": False,
+        "load": 1,
+        "operator_gangs": "auto",
+        "price": "A=1,B=2.5",
+        "slowdown": "rack=1.5",
+        "restart_cost": 60,
+        "boot": 120,
+        "evicted": "resume",
+        "until_nanoseconds": 3 * 10**9,
+        "grace_nanoseconds": 0,
+        "feature_gates": "GenericWorkload=true",
+        "group_scheduling": "",
+    }
+    assert stored["inputs"] == [
+        {"path": name, "sha256": sha256(text.encode()).hexdigest()} for name, text in files.items()
+    ]

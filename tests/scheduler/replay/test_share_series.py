@@ -13,6 +13,8 @@ from gangsched import replay_trace
 from gangsched.replay.playing import share_log
 from gangsched.replay.results.queue_summary import jain
 from tests.scheduler.cli.command import gangsched, gangsched_json
+from tests.scheduler.replay.noted import columns, replayed
+from tests.scheduler.replay.traces import add, delete, update
 
 HEADER = {
     "gangsched_trace": 1,
@@ -176,3 +178,48 @@ def test_the_last_retries_after_the_end_do_not_count(policy: str) -> None:
 
     assert summary["queues"]["b"]["contending_seconds"] == summary["end_seconds"]
     assert sum(each["deserved"]["nvidia.com/gpu"] for each in summary["queues"].values()) == pytest.approx(8)
+
+
+def cpu_shares(replay: Any) -> list[tuple[Any, ...]]:
+    return columns([row for row in replay.shares if row["resource"] == "cpu"], "time queue allocated deserved")
+
+
+def test_with_a_capability_the_series_follows_what_every_queue_deserves(tmp_path: Path) -> None:
+    """b wants 4 CPUs. It deserves all of them, but for the one that a may have from 5 to 15 s."""
+    capped = queue("a", 1) | {"spec": {"weight": 1, "capability": {"cpu": 1}}}
+    events = [add(0, each) for each in (NODE, capped, queue("b", 1), *(pod(f"b{n}", "b", 20) for n in range(4)))]
+    events += [add(5, pod(f"a{n}", "a", 1)) for n in range(2)] + [delete(15, "Pod", f"a{n}") for n in range(2)]
+    assert cpu_shares(replayed(tmp_path, events, queues=[], policy="fifo")) == [
+        (0, "b", 4, 4),
+        (5, "a", 0, 1),
+        (5, "b", 4, 3),
+        (15, "b", 4, 4),
+    ]
+
+
+@pytest.mark.parametrize(
+    "others", [[], [queue("a", 1) | {"spec": {"capability": {"cpu": 1}}}]], ids=["weights", "limits"]
+)
+def test_a_queue_without_a_queue_object_deserves_nothing_and_ends_with_its_last_pod(
+    tmp_path: Path, others: Any
+) -> None:
+    events = [add(0, each) for each in (NODE, *others, pod("x0", "x", 10))] + [add(20, pod("x1", "x", 5))]
+    replay = replayed(tmp_path, events, queues=[])
+    assert cpu_shares(replay) == [(0, "x", 1, 0), (20, "x", 1, 0)]
+    assert replay.summary["queues"]["x"]["allocated"]["cpu"] == 15 / 25
+
+
+def test_what_a_queue_deserves_follows_its_weight_and_the_nodes(tmp_path: Path) -> None:
+    pods = [pod(f"{name}{n}", name, 20) for name in "ab" for n in range(4)]
+    events = [add(0, each) for each in (NODE, queue("a", 1), queue("b", 1), *pods)]
+    events += [update(5, queue("a", 3)), add(10, NODE | {"metadata": {"name": "m"}})]
+    found = cpu_shares(replayed(tmp_path, events, queues=[], policy="fifo", until=10))
+    assert [(time, name, deserved) for time, name, _, deserved in found] == [
+        *((0, "a", 2), (0, "b", 2)),
+        *((5, "a", 3), (5, "b", 1)),
+        *((10, "a", 4), (10, "b", 4)),
+    ]
+
+
+def test_a_replay_without_events_has_no_shares(tmp_path: Path) -> None:
+    assert replayed(tmp_path, [], queues=[]).shares == []

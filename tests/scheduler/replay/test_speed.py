@@ -7,6 +7,8 @@ import pytest
 
 from gangsched import Engine, compare, replay_trace
 from gangsched_framework.errors import InputError
+from tests.scheduler.replay import traces
+from tests.scheduler.replay.noted import GPU, marked, noted, replayed, with_gpus
 
 HOUR = 3600
 MIXED = [{"name": "a", "gpus": 8, "model": "A100"}, {"name": "h", "gpus": 8, "model": "NVIDIA-H100-80GB"}]
@@ -190,3 +192,81 @@ def test_a_table_from_a_spreadsheet_is_read(tmp_path):
         "\ufeffOur speeds\r\n\r\nGPU Model;Speed;Notes\r\nA100;2,5;guess\r\n;\r\n".encode()
     )
     assert times(play([job("a", 100)], speed=tmp_path / "speeds.csv")) == {"a": 40}
+
+
+WITHOUT_GPUS = "jobs with a pod that uses no GPU, whose node's speed counts all the same: "
+A100, NO_GPUS = ("a", 8, "A100"), ("c", 0, "")
+
+
+@pytest.mark.parametrize(
+    ("nodes", "speed", "jobs", "count"),
+    [
+        ([A100], "A100=2", [job("a", 9, 0, cpus=1), job("b", 9, 0, cpus=1), job("c", 9)], 2),
+        ([A100, ("h", 8, "H100")], "H100=2", [job("a", 9, 0, cpus=1)], 0),
+        ([NO_GPUS], "cpu=2", [job("a", 9, 0, cpus=1)], 0),
+        ([A100], "A100=2", [job("too large", 9, 0, cpus=999)], 0),
+    ],
+)
+def test_a_job_without_gpus_is_counted_if_the_speed_of_a_gpu_model_changes_its_time(nodes, speed, jobs, count):
+    replay = noted(jobs, nodes=[("name", "gpus", "model"), *nodes], policy="fifo", speed=speed)
+    assert [text for text in replay.warnings if "no GPU," in text] == [f"{WITHOUT_GPUS}{count}"][:count]
+
+
+def of_model(name, model):
+    return marked(traces.node(name, **{GPU: "8"}), labels={"nvidia.com/gpu.product": model})
+
+
+@pytest.mark.parametrize(
+    ("objects", "speed", "count"),
+    [
+        ([traces.pod("a", duration="9s"), traces.pod("b", duration="9s"), traces.pod("for-ever")], "A100=2", 2),
+        (
+            [traces.group("g", 2), traces.pod("a", "1", "g", "9s"), with_gpus(traces.pod("b", "1", "g", "9s"), 1)],
+            "A100=1",
+            1,
+        ),
+    ],
+    ids=["plain pods", "a launcher"],
+)
+def test_so_is_each_such_pod_or_gang_of_a_native_trace(tmp_path, objects, speed, count):
+    events = [traces.add(0, each) for each in (of_model("n", "A100"), *objects)]
+    assert replayed(tmp_path, events, speed=speed).warnings == [f"{WITHOUT_GPUS}{count}"]
+
+
+@pytest.mark.parametrize(
+    ("speed", "is_doubtful"),
+    [("A100=2", True), ("A100=1,H100=2", False), ([("model", "queue", "speed"), ("", "default", 2)], True)],
+)
+def test_a_recording_without_node_names_is_doubted_only_if_the_clusters_own_nodes_have_a_speed(
+    tmp_path, speed, is_doubtful
+):
+    events = [traces.add(0, each) for each in (of_model("n", "A100"), with_gpus(traces.pod("a", duration="9s"), 1))]
+    replay = replayed(tmp_path, events, {"recorded": True}, add_nodes="1x8gpu,model=H100", speed=speed)
+    assert any("speed 1" in text for text in replay.warnings) == is_doubtful
+
+
+@pytest.mark.parametrize(
+    ("nodes", "options", "notes"),
+    [
+        (MIXED, {"speed": "a100=2"}, []),
+        (MIXED, {"speed": "H100=2"}, ["--speed: the model H100 is taken to mean NVIDIA-H100-80GB"]),
+        (
+            "1x8gpu",
+            {"speed": "H100=2"},
+            [
+                "warning: --speed: no node or pool has the model H100; "
+                "no node has a model; give it as in 4x8gpu,model=H100"
+            ],
+        ),
+        ([MIXED[0] | {"speed": "fast"}], {}, []),
+        ([MIXED[0] | {"speed": 2}], {"speed": "A100=2"}, []),
+        (
+            [MIXED[0] | {"speed": 2, "price": 3}],
+            {"price": "A100=3"},
+            ["note: the nodes' column speed is only a label; to use it, give --speed MODEL=FACTOR"],
+        ),
+    ],
+)
+def test_a_note_says_how_a_model_or_a_column_is_understood(nodes, options, notes):
+    found = noted([job("a", 10)], nodes=nodes, **options).notes
+    assert [line for line in found if ("--speed" in line or "--price" in line) and "at speed 1" not in line] == notes

@@ -1,0 +1,164 @@
+"""Which pods of a recording are one job: for Kueue's admission, for Volcano's gangs, and in the results."""
+
+import pytest
+
+from gangsched import Engine
+from tests import kueue_manifests as kueue
+from tests.scheduler.replay.noted import DURATION, columns, marked, replayed, with_gpus
+from tests.scheduler.replay.traces import add, composite, delete, group, pod, update
+
+RECORDED = {"recorded": True, "start": "2026-03-01T10:00:00Z", "feature_gates": {"CompositePodGroup": True}}
+IN_LAB = {"kueue.x-k8s.io/queue-name": "lab"}
+
+
+def owned(name, kind="Job", owner="a", uid="1", labels=IN_LAB, gpus=1, **spec):
+    api = "batch/v1" if kind == "Job" else "apps/v1"
+    reference = {"apiVersion": api, "kind": kind, "name": owner, "uid": uid, "controller": True}
+    return marked(with_gpus(pod(name, "0", **spec), gpus), ownerReferences=[reference] if kind else [], labels=labels)
+
+
+def ran(time, manifest, seconds=100, wait=0):
+    """The lines that a recorder writes of a pod."""
+    notes = {"gangsched.dev/recorded-wait": str(wait * 10**9), DURATION: f"{seconds}s"}
+    return [add(time, manifest), update(time + wait + seconds, marked(manifest, annotations=notes))]
+
+
+def recorded(tmp_path, events, **options):
+    lines = [add(0, kueue.node()), *sorted(events, key=lambda event: event["t"])]
+    return replayed(tmp_path, lines, RECORDED, **options)
+
+
+def under_kueue(tmp_path, events, quota=8, **options):
+    return recorded(tmp_path, events, policy="kueue", queues=[kueue.flavor(), *kueue.queue("lab", quota)], **options)
+
+
+def starts(replay):
+    return dict(columns(replay.pods, "pod bound"))
+
+
+# --- Kueue ------------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("times", "first"), [((0, 60), 60), ((0, 50, 100), 100), ((0, 61), 0)])
+def test_kueue_waits_for_the_pods_that_come_at_most_a_minute_apart(tmp_path, times, first):
+    events = [line for time in times for line in ran(time, owned(f"a-{time}"), 1000)]
+    assert under_kueue(tmp_path, events).pods[0]["bound"] == first
+
+
+@pytest.mark.parametrize("deleted", [30, 500])
+def test_kueue_does_not_wait_for_a_pod_that_was_withdrawn(tmp_path, deleted):
+    withdrawn = [add(0, owned("a-0")), delete(deleted, "Pod", "a-0")]
+    events = [*withdrawn, *ran(10, owned("a-1")), *ran(20, owned("a-2"))]
+    found = starts(under_kueue(tmp_path, events))
+    assert (found["a-1"], found["a-2"]) == (20, 20)
+
+
+def test_a_pod_whose_name_a_later_job_takes_still_counts_for_its_own_job(tmp_path):
+    first = [*ran(0, owned("a-0"), 10), *ran(2, owned("a-1"), 10)]
+    again = [delete(90, "Pod", "a-1"), *ran(100, owned("a-1", uid="2"), 10)]
+    found = under_kueue(tmp_path, [*first, *again])
+    assert sorted(columns(found.pods, "pod bound")) == [("a-0", 2), ("a-1", 2), ("a-1", 100)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "want"), [("Job", (None, None)), ("ReplicaSet", (0, None)), ("", (None, None))], ids=str
+)
+def test_kueue_admits_a_job_or_a_group_of_bare_pods_whole_and_a_service_pod_by_pod(tmp_path, kind, want):
+    events = [add(0, group("g", None)), *(add(0, owned(f"a-{n}", kind, in_group="g")) for n in range(2))]
+    assert tuple(starts(under_kueue(tmp_path, events, quota=1)).values()) == want
+
+
+@pytest.mark.parametrize(("quota", "start"), [(1, None), (2, 0)])
+def test_a_job_with_kueues_label_is_admitted_whole_whatever_its_groups(tmp_path, quota, start):
+    events = [add(0, group(name, 1)) for name in "gh"] + [add(0, owned(f"{name}-0", in_group=name)) for name in "gh"]
+    assert starts(under_kueue(tmp_path, events, quota)) == {"g-0": start, "h-0": start}
+
+
+def tree(time):
+    groups = [composite("root", 1), composite("middle", 1, "root"), group("g", 1, "middle"), group("h", 1, "root")]
+    return [add(time, each) for each in groups]
+
+
+@pytest.mark.parametrize(("quota", "start"), [(1, None), (2, 0)])
+def test_the_bare_pods_of_a_tree_are_one_workload(tmp_path, quota, start):
+    pods = [line for name in "gh" for line in ran(0, owned(f"{name}-0", "", in_group=name))]
+    assert starts(under_kueue(tmp_path, [*tree(0), *pods], quota)) == {"g-0": start, "h-0": start}
+
+
+def test_kueues_own_group_of_pods_waits_for_the_count_that_it_states(tmp_path):
+    def member(name):
+        manifest = owned(name, "", labels=IN_LAB | {"kueue.x-k8s.io/pod-group-name": "mine"})
+        return marked(manifest, uid=name, annotations={"kueue.x-k8s.io/pod-group-total-count": "2"})
+
+    found = under_kueue(tmp_path, [*ran(0, member("a"), 1000), *ran(200, member("b"), 1000)])
+    assert columns(found.pods, "job bound") == [("workload/mine", 200)] * 2
+
+
+def test_the_pods_of_a_daemon_set_are_no_job(tmp_path):
+    events = [add(time, owned(f"d-{time}", "DaemonSet")) for time in (0, 30)]
+    assert columns(under_kueue(tmp_path, events).jobs, "job placed") == [("pod/d-0", 0), ("pod/d-30", 30)]
+
+
+# --- the results ------------------------------------------------------------------------------------------------------
+
+
+def test_a_job_that_is_submitted_again_gets_a_number(tmp_path):
+    events = [
+        line for run in (1, 2, 3) for n in (0, 1) for line in ran(200 * run + n, owned(f"a-{run}{n}", uid=str(run)))
+    ]
+    assert columns(recorded(tmp_path, events).jobs, "job queue pods created placed") == [
+        ("job/a", "lab", 2, 200, 201),
+        ("job/a#2", "lab", 2, 400, 401),
+        ("job/a#3", "lab", 2, 600, 601),
+    ]
+
+
+def test_a_job_that_is_one_tree_keeps_the_rows_of_its_groups(tmp_path):
+    pods = [line for name in "gh" for line in ran(0, owned(f"{name}-0", in_group=name))]
+    found = recorded(tmp_path, [*tree(0), *pods])
+    assert columns(found.jobs, "job root") == [("g", "compositepodgroup/root"), ("h", "compositepodgroup/root")]
+
+
+def test_the_pods_of_a_job_that_kueue_did_not_manage_are_a_job_each(tmp_path):
+    events = [line for n in (0, 1) for line in ran(0, owned(f"a-{n}", labels={}))]
+    assert columns(recorded(tmp_path, events).jobs, "job") == [("pod/a-0",), ("pod/a-1",)]
+
+
+def test_a_queue_counts_one_wait_for_a_job_until_the_last_of_its_first_pods_starts(tmp_path):
+    events = [*ran(0, owned("a-0", gpus=40), 20), *ran(3, owned("a-1", gpus=40), 20)]
+    events += [add(30, owned("urgent", "", labels={}, gpus=64, priority=9)), *ran(500, owned("a-2"))]
+    events += ran(30, owned("urgent", "", labels={}, gpus=64, priority=9), 5)[1:]
+    waits = recorded(tmp_path, events, queues=[]).summary["queues"]["default"]["waiting_seconds"]
+    assert (waits["count"], waits["max"]) == (2, 20)
+
+
+@pytest.mark.parametrize(("minimum", "wait"), [(None, 5), (1, 5), (2, 9), (3, None)])
+def test_a_groups_recorded_wait_ends_when_its_minimum_of_pods_was_bound(tmp_path, minimum, wait):
+    pods = [*ran(12, pod("g-0", in_group="g"), wait=7), *ran(14, pod("g-1", in_group="g"), wait=1)]
+    assert recorded(tmp_path, [add(10, group("g", minimum)), *pods]).jobs[0]["recorded_wait"] == wait
+
+
+# --- Volcano ----------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("asked", "minimum"), [(None, 1), ("2", 2), ("two", 1), ("٢", 1), ("999999999", 999_999_999), ("9999999999", 1)]
+)
+def test_volcano_makes_one_group_of_a_controllers_pods_with_the_minimum_that_it_asks_for(tmp_path, asked, minimum):
+    notes = {} if asked is None else {"gangsched.dev/owners-min-member": asked}
+    events = [line for n in (0, 1) for line in ran(0, marked(owned(f"a-{n}", labels={}), annotations=notes))]
+    found = recorded(tmp_path, events, policy="volcano")
+    assert columns(found.jobs, "job name pods minimum") == [("podgroup-1", "a", 2, minimum)]
+
+
+@pytest.mark.parametrize(("policy", "job"), [(None, "podgroup-1"), ("volcano", "podgroup-1"), ("fifo", "pod/a-0")])
+def test_a_volcano_configuration_takes_all_pods_unless_another_policy_is_named(tmp_path, policy, job):
+    config = Engine(policy="volcano").config
+    found = recorded(tmp_path, ran(0, owned("a-0", labels={})), config=config, policy=policy)
+    assert columns(found.jobs, "job") == [(job,)]
+
+
+@pytest.mark.parametrize(("lenient", "skipped", "warnings"), [(False, 0, 1), (True, 1, 0)])
+def test_a_line_that_cannot_be_carried_out_warns_or_is_counted_if_lenient(tmp_path, lenient, skipped, warnings):
+    found = recorded(tmp_path, [*ran(0, pod("a")), delete(1, "Pod", "never")], lenient=lenient)
+    assert (found.summary["trace"]["skipped"], len(found.warnings)) == (skipped, warnings)
