@@ -96,7 +96,7 @@ def test_a_node_has_the_colour_of_its_largest_queue_and_is_paler_the_less_is_in_
     jobs = [
         job("early", 0, 0, 100, gpus=2, node="node-10", queue="_small"),
         job("large", 0, 75, 125.25, gpus=6, node="node-10", queue="large"),
-        job("cpu", 0, 0, gpus=0, node="node-9", queue="_small"),
+        job("cpu", 0, 0, gpus=None, node="node-9", queue="_small"),
         job("full", 0, 100, node="node-9", queue="large"),
         job("never", 0, None, node="node-1", queue="unseen"),
         job("nowhere", 0, 0, node=None, queue="unseen"),
@@ -110,7 +110,7 @@ def test_a_node_has_the_colour_of_its_largest_queue_and_is_paler_the_less_is_in_
     node_9, node_10 = picture_of(figure.axes[2])[:, [0, 125, 175, 200, 299]]  # from 25, 87.5, 112.5, 125 and 174.5 s
     assert np.allclose(node_9, [WHITE, WHITE, large, large, large])
     assert np.allclose(node_10, [paler(small, 2 / 8), large, paler(large, 6 / 8), paler(large, 3 / 8), WHITE])
-    assert figure.axes[2].get_ylim() == (2, 0)
+    assert (figure.axes[2].get_ylim(), list(figure.axes[2].get_yticks())) == ((2, 0), [0, 1, 2])
 
 
 def test_a_half_empty_node_is_pale_even_if_its_own_run_never_fills_one():
@@ -130,6 +130,13 @@ def test_without_gpus_a_node_is_as_dark_as_its_cpus_or_else_its_pods(cpus, stren
     figure = drawn(run("a", *jobs))
     (colour,) = colours_of(figure.legends[0]).values()
     assert np.allclose(picture_of(figure.axes[1])[:, 0], [paler(colour, each) for each in strengths])
+
+
+def test_nodes_are_in_the_order_of_their_names_and_numbers():
+    nodes = ["a-long-name-2", "a-long-name-10", "b-1"]
+    figure = drawn(run("a", *(on_cpus(node, 0, 0, node=node, cpus=3 - at) for at, node in enumerate(nodes))))
+    (colour,) = colours_of(figure.legends[0]).values()
+    assert np.allclose(picture_of(figure.axes[1])[:, 0], [paler(colour, cpus / 3) for cpus in (3, 2, 1)])
 
 
 def test_the_eight_queues_that_used_most_in_the_time_shown_have_a_colour():

@@ -1,5 +1,6 @@
 """What the report's charts draw: their points, their scales and their words."""
 
+import warnings
 from itertools import combinations
 
 import numpy as np
@@ -217,6 +218,11 @@ def test_a_job_waits_along_a_line_and_runs_along_a_bar_in_the_panel_of_each_run(
     assert bars == [handle.get_color() for handle in figure.legends[0].legend_handles]
 
 
+def test_jobs_that_run_together_keep_their_own_rows():
+    own = run("a", job("x", 0, 0, 50), job("y", 0, 0, 60), job("z", 0, 1, 2))
+    assert spans_of(charts.timeline([own], own.jobs).axes[0].collections[1]) == [(0, 0, 50), (1, 0, 60), (2, 1, 2)]
+
+
 def test_the_bar_of_an_evicted_job_has_a_gap_and_the_pods_of_a_gang_have_one_bar():
     own = run("a", job("x", 0, 0, 90, pods=4))
     for pod, (bound, ended) in zip(own.pods, [(0, 30), (10, 20), (30, 40), (60, 90)], strict=True):
@@ -249,9 +255,12 @@ def test_the_panels_of_many_runs_continue_below_and_each_row_names_the_jobs(coun
 # --- every chart ------------------------------------------------------------------------------------------------------
 
 GPU_TIME = dict(capacity=4, useful=1, held=1, lost=1, idle=1)
-LONG_NAMES = [run(name, *BUSY, gpu_seconds=GPU_TIME) for name in ("a", *(f"kube+checkpoint={n}h" for n in range(6)))]
+LONG_NAMES = [
+    run(name, *BUSY, gpu_seconds=GPU_TIME) for name in ("a", *(f"kube+mtbf=30d+checkpoint={n}h" for n in range(6)))
+]
 ROWS = [job(f"training-run-{number:03}", number, number) for number in range(12)]
-WITH_CAUSES = run("a", *ON_CPUS, causes=split(capacity=1))
+QUEUES = [job(str(at), 0, 0, gpus=0, queue=f"a-long-name-of-team-{at}") for at in range(8)]
+WITH_CAUSES = run("a", *QUEUES, causes=split(capacity=1))
 
 
 @pytest.mark.parametrize(
@@ -263,7 +272,7 @@ WITH_CAUSES = run("a", *ON_CPUS, causes=split(capacity=1))
         (causes_over_time, ([WITH_CAUSES], ["a"], 0, 300)),
     ],
 )
-def test_no_label_is_cut_off_and_no_legend_covers_a_panel(draw, arguments):
+def test_no_label_or_legend_is_cut_off_and_none_covers_a_panel(draw, arguments):
     figure = charts.as_figure(draw, *arguments)
     boxes = [each.get_tightbbox() for each in (*figure.legends, *figure.axes)]
     assert all(figure.bbox.contains(*corner) for box in boxes for corner in box.corners())
@@ -271,9 +280,9 @@ def test_no_label_is_cut_off_and_no_legend_covers_a_panel(draw, arguments):
     assert not any(one.overlaps(other) for one, other in combinations(panels, 2))
 
 
-@pytest.mark.filterwarnings("error")
 def test_a_name_stays_text_in_the_svg_even_if_the_font_lacks_its_letters():
-    image = charts.svg(charts.gpu_time, [run("$队列$ <b>", gpu_seconds=GPU_TIME)])
+    with warnings.catch_warnings(action="error"):
+        image = charts.svg(charts.gpu_time, [run("$队列$ <b>", gpu_seconds=GPU_TIME)])
     assert image.startswith("<svg ")
     assert ">$队列$ &lt;b&gt;</text>" in image
     assert "<dc:date>" not in image  # so equal runs give equal files

@@ -153,11 +153,11 @@ def test_only_the_rows_of_queues_have_a_main_cause(by, runs, has_causes, lines):
     [
         (1, (), True, "These 8 of 10 wait longest."),
         (2, (), False, "These 8 of 10 change most."),
-        (3, (), True, "The main cause is that under c. These 8 of 10 change most."),
+        (2, (), True, "The main cause is that under b. These 8 of 10 change most."),
         (1, "queued_p90<=1h", False, "These 8 of 10 miss a goal or change most."),
     ],
 )
-def test_eight_rows_are_shown_and_the_others_are_folded_away(runs, require, has_causes, ending):
+def test_eight_rows_are_shown_and_the_rest_is_folded_away(runs, require, has_causes, ending):
     every = [*[run("")] * (runs - 1), run("", causes_by_queue={"q1": split(order=1)} if has_causes else {})]
     _, text, *lines = lines_of(page._breakdown(outcome(*[queues(10)] * runs, by="queue", require=require), every, 9))
     assert text == f"Time in line, p90, by queue. {ending}"

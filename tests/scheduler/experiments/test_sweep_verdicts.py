@@ -176,6 +176,7 @@ def test_a_relative_goal_is_missed_where_the_replay_of_the_first_setting_failed(
         (False, 1, None),
         (False, 1, 1),
     ]
+    assert sentences(own)[0].endswith("The closest is 1x8gpu (the first run has no queued_max to compare with).")
 
 
 # --- the closest ------------------------------------------------------------------------------------------------------
@@ -208,6 +209,16 @@ def test_the_closest_has_the_fewest_unserved_jobs_then_the_fewest_misses_then_th
 def test_the_gap_is_the_distance_from_any_limit(goal, far, close):
     (line,) = sentences(choice(priced(1, base="far", jobs=far), priced(2, base="close", jobs=close), require=goal))
     assert f"The closest is close ({close}" in line
+
+
+def test_one_goal_or_row_is_enough_to_mention_the_factors_and_the_unserved_jobs():
+    far = priced(1, base="far", jobs=9, never_placed=1)
+    own = choice(far, priced(2, base="close", jobs=9, queued_max=99), require=["jobs<=0.5x", "queued_max<=1m"])
+    assert sentences(own) == [
+        "The factors refer to the first setting, far. No setting meets jobs<=0.5x and queued_max<=1m. "
+        "The closest is close (jobs<=0.5x: 9, against a limit of 4.5, queued_max<=1m: 1m 39s)."
+    ]
+    assert [row[-1] for row in table(own)[1:]] == ["MISSED; unserved jobs", "MISSED"]
 
 
 def test_the_closest_names_the_rows_that_miss():
@@ -273,7 +284,7 @@ def test_each_metric_of_the_goals_has_one_column_with_its_worst_row():
     "first_met, most, costs",
     [(5, 8, "3456"), (0, 8, "0123"), (9, 8, "6789"), (10, 8, "6789"), (5, 1, "5"), (5, 99, "0123456789")],
 )
-def test_a_short_table_has_the_settings_around_the_cheapest_of_each_load(first_met, most, costs):
+def test_a_short_table_has_the_settings_around_the_cheapest_of_every_load(first_met, most, costs):
     settings = [
         priced(cost, base=str(cost), load=load, queued_max=0 if cost >= first_met else 99)
         for load in (1, 2)
