@@ -4,6 +4,7 @@ import pytest
 from attrs import evolve
 
 from gangsched_framework.durations import DURATION, FOREVER, SECOND, TIME_LIMIT
+from gangsched_framework.speeds import SpeedRule, Speeds
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
 from tests.scheduler.host.running import at, evict, lasting, places, started
 from tests.scheduler.why.manifests import job, loaded, node, template
@@ -58,6 +59,8 @@ def test_a_member_that_has_succeeded_still_counts_towards_the_minimum(how, end):
     change = {"finish": engine.finish, "delete": engine.delete, "fail": lambda _: engine.apply(failed)}
     change.get(how, lambda _: None)(running)
     assert ends(at(engine, 50)) == {"p": end}
+    engine.apply(evolve(engine.cluster.pods["default/p"], labels={"updated": "yes"}))
+    assert ends(engine) == ends(engine.fork()) == {"p": end}
 
 
 def test_a_succeeded_pod_counts_only_for_its_own_group():
@@ -205,6 +208,21 @@ def test_a_late_clock_counts_a_job_from_the_start_of_its_last_pod_and_never_from
     engine.api_server.stop_clock()
     engine.apply(member("s", "", 5))
     assert ends(at(engine, 200)) == dict.fromkeys("pqrs")
+
+
+@pytest.mark.parametrize("of", ["", "g"], ids=["a pod", "a gang"])
+def test_work_keeps_its_speed_when_its_node_is_deleted(of):
+    work = [group(minimum=1), member("p")] if of else [alone()]
+    engine = at(started(NODES[0], work, speeds=Speeds([SpeedRule((), (), (2, 1))])).fork(), 10)
+    engine.delete("node/a")
+    engine.apply(evolve(engine.cluster.pods["default/p"], labels={"updated": "yes"}))
+    assert ends(engine) == {"p": 50}
+
+
+def test_a_group_that_arrives_late_starts_no_clock_that_is_off():
+    engine = loaded(*NODES)
+    engine.apply(member("p"), group(minimum=1))
+    assert ends(at(engine, 200)) == {"p": None}
 
 
 # --- grace periods ----------------------------------------------------------------------------------------------------

@@ -155,7 +155,7 @@ def test_a_volcano_group_waits_with_the_priority_of_its_highest_pod(order):
     for name in order:
         engine.apply(objects[name])
     assert engine.cluster.groups[GROUP].priority == 9
-    assert [each.key for each in engine.queue_state().active] == [GROUP, "pod/default/rival"]
+    assert [engine.step().entity, engine.step().entity] == [GROUP, "pod/default/rival"]
 
 
 def test_a_volcano_group_that_is_empty_takes_the_priority_of_its_next_pod():

@@ -7,6 +7,7 @@ import structlog
 from structlog.testing import capture_logs
 
 from gangsched.api import Engine
+from gangsched_framework.objects import ClusterObject
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 
 
@@ -44,4 +45,24 @@ def test_each_stage_of_a_cycle_is_one_event_with_cycle_and_entity_bound() -> Non
         ("completed", 2, "podgroup/default/g"),
         ("submitted", 2, "podgroup/default/g"),
         ("requeued", 2, "podgroup/default/g"),
+    ]
+
+
+def test_the_log_says_how_each_kind_of_cycle_ends() -> None:
+    def stages(*objects: ClusterObject) -> list[tuple[object, ...]]:
+        with capture_logs() as logs:
+            engine = Engine(logging=True)
+            engine.apply(make_node("n1").capacity(cpu=2, pods=10).obj(), *objects)
+            engine.step()
+        names = ("event", "node", "bound", "root")
+        return [tuple(entry[name] for name in names if name in entry) for entry in logs[1:]]
+
+    group, member = make_pod_group("g").min_count(1).obj(), make_pod("p").in_group("g")
+    assert stages(make_pod("p").obj()) == [("decided", "n1"), ("submitted", 1)]
+    assert stages(make_pod("p").requests(cpu=4).obj()) == [("decided", ""), ("submitted", 0)]
+    assert stages(make_pod("p").terminating().obj()) == [("submitted", 0)]
+    assert stages(group, member.priority(1).obj()) == [("refused",)]
+    assert stages(group, member.requests(cpu=4).obj()) == [
+        *(("reconciled",), ("decided", "Unschedulable"), ("post_filtered",)),
+        *(("completed",), ("submitted",), ("requeued", "Unschedulable")),
     ]

@@ -1,0 +1,153 @@
+"""The steps of a group's cycle as its trace shows them, and what plugins at the rarer points make of it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.settings import GroupScheduling
+from gangsched.engine.placing.pod_algorithm import heap_root
+from gangsched_framework.interface import PodGroupPostFilterResult
+from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
+from gangsched_framework.testing import make_node, make_pod
+from tests.scheduler.engine.kube.cycles.harness import (
+    Cluster,
+    ReserveByPod,
+    binds,
+    codes,
+    inner,
+    leaf,
+    messages,
+    node,
+    pod,
+    pods,
+    tried,
+)
+
+DOUBLE = GroupScheduling(evaluation="doubleRun")
+WITHOUT_PLACEMENTS = {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}
+NO_CPU = "0/1 nodes are available: 1 Insufficient cpu."
+
+
+class Answers:
+    """Gives ``args["answer"]`` at the extension point that it is enabled for."""
+
+    name = "Answers"
+
+    def __init__(self, args: Mapping[str, Any], handle: object) -> None:
+        self.answer = args["answer"]
+
+    def placement_feasible(self, state: object, group: object, progress: object) -> Any:
+        return self.answer
+
+    def pod_group_post_filter(self, state: object, root: object, schedule: Any) -> Any:
+        schedule()
+        return self.answer
+
+
+def steps(report: CycleReport, *kinds: str) -> list[str]:
+    """Each step with a dot for each level of its depth."""
+    shown = (step for step in report.trace if step.kind in kinds)
+    return [f"{'.' * step.depth}{step.kind} {step.subject.rpartition('/')[2]}: {step.text}" for step in shown]
+
+
+def test_a_trace_shows_both_passes_at_the_depth_of_each_group() -> None:
+    tree = [inner("root", 1), leaf("a", 1, "root"), leaf("b", 2, "root")]
+    report = Cluster(node("n", cpu=3), tree, pods("a", 2), pods("b", 2), groups=DOUBLE).cycle()
+    assert steps(report, "pod", "pass", "revert", "root") == [
+        "..pod a-0: -> n",
+        "pass root: second: what is left, beside the minimum",
+        "..pod a-1: -> n",
+        "..pod b-0: -> n",
+        f"..pod b-1: {NO_CPU}",
+        "..revert b: minCount (2) cannot be satisfied: 1 scheduled, 0 remaining",
+        "root root: Success",
+    ]
+
+
+def test_a_trace_names_a_single_placement_and_reverts_nothing_if_no_pod_was_placed() -> None:
+    report = Cluster(node("n", cpu=1, rack="1"), leaf("g", 1, topology="rack"), pods("g", 1, cpu=2)).cycle()
+    assert steps(report, "placement", "pod", "revert")[:2] == ["placement g: 1", f".pod g-0: {NO_CPU}"]
+    assert steps(report, "revert") == []
+
+
+def test_a_trace_says_why_a_tree_is_not_tried() -> None:
+    report = Cluster(node("n"), leaf("g", 1, priority=1), pods("g", 1, priority=2)).cycle()
+    said = "all pods in a single pod group should have the same priority as the pod group's priority, got 2 and 1"
+    assert steps(report, "early", "pod", "root") == [f"early g: {said}"]
+
+
+@pytest.mark.parametrize(
+    ("answer", "code", "said"),
+    [
+        (unschedulable("no"), "Unschedulable", "first placement status: pod group is unschedulable"),
+        (Status(Code.WAIT), "Unschedulable", "0/1 placements are available, first placement status: "),
+        (error("down"), "Error", "failed to evaluate placement feasibility: "),
+    ],
+)
+def test_a_group_fails_with_its_feasibility_check(answer: Status, code: str, said: str) -> None:
+    plugins = [("placementFeasible", Answers, {"answer": answer})]
+    report = Cluster(node("n", rack="1"), leaf("g", topology="rack"), pods("g", 1), plugins=plugins).cycle()
+    assert codes(report) == {"g-0": code}
+    assert said in messages(report)["g-0"]
+
+
+def test_without_placement_scores_the_first_feasible_placement_wins() -> None:
+    nodes = [node("a", cpu=1, rack="1"), node("b", cpu=8, rack="2"), node("c", cpu=2, rack="3")]
+    report = Cluster(nodes, leaf("g", 2, topology="rack"), pods("g", 2), disabled=["placementScore"]).cycle()
+    assert (binds(report), steps(report, "scores")) == ({"g-0": "b", "g-1": "b"}, [])
+
+
+@pytest.mark.parametrize(("status", "nominated"), [(None, {"g-0": "n"}), (unresolvable("no"), {})])
+def test_a_post_filters_nominations_count_only_with_its_success(
+    status: Status | None, nominated: dict[str, str]
+) -> None:
+    plugins = [("podGroupPostFilter", Answers, {"answer": (PodGroupPostFilterResult({"default/g-0": "n"}), status)})]
+    options: dict[str, Any] = {"disabled": ["podGroupPostFilter"], "groups": GroupScheduling(victim_ranking=True)}
+    cluster = Cluster(node("n", cpu=1), leaf("g", 1), pods("g", 1, cpu=2), plugins=plugins, **options)
+    cluster.cycle()
+    assert cluster.nominated() == nominated
+
+
+def test_a_pod_that_cannot_be_reserved_again_after_a_vain_preemption_fails_its_group() -> None:
+    plugins = [("reserve", ReserveByPod, {"answers": {"g-1": error("taken")}})]
+    members = [pod("g-0", "g", on="n"), pod("g-1", "g"), pod("g-2", "g", cpu=9)]
+    choices = GroupScheduling(extra_pod_preemption="anyFailed")
+    cluster = Cluster(node("n"), leaf("g", 1), members, plugins=plugins, groups=choices)
+    assert (codes(cluster.cycle()), cluster.used_cpu()) == ({"g-1": "Error", "g-2": "Error"}, {"n": 1000})
+
+
+def test_hardest_first_ignores_a_resource_of_which_the_cluster_has_none() -> None:
+    drained = make_node("n").capacity(cpu=4, gpu=0, pods=9).obj()
+    on_gpus = make_pod("a-0").requests(cpu=1, gpu=1).in_group("a").obj()
+    tree = [inner("root", 1), leaf("a", 1, "root"), leaf("b", 1, "root")]
+    cluster = Cluster(drained, tree, on_gpus, pods("b", 1, cpu=2), groups=GroupScheduling(child_order="hardest"))
+    assert tried(cluster.cycle()) == ["b-0", "a-0"]
+
+
+def test_a_second_pass_works_without_placements() -> None:
+    cluster = Cluster(node("n"), leaf("g", 1), pods("g", 2), groups=DOUBLE, gates=WITHOUT_PLACEMENTS)
+    assert binds(cluster.cycle()) == {"g-0": "n", "g-1": "n"}
+
+
+def test_a_refused_pod_keeps_the_room_of_its_nomination_while_its_victim_leaves() -> None:
+    cluster = Cluster(node("n", cpu=2), pod("low", on="n"), pod("high", cpu=2, priority=5))
+    cluster.host.evict = lambda decision: cluster.change("low", deletion_timestamp=1)
+    cluster.cycle()
+    cluster.add(evolve(node("n", cpu=2), labels={"new": "yes"}))
+    cluster.core.activate([cluster.pod("high")])
+    assert cluster.cycle().entity.name == "high"
+    cluster.add(pod("small"))
+    assert (binds(cluster.cycle()), cluster.nominated()) == ({}, {"high": "n"})
+
+
+@pytest.mark.parametrize(
+    ("totals", "chosen"),
+    [([1], 0), ([1, 1, 1], 0), ([0, 1], 1), ([0, 1, 1], 1), ([0, 0, 1, 1], 3), ([0, 0, 1, 0, 1], 4), ([0, 1, 2, 0], 2)],
+)
+def test_in_upstreams_order_a_tie_goes_to_the_root_of_the_heap(totals: list[int], chosen: int) -> None:
+    assert heap_root(totals) == chosen
