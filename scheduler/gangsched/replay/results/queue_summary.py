@@ -118,7 +118,8 @@ def _queue_rows(summary: QueuesSummary, resource: str, unit: str = "") -> list[t
     ranks = [f"P{percent}" for percent in PERCENTS]
     rows: list[tuple[str, ...]] = [("QUEUE", "PLACED", "WAIT MEAN", *ranks, "CONTENDED", "SHARE", "HELD", "DESERVED")]
     for queue in summary.queues:
-        waits = [duration(value) for value in (queue.waiting.mean, *queue.waiting.percentiles)]
+        times = (queue.waiting.mean, *queue.waiting.percentiles)
+        waits = [duration(value) if queue.waiting.count else "-" for value in times]
         share = "-" if queue.share is None else f"{queue.share:.3f}"
         amounts = [f"{part.get(resource, 0):.4g}{unit}" for part in (queue.allocated, queue.deserved)]
         head = queue.name, grouped(queue.waiting.count)
