@@ -224,10 +224,10 @@ def test_jobs_that_run_together_keep_their_own_rows():
 
 
 def test_the_bar_of_an_evicted_job_has_a_gap_and_the_pods_of_a_gang_have_one_bar():
-    own = run("a", job("x", 0, 0, 90, pods=4))
-    for pod, (bound, ended) in zip(own.pods, [(0, 30), (10, 20), (30, 40), (60, 90)], strict=True):
+    own = run("a", job("x", 0, 5, 90, pods=4))
+    for pod, (bound, ended) in zip(own.pods, [(5, 30), (10, 20), (30, 40), (60, 90)], strict=True):
         pod.update(bound=bound, finished=ended)
-    assert spans_of(charts.timeline([own], own.jobs).axes[0].collections[1]) == [(0, 0, 40), (0, 60, 90)]
+    assert spans_of(charts.timeline([own], own.jobs).axes[0].collections[1]) == [(0, 5, 40), (0, 60, 90)]
 
 
 @pytest.mark.parametrize(

@@ -59,12 +59,13 @@ def test_the_short_table_has_the_main_metrics_those_of_the_goals_and_what_went_w
 def test_the_wide_table_has_counts_first_then_time_in_line_and_its_cost_and_the_sizes_last():
     sizes = {"wait_mean_1_gpus": 60, "wait_mean_3-4_gpus": None, "never_placed_3-4_gpus": 1200}
     by_size = [dict(unit="gpus", size=size, jobs=jobs) for size, jobs in (("1", 1000), ("3-4", 5), ("3-4", 6))]
-    own = outcome(figures(**EVERY_KIND, **sizes))
+    own = outcome(figures(**EVERY_KIND, **sizes, jobs_stopped=2))
     assert metric_cells(own, {"jobs": 7, "wait_mean_3-4_gpus": 5}, by_size, wide=True) == [
         ["", "a", "recorded"],
         ["jobs", "1", "7"],
         ["never placed", "0", "-"],
         ["evictions", "0", "-"],
+        ["stopped by outages", "2", "-"],
         ["time in line, mean", "1s", "-"],
         ["time in line, p50", "1s", "-"],
         ["node hours", "1.00", "-"],
@@ -78,11 +79,14 @@ def test_the_wide_table_has_counts_first_then_time_in_line_and_its_cost_and_the_
 
 
 def test_the_clearly_best_cell_is_marked_and_so_is_that_of_a_missed_goal_of_the_last_run():
-    runs = [figures(queued_mean=mean, wait_mean=9, queued_max=9) for mean in (100, 10, 50)]
+    runs = [figures(queued_mean=mean, wait_mean=mean // 5, queued_max=9) for mean in (100, 10, 50)]
     own = outcome(*runs, seeds=2, require=["wait_mean<=5", "queued_max<=9"])
     cells = metric_cells(own, {"wait_mean": 1}, [], wide=False)
-    assert (marked(cells, Best), marked(cells, Missed)) == ([("time in line, mean", 2)], [("wait, mean", 3)])
-    assert cells[-1] == ["wait, mean", "9s", "9s", "9s", "1s"]
+    assert (marked(cells, Best), marked(cells, Missed)) == (
+        [("time in line, mean", 2), ("wait, mean", 2)],
+        [("wait, mean", 3)],
+    )
+    assert cells[-1] == ["wait, mean", "20s", "2s", "10s", "1s"]
 
 
 def test_a_goal_that_one_row_misses_marks_no_figure_of_all_jobs():

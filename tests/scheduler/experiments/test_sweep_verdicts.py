@@ -203,10 +203,10 @@ def test_the_closest_has_the_fewest_unserved_jobs_then_the_fewest_misses_then_th
 
 @pytest.mark.parametrize(
     "goal, far, close",
-    [("jobs>=10", 2, 9), ("jobs<=0", 9, 2), ("jobs<=1x-100", 9, 2)],
+    [("jobs>=10", 0, 1), ("jobs<=0", 9, 2), ("jobs<=1x-100", 9, 2)],
     ids=["a lower limit", "a limit of 0", "a limit below 0"],
 )
-def test_the_gap_is_the_distance_from_any_limit(goal, far, close):
+def test_the_gap_is_the_distance_from_the_limit(goal, far, close):
     (line,) = sentences(choice(priced(1, base="far", jobs=far), priced(2, base="close", jobs=close), require=goal))
     assert f"The closest is close ({close}" in line
 
@@ -263,6 +263,10 @@ def test_the_table_has_the_cheapest_setting_first_and_a_failed_one_last(seeds):
         ["broken", "-", "-", "FAILED"],
     ]
     assert [type(row[-1]) for row in cells[1:]] == [str, str, str, Best, Best, str, Missed]
+
+
+def test_a_dearer_setting_that_meets_the_goals_is_not_called_the_cheapest():
+    assert [row[-1] for row in table(choice(priced(1), priced(2, base="dear")))[1:]] == ["cheapest, met", "met"]
 
 
 def test_each_metric_of_the_goals_has_one_column_with_its_worst_row():
