@@ -33,6 +33,8 @@ _NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "alloca
 _NUMBERS_OF_BINS = frozenset(BIN_COLUMNS) - {"cause"}
 _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
+_END_OF_HISTORY = ["estimated", "recorded_queued"]
+"""The last columns of a history's groups.csv. Anywhere else, these names belong to the trace and hold text."""
 
 
 @define(repr=False, slots=False)
@@ -203,7 +205,9 @@ def _table(file: Path, *required: str, numbers: frozenset[str] = frozenset()) ->
 def _row(header: list[str], cells: list[str], numbers: frozenset[str]) -> Row:
     if len(cells) != len(header):
         raise ValueError(f"found {len(cells)} cells, but expected {len(header)} as in the header")
-    read = (_number if column in numbers else _value for column in header)
+    read = [_number if column in numbers else _value for column in header]
+    if header[-2:] == _END_OF_HISTORY and cells[-1]:
+        read[-1] = _number
     return {column: value_of(column, text) for value_of, column, text in zip(read, header, cells, strict=True)}
 
 
