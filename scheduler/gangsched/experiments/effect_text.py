@@ -34,7 +34,8 @@ def advice(effects: Iterable[Effect]) -> Iterator[str]:
     """What would make the unclear ones of these effects clear."""
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
-        yield f"An interval needs jobs on {LEAST_DAYS} whole days, and these runs have {min(short) or 'none'}."
+        days = min(short) or "at most 1"  # without its only day, a run has no value, so that day is not counted
+        yield f"An interval needs jobs on {LEAST_DAYS} whole days, and these runs have {days}."
         yield "More days would help, and more seeds would not."
     elif any(effect["n"] < 2 for effect in unclear):
         yield "An interval needs at least 2 seeds."
