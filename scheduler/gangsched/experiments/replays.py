@@ -81,7 +81,8 @@ def replay_all(
             for seed in seeds
             for task in varying
         ]
-        log(f"replaying under {', '.join(named)}" + (f", also with {len(seeds):,} seeds" if seeds else ""))
+        with_seeds = f", also with {len(seeds):,} seed{'s' * (len(seeds) > 1)}" if seeds else ""
+        log(f"replaying under {', '.join(named)}{with_seeds}")
         results = dict(_results(tasks, plan.processes, log))
     runs = [result for name in named if isinstance(result := results[name, None], Run)]
     figures = []
