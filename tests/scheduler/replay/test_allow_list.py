@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from gangsched import compare, replay_trace
+from gangsched import GangschedError, compare, replay_trace
 from gangsched.config.policies import POLICIES
 from gangsched.replay import run
 from gangsched.replay.job_level import allow_list, plain_key
@@ -270,3 +270,8 @@ def reads(self, job):
 def test_a_plain_sort_key_uses_only_what_cannot_change(members, is_plain):
     plugin = type("Mine", (), {"sort_key": reads, **members})
     assert plain_key.reads_only_plain_fields(plugin, plugin()) == is_plain
+
+
+def test_two_nodes_of_one_name_are_refused_as_on_the_engine():
+    with pytest.raises(GangschedError, match="Node/n"):
+        path(nodes=[Node("n", allocatable=Resources(1))] * 2)

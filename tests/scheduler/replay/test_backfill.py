@@ -20,13 +20,24 @@ def test_a_job_passes_if_its_limit_ends_no_later_than_the_reservation(limit, wai
     assert [job["wait"] for job in replay.jobs] == [0, 99, wait]
 
 
-@pytest.mark.parametrize("policy", ["strict-fifo", "easy"])
-def test_a_job_that_fails_on_the_empty_cluster_blocks_nobody_and_is_tried_again_at_each_release(policy):
+class NewestFirst:
+    """The job that arrives at 10 s then takes the room before the wide job is tried."""
+
+    def sort_key(self, job):
+        return -job.arrival
+
+
+@pytest.mark.parametrize(
+    ("policy", "plugins", "retries"), [("strict-fifo", [], 3), ("easy", [], 3), ("easy", [NewestFirst], 2)]
+)
+def test_a_job_that_fails_on_the_empty_cluster_blocks_nobody_and_is_tried_again_at_each_release(
+    policy, plugins, retries
+):
     """The wide job's third pod has 4 GPUs, and takes a node that one of its ten pods of 8 GPUs needs."""
     jobs = [row("wide", gpus=84, memory="84Gi"), row("a", 1, 9), row("b", 10, 5), row("c", 20, 5)]
-    replay = noted(jobs, nodes=["10x8gpu", "1x16gpu,memory=4Gi"], policy=policy)
+    replay = noted(jobs, nodes=["10x8gpu", "1x16gpu,memory=4Gi"], policy=policy, plugins=plugins)
     assert columns(replay.jobs, "name placed") == [("wide", None), ("a", 1), ("b", 10), ("c", 20)]
-    assert (replay.summary["path"], replay.summary["cycles"]) == ("job-level", 3 + 4)
+    assert (replay.summary["path"], replay.summary["cycles"]) == ("job-level", 4 + retries)
 
 
 def test_a_job_that_is_refused_for_the_reservation_says_so(tmp_path):

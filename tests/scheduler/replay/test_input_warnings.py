@@ -2,12 +2,12 @@
 
 import pytest
 
-from gangsched import GangschedError, ReplayOptions, replay_trace
+from gangsched import GangschedError, ReplayOptions, compare, replay_trace
 from gangsched.replay import notes
 from tests import kueue_manifests as kueue
-from tests.queue_histories import local_queue, volcano_queue
+from tests.queue_histories import history, local_queue, volcano_queue
 from tests.scheduler.replay.noted import DURATION, columns, marked, noted, replayed, row, with_gpus
-from tests.scheduler.replay.traces import add, group, node, pod
+from tests.scheduler.replay.traces import add, group, node, pod, write
 
 RECORDED = {"recorded": True}
 
@@ -255,3 +255,63 @@ def test_a_file_of_kueues_objects_leaves_a_recording_its_volcano_queues(tmp_path
 def test_volcanos_queues_may_stand_beside_a_topology_for_a_table():
     replay = noted([row("a", queue="lab")], nodes="1x8gpu", policy="kueue", queues=[TOPOLOGY, volcano_queue("lab")])
     assert columns(replay.jobs, "queue wait") == [("lab", 0)]
+
+
+@pytest.mark.parametrize(
+    ("queues", "warnings"),
+    [([TOPOLOGY], []), ([*KUEUES, QUOTA], [NO_QUOTA]), (TOPOLOGY, [])],
+    ids=["no ClusterQueue", "a ResourceQuota", "one manifest"],
+)
+def test_a_table_shares_equally_without_a_warning_but_heeds_no_resource_quota(queues, warnings):
+    assert noted([row("a", queue="lab")], nodes=[kueue.node()], policy="kueue", queues=queues).warnings == warnings
+
+
+@pytest.mark.parametrize(
+    ("queues", "error"),
+    [
+        (
+            KUEUES[:1],
+            "found a ResourceFlavor and no ClusterQueue, but expected Kueue's ClusterQueues or Volcano's Queues",
+        ),
+        (
+            [core("Secret")],
+            "found no queue, but expected Kueue's ClusterQueues or Volcano's Queues; "
+            "check their apiVersion and kind, and render a kustomization or a chart first",
+        ),
+    ],
+)
+def test_the_error_for_a_file_without_queues_gives_a_hint_if_it_has_nothing_of_kueue(queues, error):
+    with pytest.raises(GangschedError) as caught:
+        noted([row("a")], nodes="1x8gpu", policy="kueue", queues=queues)
+    assert str(caught.value) == f"--queues: {error}"
+
+
+NO_CLUSTER_QUEUE = "warning: the list has no ClusterQueue, so its queues share the nodes equally; give --queues"
+
+
+@pytest.mark.parametrize(
+    ("form", "policy", "note", "has_shares"),
+    [
+        ("workloads", "fifo", "note: Kueue's quotas and topology requests apply only under --policy kueue", False),
+        ("workloads", "kueue", NO_CLUSTER_QUEUE, False),
+        ("dump", "kueue", None, True),
+    ],
+)
+def test_a_list_of_workloads_has_shares_only_under_kueue_and_with_its_own_queues(
+    tmp_path, form, policy, note, has_shares
+):
+    (tmp_path / "list.json").write_text(history("kueue", form))
+    replay = noted(tmp_path / "list.json", format="workloads", policy=policy)
+    assert [line for line in replay.notes if "--policy" in line or "--queues" in line] == ([note] if note else [])
+    assert ("queues" in replay.summary) == has_shares
+
+
+def test_a_native_trace_has_shares_under_kueue_and_a_table_only_if_it_asks(tmp_path):
+    table = noted([row("a")], nodes="1x8gpu", policy="kueue")
+    assert ["queues" in each.summary for each in (given(tmp_path, None, KUEUES), table)] == [True, False]
+
+
+def test_a_comparison_finds_a_node_of_the_trace_without_a_price_before_any_replay(tmp_path):
+    trace = write(tmp_path / "t.jsonl", [add(0, pod("a")), add(5, node("late"))])
+    with pytest.raises(GangschedError, match="the node late has no price; add --price cpu=AMOUNT"):
+        compare(trace, policies=["fifo", "fifo+price=A=1"], processes=1, quiet=True, on_start=pytest.fail)

@@ -7,6 +7,7 @@ from attrs import evolve
 
 from gangsched import replay_trace
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from tests.pool_manifests import member, pool
 from tests.scheduler.cli.command import gangsched_json
 from tests.scheduler.replay.noted import DURATION, GPU, columns, marked, replayed, row, with_gpus
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, update, write
@@ -249,3 +250,23 @@ def test_explain_shows_a_pods_first_attempt_and_each_of_its_bindings(tmp_path):
     events += [add(2, node("n2", "500m")), add(7, pod("urgent", duration="1s", priority=9))]
     found = gangsched_json("replay", write(tmp_path / "t.jsonl", events), "--explain", "a")["explained"]
     assert [each["t"] for each in found] == [1, 5, 8]
+
+
+# --- pools ------------------------------------------------------------------------------------------------------------
+
+
+def test_a_pool_counts_the_nodes_that_came_before_it_and_a_daemon_keeps_none_busy(tmp_path):
+    owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "d", "uid": "1", "controller": True}
+    pods = [marked(pod("d-1", nodeName="old"), ownerReferences=[owner]), pod("stray", nodeName="absent")]
+    events = [add(0, member("old")), *(add(0, each) for each in pods), add(1, pool(min=1, max=1))]
+    events += [add(10, pod("a", duration="20s")), add(15, pod("b", duration="5s")), add(40, pod("c", duration="10s"))]
+    (found,) = replayed(tmp_path, events).summary["pools"]
+    assert (found["peak"], found["node_seconds"], found["idle_node_seconds"]) == (1, 50, 50 - 20 - 10)
+
+
+def test_the_nodes_of_a_pool_take_the_names_of_nodes_only_for_a_table_without_others(tmp_path):
+    own = pool(min=1)
+    named = own | {"spec": own["spec"] | {"template": marked(own["spec"]["template"], name="mine")}}
+    replays = [replay_trace([row("a")], pool=each, policy="fifo", quiet=True) for each in (own, named)]
+    replays.append(replayed(tmp_path, [add(0, pod("a"))], pool=own))
+    assert [replay.pods[0]["node"] for replay in replays] == ["node-1", "mine-1", "gpu-1"]

@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import Engine
+from gangsched.replay.results.tables import group_rows
 from tests import kueue_manifests as kueue
 from tests.scheduler.replay.noted import DURATION, columns, marked, replayed, with_gpus
 from tests.scheduler.replay.traces import add, composite, delete, group, pod, update
@@ -45,12 +46,9 @@ def test_kueue_waits_for_the_pods_that_come_at_most_a_minute_apart(tmp_path, tim
     assert under_kueue(tmp_path, events).pods[0]["bound"] == first
 
 
-@pytest.mark.parametrize("deleted", [30, 500])
-def test_kueue_does_not_wait_for_a_pod_that_was_withdrawn(tmp_path, deleted):
-    withdrawn = [add(0, owned("a-0")), delete(deleted, "Pod", "a-0")]
-    events = [*withdrawn, *ran(10, owned("a-1")), *ran(20, owned("a-2"))]
-    found = starts(under_kueue(tmp_path, events))
-    assert (found["a-1"], found["a-2"]) == (20, 20)
+def test_kueue_does_not_wait_for_a_pod_that_was_withdrawn(tmp_path):
+    events = [*ran(0, owned("a-0")), *ran(10, owned("a-1")), add(20, owned("a-2")), delete(500, "Pod", "a-2")]
+    assert columns(under_kueue(tmp_path, events).pods[:2], "pod bound") == [("a-0", 10), ("a-1", 10)]
 
 
 def test_a_pod_whose_name_a_later_job_takes_still_counts_for_its_own_job(tmp_path):
@@ -162,3 +160,66 @@ def test_a_volcano_configuration_takes_all_pods_unless_another_policy_is_named(t
 def test_a_line_that_cannot_be_carried_out_warns_or_is_counted_if_lenient(tmp_path, lenient, skipped, warnings):
     found = recorded(tmp_path, [*ran(0, pod("a")), delete(1, "Pod", "never")], lenient=lenient)
     assert (found.summary["trace"]["skipped"], len(found.warnings)) == (skipped, warnings)
+
+
+# --- the row of a job whose pods are no gang --------------------------------------------------------------------------
+
+LARGE = {"gpus": 99}
+URGENT = owned("urgent", "", labels={}, gpus=64, priority=9)
+ENDINGS = {
+    "all pods finish": ([*ran(0, owned("a-0"), 10), *ran(2, owned("a-1"), 20)], {}, (2, 22, None, 2)),
+    "one still runs": ([*ran(0, owned("a-0"), 10), *ran(2, owned("a-1"), 20)], {"until": 15}, (2, None, None, 2)),
+    "one is withdrawn": (
+        [*ran(0, owned("a-0"), 10), add(2, owned("a-1", **LARGE)), delete(30, "Pod", "a-1")],
+        {},
+        (0, 10, None, 0),
+    ),
+    "all are withdrawn": (
+        [*(add(0, owned(f"a-{n}", **LARGE)) for n in (0, 1)), delete(5, "Pod", "a-0"), delete(9, "Pod", "a-1")],
+        {},
+        (None, None, 9, 9),
+    ),
+    "one never fits": ([*ran(0, owned("a-0"), 10), *ran(2, owned("a-1", **LARGE), 20)], {}, (None, None, None, 10)),
+    "one is lost": (
+        [*ran(0, owned("a-0"), 10), *ran(0, owned("a-1"), 20), *ran(15, URGENT, 30)],
+        {"evicted": "lost"},
+        (0, None, 15, 0),
+    ),
+    "one restarts": (
+        [*ran(0, owned("a-0"), 10), *ran(0, owned("a-1"), 20), *ran(15, URGENT, 30)],
+        {},
+        (0, 65, None, 30),
+    ),
+}
+
+
+@pytest.mark.parametrize(("events", "options", "want"), ENDINGS.values(), ids=ENDINGS)
+def test_a_job_starts_with_the_last_of_its_first_pods_and_finishes_if_all_that_ran_do(tmp_path, events, options, want):
+    rows = group_rows(recorded(tmp_path, events, **options).figures.records)
+    assert columns(rows, "placed finished deleted queued") == [want]
+
+
+def test_a_jobs_row_adds_up_its_pods_and_counts_its_recorded_wait_from_its_arrival(tmp_path):
+    events = [*ran(10, owned("a-0", gpus=2), 30, wait=1), *ran(14, owned("a-1"), 20, wait=3)]
+    (job,) = columns(recorded(tmp_path, events).jobs, "name pods minimum gpus duration wait recorded_wait workload")
+    assert job == ("a", 2, 2, 3, 30, 4, 7, "job/a")
+
+
+@pytest.mark.parametrize(("gpus", "part"), [(1, 2 / 3), (0, None)])
+def test_a_tree_that_had_not_ended_is_one_estimated_job(tmp_path, gpus, part):
+    waiting = [add(0, owned(f"{name}-0", "", labels={}, gpus=gpus, in_group=name)) for name in "gh"]
+    events = [*tree(0), *waiting, *ran(0, owned("b-0", owner="b", labels={}, gpus=gpus))]
+    events += [add(0, owned("web", "ReplicaSet", "web", labels={}, gpus=gpus))]
+    assert recorded(tmp_path, events).summary["estimated"] == {"jobs": 1, "gpu_time": part and round(part, 6)}
+
+
+def test_groups_that_are_each_others_parents_do_not_hang_the_replay(tmp_path):
+    groups = [composite("x", 1, "y"), composite("y", 1, "x"), group("g", 1, "x")]
+    replay = recorded(tmp_path, [*(add(0, each) for each in groups), *ran(0, owned("g-0", in_group="g"))])
+    assert columns(replay.jobs, "job placed") == [("g", None)]
+
+
+def test_a_restart_of_all_its_pods_is_no_second_wait_in_the_jobs_queue(tmp_path):
+    events = [*ran(0, owned("a-0")), *ran(2, owned("a-1")), *ran(15, URGENT, 30)]
+    waits = recorded(tmp_path, events, queues=[]).summary["queues"]["default"]["waiting_seconds"]
+    assert (waits["count"], waits["max"]) == (2, 2)

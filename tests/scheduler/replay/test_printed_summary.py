@@ -1,0 +1,242 @@
+"""The text of a replay's summary, and the JSON and the tables of the same replay."""
+
+import pytest
+
+from gangsched.replay.results.cost import money
+from gangsched.replay.results.estimated import Estimated
+from gangsched.replay.results.text import replay_text
+from tests.scheduler.replay.noted import GPU, columns, noted, replayed, row
+from tests.scheduler.replay.traces import add, node, pod
+
+
+@pytest.fixture
+def eventful():
+    """c evicts a at 20 s, and an outage stops b at 60 s. a then runs from 70 s, and b from 170 s. d never fits."""
+    jobs = [
+        row("a", 0, 100, 8, queue="x", wait=0, priority=0, cpu=48),
+        row("b", 10, 50, 8, queue="y", wait=40, priority=0, cpu=0),
+        row("c", 20, 20, 4, queue="y", wait=10, priority=5, cpu=0),
+        row("d", 30, 20, 16, queue="z", wait=5, priority=0, cpu=0),
+    ]
+    outage = {"node": "node-1", "down": 60, "up": 70}
+    return noted(jobs, nodes="1x8gpu", retry="on-release", queues=[], price="gpu=2.5", failures=[outage])
+
+
+TEXT = """\
+        SUBMITTED   PLACED   FINISHED
+gangs           4        3          3
+pods            5        3          3
+
+                     MEAN      P50      P90      P99      MAX
+waiting               10s       0s      30s      30s      30s
+recorded waiting      13s       5s      40s      40s      40s
+in line            1m 35s      50s   3m 10s   3m 10s   3m 10s
+completion         2m 13s   2m 50s   3m 30s   3m 30s   3m 30s
+bounded slowdown     2.30     1.70     4.20     4.20     4.20
+
+The replay's mean wait is 10s, 40 % below the recorded 16s; queue y is furthest off, with 15s, 40 %
+below the recorded 25s; this leaves out 1 that really started and that the replay never placed.
+
+QUEUE   JOBS   MEAN WAIT   RECORDED       OFF BY
+y          2         15s        25s   40 % below
+x          1          0s         0s            -
+
+virtual time      3m 40s (last arrival at 30s)
+cycles            10
+GPU utilisation   95.2% (83.3% until the last arrival)
+CPU utilisation   28.6% (33.3% until the last arrival)
+goodput           76.2% of the GPU time (4.8% idle, 0.0% held, 19.0% lost)
+outages           1 (jobs stopped: 1; GPU seconds lost: 160)
+node hours        0.06
+cost per day      60
+decisions         20
+decisions_hash    {decisions_hash}
+
+preemptions       1
+victims           1
+  of priority 0   1
+lost GPU time     160 GPU seconds
+
+QUEUE   PLACED   WAIT MEAN   P50   P90   P99   CONTENDED   SHARE                   HELD               DESERVED
+x            1          0s    0s    0s    0s         50s   0.000   4.364 nvidia.com/gpu   2.303 nvidia.com/gpu
+y            2         15s    0s   30s   30s      2m 20s   0.179   2.909 nvidia.com/gpu   2.848 nvidia.com/gpu
+z            0           -     -     -     -      3m 10s   0.000       0 nvidia.com/gpu   2.485 nvidia.com/gpu
+
+Jain's index of shares    0.3333
+Jain's index of waiting   0.5000
+
+NEVER PLACED   FIRST                    WHY
+1              default/job-000004 (d)   0/1 nodes are available: 1 Insufficient nvidia.com/gpu."""
+
+
+def block(replay, title, width=None):
+    """The lines of the paragraph that begins with ``title``."""
+    parts = replay_text(replay.figures, width).split("\n\n")
+    return next((part.splitlines() for part in parts if part.startswith(title)), [])
+
+
+def words(lines):
+    return [" ".join(line.split()) for line in lines]
+
+
+def test_the_text_has_every_figure(eventful):
+    assert str(eventful) == TEXT.format(**eventful.summary)
+
+
+def test_a_narrow_terminal_gets_the_queues_in_two_blocks(eventful):
+    assert block(eventful, "QUEUE   CONTENDED", 60) == [
+        "QUEUE   CONTENDED   SHARE    HELD   DESERVED",
+        "x             50s   0.000   4.364      2.303",
+        "y          2m 20s   0.179   2.909      2.848",
+        "z          3m 10s   0.000       0      2.485",
+        "HELD and DESERVED count nvidia.com/gpu.",
+    ]
+    assert max(map(len, block(eventful, "The replay's", 60))) <= 60
+
+
+def test_the_json_and_the_table_of_queues_have_the_same_figures(eventful):
+    summary = eventful.summary
+    assert summary["utilisation"] == {"cpu": round(120 / 420, 6), GPU: round(1600 / 1680, 6)}
+    assert (summary["goodput"], summary["gpu_utilisation"]) == (round(1280 / 1680, 6), round(1600 / 1680, 6))
+    assert summary["completion_seconds"] == {
+        "count": 3,
+        "mean": 133.333,
+        "p50": 170,
+        "p90": 210,
+        "p99": 210,
+        "max": 210,
+    }
+    assert summary["recorded"]["by_queue"]["y"] == {"jobs": 2, "replayed": 15, "recorded": 25}
+    assert summary["queues"]["y"]["allocated"] == {GPU: round(640 / 220, 6), "pods": round(90 / 220, 6)}
+    assert columns(eventful.queues, "queue jobs jobs_placed jobs_finished mean_wait max_wait share") == [
+        ("x", 1, 1, 1, 0, 0, 0),
+        ("y", 2, 2, 2, 15, 30, round(25 / 140, 6)),
+        ("z", 1, 0, 0, None, None, 0),
+    ]
+
+
+def test_only_the_figures_that_a_summary_has_are_defined(eventful):
+    plain = noted([row("a")], nodes="1x8gpu", policy="fifo").summary
+    optional = {"recorded", "failures", "cost_per_day", "preemption", "queues", "jain_share", "jain_waiting"}
+    assert eventful.summary["definitions"].keys() - plain["definitions"].keys() == optional
+    assert eventful.summary.keys() - plain.keys() == optional | {"cost_period_seconds", "warnings"}
+    assert not {"causes", "deadlock", "estimated", "pools", "pool_deadlocks", "skipped"} & {
+        *plain,
+        *plain["definitions"],
+    }
+
+
+def test_a_replay_in_which_nothing_runs_has_dashes(tmp_path):
+    replay = replayed(tmp_path, [add(0, node("n1")), add(5, pod("a", "9"))], queues=[])
+    assert words(str(replay).split("\n\n")[1].splitlines()[1:]) == [
+        "waiting - - - - -",
+        "in line 0s 0s 0s 0s 0s",
+        "completion - - - - -",
+        "bounded slowdown - - - - -",
+    ]
+    assert replay.summary["bounded_slowdown"] == {"count": 0, "mean": 0, "p50": 0, "p90": 0, "p99": 0, "max": 0}
+
+
+@pytest.mark.parametrize(
+    ("job", "nodes", "lines", "held"),
+    [
+        ({"gpus": 0, "cpu": 2}, "1xcpu=8", ["CPU utilisation 25.0%"], "2 cpu"),
+        ({"gpus": 0, "memory": "1Ki"}, "1xmemory=4Ki", ["memory utilisation 25.0%"], "1024 memory"),
+        ({"gpus": 2, "cpu": 4}, "1x8gpu,cpu=8", ["GPU utilisation 25.0%", "CPU utilisation 50.0%"], f"2 {GPU}"),
+        ({"gpus": 2}, "1xcpu=8", ["GPU utilisation - (no node has GPUs)"], None),
+    ],
+)
+def test_the_text_shows_the_resources_that_the_jobs_use(job, nodes, lines, held):
+    replay = noted([row("a") | job], nodes=nodes, policy="fifo", queues=[])
+    assert [line for line in words(block(replay, "virtual time")) if "utilisation" in line] == lines
+    assert words(block(replay, "QUEUE"))[1:] == ([f"default 1 0s 0s 0s 0s 0s - {held} {held}"] if held else [])
+
+
+@pytest.mark.parametrize(("count", "last"), [(10, "1 default/p9"), (12, "2 other reasons")])
+def test_the_ten_most_frequent_reasons_for_never_being_placed_are_shown(tmp_path, count, last):
+    pods = [pod(f"p{n}", schedulerName=f"other-{n:02}") for n in range(count)] + [pod("twin", schedulerName="other-05")]
+    lines = words(block(replayed(tmp_path, [add(0, each) for each in pods]), "NEVER PLACED"))
+    assert lines[1] == "2 default/p5 no profile has the schedulerName other-05; the profiles are default-scheduler"
+    assert (len(lines), lines[-1].partition(" no profile")[0]) == (11 + (count > 10), last)
+
+
+@pytest.mark.parametrize(("count", "last"), [(10, "default/job-000010 (j9) 1 of 2 8"), (12, "and 2 more")])
+def test_ten_jobs_of_a_deadlock_are_shown(count, last):
+    nodes = [{"name": f"n{n}", "gpus": 8, "partition": f"p{n}"} for n in range(count)]
+    replay = noted([row(f"j{n}", gpus=16, partition=f"p{n}") for n in range(count)], nodes=nodes, gangs="none")
+    lines = words(block(replay, "DEADLOCK"))
+    assert (lines[0], lines[-1], len(lines)) == ("DEADLOCK PODS BOUND GPUS HELD", last, 11 + (count > 10))
+
+
+def test_a_pool_has_a_row_with_its_nodes_and_their_hours():
+    replay = noted(
+        [row("a", duration=3600, gpus=16)], pool="0..3x8gpu", boot=1770, scale_down_after=1800, policy="fifo"
+    )
+    (pool,) = replay.summary["pools"]
+    assert pool["node_seconds"] - pool["idle_node_seconds"] == 2 * 3600
+    assert block(replay, "POOL") == [
+        "POOL   PEAK   ADDED   REMOVED   EVICTED   NODE HOURS   IDLE",
+        "pool      2       2         2         0         3.99   1.99",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("amount", "text"),
+    [(0, "0.00"), (0.004, "0.00"), (12, "12"), (12.004, "12"), (12.04, "12.04"), (999.5, "999.50"), (1000.4, "1,000")],
+)
+def test_an_amount_has_cents_only_where_they_matter(amount, text):
+    assert money(amount) == text
+
+
+@pytest.mark.parametrize(
+    ("estimated", "sentence"),
+    [
+        (Estimated(), ""),
+        (Estimated(1, None), "Durations are estimated for 1 job that had not ended in the history."),
+        (
+            Estimated(1200, 0.25),
+            "Durations are estimated for 1,200 jobs that had not ended in the history, with 25% of the GPU time.",
+        ),
+    ],
+)
+def test_a_sentence_counts_the_estimated_jobs(estimated, sentence):
+    assert estimated.sentence() == sentence
+
+
+# --- the match with the recorded waits --------------------------------------------------------------------------------
+
+
+def behind_a_job_of(seconds, recorded):
+    """Only the second job has a recorded wait. In the replay it waits for the first."""
+    return [row("first", duration=seconds, wait=None), row("second", wait=recorded)]
+
+
+@pytest.mark.parametrize(
+    ("replayed_wait", "recorded", "text"),
+    [
+        (10, 10, "10s, as recorded"),
+        (12, 10, "12s, against a recorded 10s"),
+        (13, 10, "13s, 30 % above the recorded 10s"),
+        (7, 10, "7s, 30 % below the recorded 10s"),
+        (10, 0, "10s, against a recorded 0s"),
+        (1004, 1000, "16m 44s, against a recorded 16m 40s"),
+        (1006, 1000, "16m 46s, 1 % above the recorded 16m 40s"),
+    ],
+)
+def test_a_gap_gets_a_percentage_only_if_that_says_something(replayed_wait, recorded, text):
+    replay = noted(behind_a_job_of(replayed_wait, recorded), nodes="1x8gpu", policy="fifo")
+    assert replay.summary["recorded"]["match"] == f"The replay's mean wait is {text}."
+    assert block(replay, "QUEUE") == []
+
+
+@pytest.mark.parametrize(("waits", "shown"), [([0, 0], []), ([0, 5], [1, 0]), (range(11), range(10, 0, -1))])
+def test_the_ten_queues_that_are_furthest_off_are_shown_unless_all_are_as_recorded(waits, shown):
+    jobs = [row("a", gpus=1, wait=wait, queue=f"q{n}") for n, wait in enumerate(waits)]
+    replay = noted(jobs, nodes="2x8gpu", policy="fifo")
+    assert [line.split()[0] for line in block(replay, "QUEUE")[1:]] == [f"q{n}" for n in shown]
+    assert ("furthest off" in replay.summary["recorded"]["match"]) == bool(shown)
+
+
+def test_a_replay_that_places_no_recorded_job_says_so():
+    match = noted([row("a", gpus=16, wait=5)], nodes="1x8gpu", policy="fifo").summary["recorded"]["match"]
+    assert match == "No job that really started was placed in the replay."
