@@ -219,6 +219,10 @@ OF_KARPENTER = {
         [*SMALL, NOMINATED, node_claim(conditions=UNLAUNCHED)],
         failing("it is not launched"),
     ),
+    "claim that says why it is not launched": (
+        [*SMALL, NOMINATED, node_claim(conditions=[{**UNLAUNCHED[0], "reason": "Unauthorized"}])],
+        failing("Unauthorized"),
+    ),
     "claim that is gone": ([*SMALL, NOMINATED, SOLD_OUT], failing("InsufficientCapacityError: sold out")),
     "failing claim of a spare pod": (
         [
@@ -264,6 +268,8 @@ OF_KARPENTER = {
     ),
     "no events, claim of unknown size": ([*SMALL, node_claim(gpus=0)], None),
     "no events, tainted claim": ([*SMALL, node_claim(taints=[{"key": "team", "effect": "NoSchedule"}])], None),
+    "no events, claim without labels": ([*SYSTEM, waiting("p", nodeSelector={NODE_POOL: "gpu"}), node_claim()], None),
+    "nomination to another claim": ([*SMALL, NOMINATED, node_claim("gpu-b")], None),
     "no events, selected claim": (
         [*SYSTEM, waiting("p", nodeSelector={NODE_POOL: "gpu"}), node_claim(labels={NODE_POOL: "gpu"})],
         launching(),
@@ -349,6 +355,10 @@ UNSEEN = {
     "admitted by Volcano, without pods": ([*ROOMY, *admitted_by_volcano("Inqueue")], NO_PODS),
     "pending group with pods": ([*ROOMY, *of_volcano("", phase="Pending")], UNMARKED),
     "admitted by Kueue, without pods": ([*ROOMY, *under_kueue("QuotaReserved", "Admitted")], NO_PODS),
+    "held by Kueue, without pods in the model": (
+        [*ROOMY, dumped(obj("batch/v1", "Job", "j", spec={"suspend": True})), under_kueue()[1]],
+        unseen("Kueue holds the job, so the quota caps the pool."),
+    ),
     "newest request is provisioned": ([*ROOMY, *under_kueue(), request(20, "True"), request(9, "False")], None),
     "newest request is not": (
         [*ROOMY, *under_kueue(), request(20, "False"), request(9, "True")],
@@ -362,6 +372,10 @@ UNSEEN = {
     "a part fits, and Karpenter nominates the rest": (
         [node("a", labels={NODE_POOL: "gpu"}), *PART_FITS, nominated("g-1", "nodeclaim/gpu-b")],
         HIDDEN,
+    ),
+    "a part fits, and Karpenter nominates both others": (
+        [node("a"), *PART_FITS, nominated("g-1", "nodeclaim/gpu-a"), nominated("g-2", "nodeclaim/gpu-b", 29)],
+        launching("gpu-a, gpu-b", "2 nodes"),
     ),
     "all of it fits by now": ([node("gpu-1", 32), NOW, *PART_FITS, status(1, 1, 8)], None),
     "queue, with room": (

@@ -53,7 +53,6 @@ def volcano_group(phase, name="g", meta=None, **spec):
 UNTRIED = "its scheduler ({}) is not running or has not tried it yet; or a rule is not modelled"
 USUAL, OF_VOLCANO = UNTRIED.format("default-scheduler"), UNTRIED.format("volcano")
 NO_PODS = "its controller is not running or cannot create the pods"
-CLAIM = obj("v1", "PersistentVolumeClaim", "c", spec={"volumeName": "v"}, status={"phase": "Bound"})
 
 DOUBTS = {
     "untried": ([node("n"), pending()], "", USUAL),
@@ -69,6 +68,7 @@ DOUBTS = {
         "",
         f"a claim that the input lacks is missing or unbound (c); or {USUAL}",
     ),
+    "claim of another pod": ([node("n"), pending(), running(gpus=0, **MOUNT)], "", USUAL),
     "one namespace": (
         [dumped(node("n")), node("added"), pending()],
         "",
@@ -121,6 +121,7 @@ LEFT_OUT = {
         [refused("p", **IN_GROUP), volcano_group("Inqueue", queue="q"), queue("other")],
         "queue",
     ),
+    "no group": ([refused("p", schedulerName="volcano"), running()], "capacity"),
     "group of kube-scheduler": ([refused("p", schedulingGroup={"podGroupName": "g"})], "invalid"),
 }
 
@@ -389,3 +390,16 @@ def test_a_stalled_job_is_named_only_if_it_holds_devices_on_a_node_that_suits_th
     executor = refused("a-exec", owned_by("v1", "Pod", "a"))
     answer = loaded(node("n"), node("small", 1), running(gpus=1), driver, executor, refused("p")).why("pod/p")
     assert any(line.endswith("may be a deadlock: pod/default/a.") for line in answer.details) == is_named
+
+
+def test_a_dependent_task_is_no_deadlock_without_the_gang_plugin():
+    manifest = vcjob("j", 1, template(1))
+    manifest["spec"]["tasks"].append(
+        {"name": "late", "replicas": 1, "template": template(1), "dependsOn": {"name": ["worker"]}}
+    )
+    config = {"actions": "allocate", "tiers": [{"plugins": [{"name": "predicates"}]}]}
+    assert loaded(node("n"), manifest, config=config).why("j").details == ()
+    assert loaded(node("n"), manifest).why("j").details == (
+        "Its gang never forms: with spec.tasks[].dependsOn, late is created only after the other pods run, and they"
+        " wait for it. Remove that field, or leave that role out of the minimum.",
+    )

@@ -63,6 +63,10 @@ def line(quota=8, used=0, needs=" (the job needs 4)"):
 
 X = queue("x", 8)
 NO_QUEUE = ["Kueue's LocalQueue x is not in the input."]
+NO_WORKLOAD = (
+    "it is {} for Kueue's queue x, and the input holds no Workload of it. If the cluster has none either, Kueue is not"
+    " running or does not manage this kind or namespace."
+)
 OF_WORKLOAD = {
     "no reason": (
         [*X, *held()],
@@ -88,6 +92,23 @@ OF_WORKLOAD = {
         [X[0], *held(condition("QuotaReserved", "False", "no quota"))],
         "Kueue keeps it suspended: no quota.",
         NO_QUEUE,
+    ),
+    "dump without the ClusterQueue": (
+        [dumped(X[1]), *held(condition("QuotaReserved", "False", "no quota"))],
+        "Kueue keeps it suspended: the input has no ClusterQueue x.",
+        [],
+    ),
+    "no Workload": (held()[:1], NO_WORKLOAD.format("suspended"), NO_QUEUE),
+    "queue that only the Workload names": (
+        [workload("j", PENDING)],
+        "Kueue keeps it suspended in queue x, and has written no reason.",
+        NO_QUEUE,
+    ),
+    "timeouts of the past": (
+        [*X, holding("old", 8), *held(requeueState={"count": 3})],
+        "Kueue keeps it suspended: it needs 4 GPUs, and ClusterQueue x has 0 free;"
+        " its quota is held by job/default/old.",
+        [line(used=8)],
     ),
     "eviction": (
         held(RESERVED, ADMITTED, condition("Evicted", message="It is preempted.")),
@@ -153,6 +174,38 @@ def test_pods_that_run_are_compared_with_their_workload(conditions, details):
     assert loaded(node(), running, workload("j", *conditions)).why("j").details == details
 
 
+@pytest.mark.parametrize(
+    ("queues", "caveats"),
+    [
+        ([], ["Kueue's queues are not in the input"]),
+        (X, []),
+        (queue("x", 8, admissionChecks=["c"]), ["Kueue's admission checks are not modelled, and count as passed"]),
+    ],
+)
+def test_a_workload_without_its_job_lists_what_is_not_modelled_of_its_queue(queues, caveats):
+    (found,) = loaded(node(), *([flavor()] if queues else []), *queues, workload("j", PENDING)).why()
+    assert list(found.not_modelled) == caveats
+
+
+@pytest.mark.parametrize(
+    ("quota", "obstacles"), [(2, ["It needs 4 GPUs, more than the whole quota of ClusterQueue x."]), (8, [])]
+)
+def test_a_quota_that_is_too_small_is_named_beside_another_cause(quota, obstacles):
+    pod = dumped(obj("v1", "Pod", "p", owned_by(*OF_JOB, "j"), spec=template(4)["spec"]))
+    found = answer(
+        *queue("x", quota), holding("old", quota), dumped(job("j", "x", gpus=4)), pod, workload("j", PENDING)
+    )
+    assert (found.cause, list(found.details[:-1])) == ("unknown", obstacles)
+
+
+@pytest.mark.parametrize(("own", "is_offered"), [({}, False), ({"zone": "z"}, True)])
+def test_no_remedy_removes_the_selector_of_a_flavor(own, is_offered):
+    manifest = job("j", "x")
+    manifest["spec"]["template"]["spec"]["nodeSelector"] = own
+    answer = loaded(node(pool="a" if own else "b"), flavor(), *X, manifest).why("j")
+    assert (answer.cause, "remove-selector" in [each.kind for each in answer.remedies]) == ("constraint", is_offered)
+
+
 # --- the quota tree ---------------------------------------------------------------------------------------------------
 
 
@@ -168,6 +221,7 @@ def counted(queues, gpus):
 NONE_FREE = "it needs 4 GPUs, and ClusterQueue x has 0 free"
 BEYOND = "more than the whole quota of ClusterQueue x and all that it may borrow"
 UNSEEN = "that no running Workload of the input holds (the input lacks other namespaces, or Kueue's count is stale)"
+HEAD = dumped(job("head", "y", gpus=8, suspend=True)), workload("head", PENDING, to="y")
 OF_QUOTA = {
     "largest holder first": (
         [*X, holding("small", 3), holding("large", 5), *held()],
@@ -219,6 +273,10 @@ OF_QUOTA = {
     "lendingLimit": (
         [*member("x", 1, {"lendingLimit": 0}), *member("y", 8, {"lendingLimit": 1}), *member("z", 1), *held()],
         f"it needs 4 GPUs, {BEYOND} (3 in all); the lendingLimit of y keeps the rest",
+    ),
+    "head of another queue": (
+        [*member("x", 4), *member("y", 4, queueingStrategy="StrictFIFO"), *HEAD, *held()],
+        "the free quota is kept for job/default/head of a StrictFIFO queue",
     ),
     "stale count": ([*counted(X, 8), *held()], f"{NONE_FREE}; its status counts 8 GPUs {UNSEEN}"),
     "stale count of a lender": (
@@ -301,3 +359,9 @@ def test_the_room_is_counted_in_the_slices_that_the_job_asks_for():
     sliced = in_rack(2, slice_required_topology=HOST, slice_size=2)
     (found,) = loaded(host("b-r1-1"), host("b-r1-2"), topology(), placing_flavor(), *queue("x", 99), sliced).why()
     assert f"has room for 0 of 2 pods in slices of 2 within one {HOST}, even if" in found.summary
+
+
+def test_a_strict_queue_of_another_cohort_competes_for_the_room_of_a_shared_topology():
+    nodes = [host("b-r1-1", 8), topology(), placing_flavor()]
+    found = answer(*X, *queue("y", 8, queueingStrategy="StrictFIFO"), *HEAD, *held(), nodes=nodes)
+    assert found.summary.endswith("the free quota or room is kept for job/default/head of a StrictFIFO queue.")

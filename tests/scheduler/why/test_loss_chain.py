@@ -207,9 +207,24 @@ def test_a_limit_is_raised_by_ten_at_most(lost, advice):
     assert list(happened(manifest, PREEMPTED).prevention[2:]) == advice
 
 
-def test_a_failed_volcano_job_without_a_max_retry_names_no_rule():
-    found = happened(dumped(vcjob("train"), state={"phase": "Failed"}, retryCount=1))
-    assert (found.outcome, found.rule, found.reaction) == ("failed", "", "")
+@pytest.mark.parametrize(("phase", "spec"), [("Failed", {}), ("Aborted", {"maxRetry": 1})])
+def test_only_a_failure_is_put_down_to_a_max_retry_that_the_job_has(phase, spec):
+    found = happened(dumped(vcjob("train", **spec), state={"phase": phase}, retryCount=1))
+    assert (found.outcome, found.rule, found.reaction) == (phase.lower(), "", "")
+
+
+def test_a_job_that_was_aborted_without_a_loss_has_lost_nothing():
+    assert happened(dumped(vcjob("train"), state={"phase": "Aborted"})) is None
+
+
+@pytest.mark.parametrize(("record", "cause"), [(PREEMPTED, "preemption"), (PLACED, "lost-node")])
+def test_a_failure_without_a_time_or_a_count_is_explained_by_any_loss(record, cause):
+    assert happened(dumped(train(), conditions=[{"type": "Failed", "status": "True"}]), record).cause == cause
+
+
+def test_the_answer_for_a_pod_names_no_rule_of_its_job():
+    found = happened(failed(), PREEMPTED, name=f"pod/{LOST}")
+    assert (found.cause, found.rule) == ("preemption", "")
 
 
 def test_a_deadline_names_only_a_pod_that_the_job_itself_has_deleted():
@@ -293,6 +308,30 @@ def test_only_the_latest_eviction_by_kueue_is_told_and_only_once(records, losses
     found = happened(RUNNING, member("train-bbbbb"), *records)
     told = found and ([(loss.text, loss.time) for loss in found.losses], found.reaction)
     assert told == ((losses, SUSPENDS) if losses else None)
+
+
+@pytest.mark.parametrize(
+    ("eviction", "order"),
+    [
+        (of_job("Stopped", BY_KUEUE, "10:40:00"), ["kueue", "preemption"]),
+        (of_job("Stopped", BY_KUEUE, "10:55:00"), ["preemption", "kueue"]),
+        (undated(of_job("Stopped", BY_KUEUE)), ["kueue", "preemption"]),
+    ],
+)
+def test_the_later_of_an_eviction_by_kueue_and_a_lost_pod_is_the_cause(eviction, order):
+    found = happened(RUNNING, member("train-bbbbb"), PREEMPTED, eviction)
+    assert (causes(found), found.cause) == (order, order[-1])
+
+
+@pytest.mark.parametrize(
+    ("owner", "reaction"),
+    [
+        ([RUNNING], "The pod counts against a backoffLimit of 6."),
+        ([], "Kueue deletes the pod, since it cannot suspend one."),
+    ],
+)
+def test_a_single_pod_that_kueue_stops_does_not_suspend_its_job(owner, reaction):
+    assert happened(*owner, member("train-bbbbb"), event("Stopped", BY_KUEUE)).reaction == reaction
 
 
 def test_kueue_deletes_a_plain_pod_whose_workload_it_has_evicted():

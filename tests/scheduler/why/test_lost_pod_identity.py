@@ -49,7 +49,14 @@ FIRST = placed("first", "a", "10:00:00")
         ([FIRST, placed(LOST, "b", "10:51:00"), member(on="b", clock="10:51:00", phase="Failed")], ["a"]),
         ([FIRST, member(clock="10:50:00")], ["a"]),
         ([FIRST, member(clock="10:49:59")], []),
-        ([FIRST, member(clock="10:50:00", containerStatuses=[{"name": "main", "restartCount": 1}])], ["a"]),
+        (
+            [
+                FIRST,
+                placed(LOST, "n", "10:50:00"),
+                member(clock="10:50:00", containerStatuses=[{"name": "main", "restartCount": 1}]),
+            ],
+            ["a"],
+        ),
         ([event("Killing", "Stopping container main", "10:50:01", uid="old", source={"host": "a"})], ["a"]),
         (
             [
@@ -179,3 +186,9 @@ def test_a_job_set_that_runs_on_is_judged_without_its_jobs():
         "Then (failurePolicy: RestartJobSet): The Job has lost more pods than its backoffLimit of 0."
         " The failurePolicy then restarts all Jobs."
     )
+
+
+@pytest.mark.parametrize(("lost", "is_its"), [("train-0", True), ("train-1", False), ("train-other", False)])
+def test_without_its_workload_a_pod_with_a_fixed_name_is_known_only_by_its_replacement(lost, is_its):
+    earlier = event("Preempted", PREEMPTED["message"], name=lost, uid="earlier")
+    assert (happened(member("train-0"), member("train-bbbbb"), earlier) is not None) == is_its

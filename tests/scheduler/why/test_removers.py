@@ -257,7 +257,9 @@ def test_a_record_that_only_resembles_a_removal_is_no_loss(records):
 
 def test_a_refused_eviction_does_not_hide_the_restarts_of_a_running_pod():
     restarted = member(containerStatuses=ended(code=3, state="lastState", restartCount=2))
-    found = happened(dumped(train(), active=1), restarted, event("ScaleDown", "deleting pod for node scale down"))
+    found = happened(
+        dumped(train(backoffLimit=6), active=1), restarted, event("ScaleDown", "deleting pod for node scale down")
+    )
     assert found.lines() == [
         f"{at('10:50:00')}: Container main of {POD} on n exited with code 3. The kubelet has restarted it 2 times."
     ]
@@ -276,9 +278,10 @@ def test_a_policy_sees_the_recorded_exit_code_or_else_that_of_sigterm(record, co
     assert happened(failed(podFailurePolicy=policy), record).rule == rule
 
 
-def test_a_policy_for_disruptions_does_not_match_the_deadline_of_a_pod():
+@pytest.mark.parametrize("case", ["deadline of the pod", "storage limit"])
+def test_a_policy_for_disruptions_does_not_match_a_limit_of_the_pod_itself(case):
     policy = {"rules": [{"action": "FailJob", "onPodConditions": [{"type": "DisruptionTarget"}]}]}
-    assert happened(failed(podFailurePolicy=policy), *REMOVALS["deadline of the pod"][0]).rule == "backoffLimit"
+    assert happened(failed(podFailurePolicy=policy), *REMOVALS[case][0]).rule == "backoffLimit"
 
 
 # --- nodes ------------------------------------------------------------------------------------------------------------
@@ -342,7 +345,9 @@ def test_an_eviction_is_a_certain_drain_only_in_the_hour_after_a_cordon(records,
 
 def test_an_eviction_of_unknown_time_is_no_certain_drain():
     mark = {"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"}
-    [loss] = happened(failed(), member(on="m", phase="Failed", conditions=[mark]), cordoned()).losses
+    [loss] = happened(
+        failed(), member(on="m", phase="Failed", conditions=[mark]), cordoned(), of_node(UNCORDON, "10:55:00")
+    ).losses
     assert (loss.text, loss.time, loss.certain) == (PROBABLY[0], None, False)
 
 
@@ -358,6 +363,7 @@ ABSENT = f"Node m is not in the input, and {POD} is gone from it. It was probabl
         ([PLACED, of_node(CORDON, "10:49:00")], GONE, "10:49:00"),
         ([event("Scheduled", PLACED["message"], "10:49:00"), cordoned("10:49:00")], GONE, "10:49:00"),
         ([PLACED, CLOSED], GONE, None),
+        ([undated(PLACED), cordoned("10:49:00")], GONE, "10:49:00"),
         ([STOPPED, CLOSED], GONE, "10:50:00"),
         ([STOPPED, cordoned("10:50:00")], GONE, "10:50:00"),
         ([STOPPED, cordoned("09:50:00")], GONE, "10:50:00"),
@@ -383,3 +389,5 @@ def test_the_node_of_a_pod_that_is_gone_only_suggests_a_cause(records, text, clo
 def test_a_pod_that_only_its_node_tells_of_has_no_answer_of_its_own():
     with pytest.raises(GangschedError, match=LOST):
         cluster(PLACED, cordoned()).why(POD)
+    namesake = event("Preempted", PREEMPTED["message"], "09:00:00", uid="earlier")
+    assert cluster(PLACED, cordoned(), namesake).why(POD).happened.cause == "preemption"
