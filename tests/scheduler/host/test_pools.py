@@ -8,6 +8,7 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Node, Pool
 from tests import kueue_manifests as kueue
 from tests.pool_manifests import job, member, pool
+from tests.scheduler.host.engines import engine_with
 
 SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 APART = {
@@ -17,12 +18,6 @@ APART = {
         ]
     }
 }
-
-
-def engine_with(*objects, **options):
-    engine = Engine(**options)
-    engine.apply(*objects)
-    return engine
 
 
 def settled(*objects, **options):
@@ -42,6 +37,25 @@ def at(engine, seconds):
     """The numbers of nodes and of bound pods at that time."""
     engine.run_until(seconds * SECOND)
     return len(engine.cluster.nodes), len(engine.bindings)
+
+
+def changes(engine, until=700):
+    """By second: the nodes that came, as ``+name``, and those that went, as ``-name``."""
+    found, before = {}, set(engine.cluster.nodes)
+    engine.run_ready()
+    while (due := engine.next_due()) is not None and due <= until * SECOND:
+        engine.run_until(due)
+        now = set(engine.cluster.nodes)
+        if names := [f"{'+' if name in now else '-'}{name}" for name in sorted(now ^ before)]:
+            found[due // SECOND] = " ".join(names)
+        before = now
+    return found
+
+
+def bare_pod(name, on="", **fields):
+    manifest = {**job(name, **fields, **({"nodeName": on} if on else {}))["spec"]["template"], "apiVersion": "v1"}
+    manifest["metadata"]["name"] = name
+    return {**manifest, "kind": "Pod"}
 
 
 def stuck(engine):
@@ -86,6 +100,7 @@ def test_pools_with_equal_labels_keep_their_own_nodes():
         ({}, 1),
         ({"affinity": APART}, 3),
         ({"nodeSelector": {"pool": "other"}}, 0),
+        ({"priority": -10}, 1),
         ({"priority": -11}, 0),
         ({"schedulingGates": [{"name": "example.com/wait"}]}, 0),
     ],
@@ -149,8 +164,7 @@ def test_what_keeps_a_half_empty_node(fields, evicted):
 def test_a_budget_and_a_bare_pod_keep_their_nodes():
     spec = {"maxUnavailable": 0, "selector": {"matchLabels": {"app": "a"}}}
     budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "a"}, "spec": spec}
-    bare = {**job("b", gpus=1, nodeName="n3")["spec"]["template"], "apiVersion": "v1", "kind": "Pod"}
-    bare["metadata"]["name"] = "b"
+    bare = bare_pod("b", "n3", gpus=1)
     engine = settled(pool(), *map(member, ("n1", "n2", "n3")), budget, bare, job("a", 2, gpus=1, cpu=8))
     assert counts(engine) == {"gpu": (0, 0, 0)}
 
@@ -311,6 +325,55 @@ def test_a_deadlock_is_named(objects, config, kind):
     assert ("Deadlock with a pool" in answer.text()) == bool(kind)
     engine.run()
     assert list(stuck(engine)) == ([kind] if kind else [])
+
+
+KEPT = member("n1", annotations={"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"})
+
+
+@pytest.mark.parametrize(
+    ("objects", "config", "kinds"),
+    [
+        ([pool(max=1), KEPT, volcano_job(2)], None, []),
+        ([pool(max=1), KEPT, volcano_job(2)], NO_ENQUEUE, ["at-maximum"]),
+        ([pool(min=1, max=1), KEPT, volcano_job(2)], NO_ENQUEUE, []),
+        ([pool(gpus=4), member("n1", pool("fixed")), volcano_job(2)], NO_ENQUEUE, []),
+        ([pool(gpus=4), member("n1", pool("fixed")), volcano_job(3)], NO_ENQUEUE, []),
+    ],
+    ids=["full, with enqueue", "full", "one size", "small nodes", "small nodes, and a pod without room"],
+)
+def test_no_pool_is_blamed_that_could_not_help(objects, config, kinds):
+    assert list(stuck(settled(*objects, config=config))) == kinds
+
+
+def test_jobs_that_wait_for_one_reason_share_a_deadlock_once_the_pools_have_settled():
+    engine = engine_with(*atomic(max=1), *(kueue.job(name, "q", 2, 8) for name in "ba"))
+    assert stuck(engine) == {}
+    engine.run()
+    (deadlock,) = deadlocks(engine.api_server.autoscaler, engine.api_server)
+    text = "no pool can add all the nodes of its ProvisioningRequest, and it keeps its Kueue quota meanwhile; "
+    text += "raise the maximum"
+    assert deadlock.document() == {"kind": "atomic-request", "jobs": ["job/default/a", "job/default/b"], "text": text}
+    assert str(deadlock) == f"deadlock (atomic-request) of job/default/a, job/default/b: {text}"
+
+
+@pytest.mark.parametrize(
+    ("template", "is_stuck"),
+    [
+        (pool(labels={"pool": "a"}), True),
+        (pool(labels={"pool": "a", "zone": "z"}), True),
+        (pool(labels={"pool": "b"}), False),
+        (pool(labels={"pool": "a"}, gpus=4), False),
+        (pool(labels={"pool": "a"}, max=0), False),
+    ],
+    ids=["the flavor's labels", "more labels", "another flavor", "small nodes", "no room"],
+)
+def test_a_job_under_a_topology_waits_for_a_pool_only_if_its_nodes_would_take_the_pods(template, is_stuck):
+    queues = kueue.topology([kueue.HOST]), kueue.placing_flavor(), *kueue.queue("q", 64)
+    engine = settled(template, *queues, kueue.job("a", "q", 1, 8))
+    assert stuck(engine) == ({"kueue-topology": ("job/default/a",)} if is_stuck else {})
+    assert [text.partition(",")[0] for text in engine.warnings] == [
+        """the pool "gpu" cannot grow for jobs under Kueue's topology"""
+    ] * is_stuck
 
 
 def test_why_says_that_a_job_starts_on_nodes_that_do_not_exist_yet():
