@@ -31,6 +31,7 @@ from tests.kueue_manifests import (
     topology,
 )
 from tests.scheduler.cli.command import gangsched_json
+from tests.scheduler.host.engines import engine_with
 
 TWO_RACKS = {"b-r1-1": 4, "b-r1-2": 4, "b-r2-1": 4, "b-r2-2": 4}
 PREEMPTS = {"preemption": {"withinClusterQueue": "LowerPriority"}}
@@ -42,9 +43,7 @@ def objects(nodes=TWO_RACKS, levels=(BLOCK, RACK, HOST), **spec):
 
 
 def hall(*arguments, **keywords):
-    engine = Engine()
-    engine.apply(objects(*arguments, **keywords))
-    return engine
+    return engine_with(objects(*arguments, **keywords))
 
 
 def in_rack(name, pods, gpus=4, to="q", **options):
