@@ -122,9 +122,12 @@ class Kueue(Gate):
             return
         self.queues.dequeue(workload)
         workload.timestamp, workload.is_dumped = self._core.now, False
+        workload.is_active, workload.timer, workload.timeouts = True, None, 0
         self.members.changed[workload] = None
         if workload.admitted_by:
             self._admitted.evict(workload, local_queue_key(workload), is_requeued=False)
+        elif (queue := self.queues.route(workload).queue) is not None:
+            self.queues.to_wake[queue.root] = None  # its suspended job parks it, but the cluster has not tried it
 
     def _read_catalog(self) -> None:
         table = self._context.facts.get(KUEUE_OBJECTS, {})
