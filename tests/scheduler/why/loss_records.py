@@ -2,7 +2,8 @@
 
 from gangsched.manifests.dumps.snapshots import Unread, snapshot_item
 from gangsched.manifests.workloads.built_in import BUILT_IN
-from tests.scheduler.why.manifests import dumped, job, loaded, node, obj, owned_by, pod
+from tests.scheduler.why.forks import forked
+from tests.scheduler.why.manifests import dumped, job, node, obj, owned_by, pod
 
 LOST = "train-x7k2p"
 CORDON = "node.kubernetes.io/unschedulable"
@@ -61,7 +62,7 @@ UNREACHABLE = dumped(node("m", taints=[{"key": "node.kubernetes.io/unreachable",
 
 
 def cluster(*manifests):
-    return loaded(dumped(node("n")), URGENT, *manifests)
+    return forked(dumped(node("n")), URGENT, *manifests)
 
 
 def snapshot(*unread, time=None):

@@ -26,6 +26,7 @@ from tests.scheduler.why.autoscaler_records import (
     triggered,
     waiting,
 )
+from tests.scheduler.why.forks import forked
 from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, loaded, node, obj, owned_by, pod, vcjob
 
 OLD_STATUS = """Cluster-autoscaler status at 2026-03-01 10:30:00.5 +0000 UTC:
@@ -96,7 +97,7 @@ INITIALIZED = "karpenter.sh/initialized"
     ],
 )
 def test_the_state_follows_the_evidence(objects, state, pool):
-    engine = loaded(*objects)
+    engine = forked(*objects)
     answer, (listed,) = engine.why("g"), engine.why()
     found = answer.autoscaler
     assert ((found.state, found.pool) if found else (None, None)) == (state, pool)

@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched.why.evidence.obstacles import obstacles_of_pending
+from tests.scheduler.why.forks import forked
 from tests.scheduler.why.loss_records import snapshot
 from tests.scheduler.why.manifests import (
     VOLCANO,
@@ -35,8 +36,8 @@ OF_JOB = owned_by("batch/v1", "Job", "j")
 DNS = running("dns", 0, {"namespace": "kube-system"})
 
 
-def only(*objects, **options):
-    (answer,) = loaded(*objects, **options).why()
+def only(*objects):
+    (answer,) = forked(*objects).why()
     return answer
 
 
@@ -96,7 +97,7 @@ DOUBTS = {
 
 @table(("objects", "evicting", "reasons"), DOUBTS)
 def test_a_job_that_only_the_model_starts_gets_the_likely_reasons_in_order(objects, evicting, reasons):
-    answer = only(*objects, on_warning=len)
+    answer = only(*objects)
     assert answer.brief == f"unknown: it waits in the cluster, but the model would start it now{evicting}."
     assert answer.details[0] == f"Likely reasons: {reasons}."
 
@@ -128,7 +129,7 @@ LEFT_OUT = {
 
 @table(("objects", "cause"), LEFT_OUT)
 def test_a_group_or_queue_counts_as_left_out_only_if_volcano_has_used_it(objects, cause):
-    answer = loaded(node("n"), *objects).why("pod/p")
+    answer = forked(node("n"), *objects).why("pod/p")
     assert (answer.cause, answer.summary.endswith("is not in the input, so the model cannot judge it.")) == (
         cause,
         cause == "unknown",
@@ -248,7 +249,7 @@ NOW = event_of("Pod", "other", "Pulled", "") | {"lastTimestamp": LATE}
     ("deadline", "late"), [(LATE, ""), (EARLY, " The grace period has passed; check the finalizers and the node.")]
 )
 def test_pods_that_are_being_deleted_are_named(deadline, late):
-    answer = loaded(node("n"), NOW, leaving("a", LATE), leaving("b", deadline), running("c", 1, OF_JOB)).why("j")
+    answer = forked(node("n"), NOW, leaving("a", LATE), leaving("b", deadline), running("c", 1, OF_JOB)).why("j")
     assert answer.details == (f"Being deleted: a, b.{late}",)
 
 
@@ -258,7 +259,7 @@ def test_pods_that_are_being_deleted_are_named(deadline, late):
 def test_a_bound_pod_that_is_pending_has_not_started(phase, details):
     bound = starting(LATE)
     bound["status"]["phase"] = phase
-    assert loaded(node("a"), bound).why("p").details == details
+    assert forked(node("a"), bound).why("p").details == details
 
 
 @pytest.mark.parametrize(
@@ -266,7 +267,7 @@ def test_a_bound_pod_that_is_pending_has_not_started(phase, details):
 )
 def test_a_figure_that_counts_pods_which_only_the_model_has_bound_says_so(first, is_noted):
     note = "The figures count pods of pod/default/first that only the model has bound."
-    assert (note in loaded(node("n"), first, refused("p")).why("p").details) == is_noted
+    assert (note in forked(node("n"), first, refused("p")).why("p").details) == is_noted
 
 
 @pytest.mark.parametrize(("cpus", "more", "is_noted"), [(3, [], True), (1, [], False), (3, [snapshot()], False)])
@@ -322,7 +323,7 @@ UNREADY = [{"type": "Prepared", "status": "False", "message": "not yet"}]
 )
 def test_a_scheduler_that_is_not_modelled_is_known_by_its_pod_or_its_reports(objects, sign):
     own = [] if objects[0]["metadata"]["name"] == "j" else [pending(schedulerName="kai")]
-    answers = {each.job: each.summary for each in loaded(node("n"), *own, *objects).why()}
+    answers = {each.job: each.summary for each in forked(node("n"), *own, *objects).why()}
     assert answers["pod/default/j"] == (f"its scheduler, kai, is not modelled; {sign}." if sign else ABSENT)
 
 
@@ -373,13 +374,13 @@ def too_few(minimum):
 )
 def test_a_gang_that_only_labels_declare_is_compared_with_its_minimum(minimum, gpus, other, lines):
     pods = pod("a", meta=labelled(minimum)), other("b", meta=labelled(minimum))
-    details = loaded(node("n", gpus), *pods, on_warning=len).why("pod/a").details
+    details = forked(node("n", gpus), *pods).why("pod/a").details
     assert [line for line in details if MINIMUM in line] == lines
 
 
 @pytest.mark.parametrize(("namespace", "is_told"), [(None, True), ("default", True), ("other", False)])
 def test_jobs_with_one_obstacle_share_a_caveat(namespace, is_told):
-    engine = loaded(node("n"), *(pod(name, meta=labelled("3")) for name in "ab"), on_warning=len)
+    engine = forked(node("n"), *(pod(name, meta=labelled("3")) for name in "ab"))
     caveat = f"a cluster would keep pod/default/a, pod/default/b waiting. {too_few(3)}"
     assert obstacles_of_pending(engine, namespace) == [caveat] * is_told
 
@@ -388,7 +389,7 @@ def test_jobs_with_one_obstacle_share_a_caveat(namespace, is_told):
 def test_a_stalled_job_is_named_only_if_it_holds_devices_on_a_node_that_suits_the_pod(on, gpus, is_named):
     driver = dumped(pod("a", gpus, meta={"labels": {"spark-role": "driver"}}, nodeName=on), phase="Running")
     executor = refused("a-exec", owned_by("v1", "Pod", "a"))
-    answer = loaded(node("n"), node("small", 1), running(gpus=1), driver, executor, refused("p")).why("pod/p")
+    answer = forked(node("n"), node("small", 1), running(gpus=1), driver, executor, refused("p")).why("pod/p")
     assert any(line.endswith("may be a deadlock: pod/default/a.") for line in answer.details) == is_named
 
 
@@ -399,7 +400,7 @@ def test_a_dependent_task_is_no_deadlock_without_the_gang_plugin():
     )
     config = {"actions": "allocate", "tiers": [{"plugins": [{"name": "predicates"}]}]}
     assert loaded(node("n"), manifest, config=config).why("j").details == ()
-    assert loaded(node("n"), manifest).why("j").details == (
+    assert forked(node("n"), manifest).why("j").details == (
         "Its gang never forms: with spec.tasks[].dependsOn, late is created only after the other pods run, and they"
         " wait for it. Remove that field, or leave that role out of the minimum.",
     )
