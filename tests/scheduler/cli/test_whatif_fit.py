@@ -89,3 +89,43 @@ def test_manifests_with_generated_or_long_names_are_copied_apart(tmp_path):
 
 def test_a_copy_of_a_dumped_job_starts_from_the_beginning(tmp_path):
     assert copies(tmp_path, [node("a")], dumped(plain(size=2, each=template(2)), succeeded=1)) == (2, 2, "capacity")
+
+
+def test_the_last_copy_of_an_elastic_job_hears_what_the_others_leave(tmp_path):
+    mine = vcjob("j", 3, template(1), minAvailable=1)
+    fit = document(tmp_path, [node("a")], "--fit", [mine])["fit"]
+    assert (fit["copies"], fit["summary"]) == (
+        2,
+        "needs 1 more pod of 1 GPU; 0 fit. The cluster has 0 of 8 GPUs free, 1 too few.",
+    )
+
+
+def test_each_copy_has_its_own_claim(tmp_path):
+    disks = obj(
+        "storage.k8s.io/v1",
+        "StorageClass",
+        "disks",
+        provisioner="example.com/disks",
+        volumeBindingMode="WaitForFirstConsumer",
+    )
+    spec = {"accessModes": ["ReadWriteOncePod"], "storageClassName": "disks", "resources": {"requests": {"storage": 1}}}
+    mine = pod("p", 2, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
+    assert copies(tmp_path, [node("a"), disks], obj("v1", "PersistentVolumeClaim", "data", spec=spec), mine) == (
+        4,
+        1,
+        "capacity",
+    )
+
+
+def test_the_selector_of_a_copys_controller_follows_its_labels(tmp_path):
+    labels = {"app": "j"}
+    each = template(2, meta={"labels": labels}, restartPolicy="Always")
+    controller = obj("apps/v1", "ReplicaSet", "j", spec={"selector": {"matchLabels": labels}, "template": each})
+    assert copies(tmp_path, [node("a")], controller) == (4, 1, "capacity")
+
+
+def test_the_rules_of_the_workload_that_are_not_modelled_are_named(tmp_path):
+    mine = plain(each=template(meta={"labels": {"kai.scheduler/queue": "q"}}))
+    assert document(tmp_path, [node("a")], "--fit", [mine])["not_judged"] == [
+        "KAI's queues, gangs and GPU sharing are not modelled"
+    ]

@@ -11,6 +11,8 @@ from tests.scheduler.why.manifests import (
     dumped,
     node,
     obj,
+    owned_by,
+    pod,
     priority_class,
     queue,
     quota,
@@ -100,3 +102,57 @@ def test_a_change_that_brings_kueue_strands_a_job_above_its_quota(tmp_path):
 def test_a_file_of_workloads_is_not_said_to_hold_no_job(tmp_path):
     cluster = [*IN_KUEUE, dump.admitted_job("j", 4)[1]]
     assert document(tmp_path, cluster, "--add", kueue.queue("x", 4), *CHECK) == {"failOn": {"stranded": []}}
+
+
+def test_a_job_that_the_loss_of_one_pod_ends_is_judged_whole(tmp_path):
+    meta = owned_by("batch/v1", "Job", "j")
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
+    joins = {"schedulingGroup": {"podGroupName": "g"}}
+    owner = dumped(plain(size=2, each=template(**joins), backoffLimit=0), active=2)
+    cluster = [node("a"), node("b"), dumped(group), owner, *(running_on(on, on=on, meta=meta, **joins) for on in "ab")]
+    assert stranded(tmp_path, cluster, "--drain", "a") == [("podgroup/default/g", "constraint")]
+
+
+def test_a_deleted_pod_is_not_stranded(tmp_path):
+    assert stranded(tmp_path, [node("a"), running_on("p")], "--delete", "pod/p", "--delete", "node/a") == []
+
+
+def test_each_job_has_the_emptied_cluster_to_itself(tmp_path):
+    cluster = [node("a"), node("b"), running_on("p"), running_on("q", on="b")]
+    assert document(tmp_path, cluster, "--delete", "node/b", *CHECK).keys() == {"evicted", "failOn"}
+
+
+def test_the_plain_pods_of_one_workload_need_their_quota_together(tmp_path):
+    meta = {
+        "labels": {"kueue.x-k8s.io/queue-name": "x", "kueue.x-k8s.io/pod-group-name": "g"},
+        "annotations": {"kueue.x-k8s.io/pod-group-total-count": "2"},
+    }
+    cluster = [*IN_KUEUE, *(obj("v1", "Pod", name, meta, spec=kueue.template(2)["spec"]) for name in "ab")]
+    assert stranded(tmp_path, cluster, "--add", kueue.queue("x", 4)) == []
+    assert stranded(tmp_path, cluster, "--add", kueue.queue("x", 3)) == [
+        (f"pod/default/{name}", "queue") for name in "ab"
+    ]
+
+
+@pytest.mark.parametrize(("gpus", "expected"), [(3, []), (2, [("podgroup/default/g", "capacity")])])
+def test_only_as_many_finished_pods_run_again_as_the_minimum_needs(tmp_path, gpus, expected):
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 3}}})
+    joins = {"schedulingGroup": {"podGroupName": "g"}}
+    done = (dumped(pod(name, 1, nodeName="a", **joins), phase="Succeeded") for name in "bcde")
+    cluster = [node("a"), dumped(group), running_on("a", 1, **joins), *done]
+    assert stranded(tmp_path, cluster, "--add", [node("a", gpus)]) == expected
+
+
+def test_a_new_job_that_can_never_start_is_named_and_fails_no_check(tmp_path):
+    answer = document(tmp_path, [node("a")], "--add", [pod("fits"), pod("large", 9)], *CHECK)
+    assert (answer["failOn"], answer["not_judged"]) == (
+        {"stranded": []},
+        ["the change adds pod/default/large, which cannot start even on the emptied cluster"],
+    )
+
+
+def test_the_pod_of_a_daemon_set_strands_no_job_by_waiting(tmp_path):
+    agent = obj("apps/v1", "DaemonSet", "agent", spec={"template": template(0, 2, restartPolicy="Always")})
+    cluster = [node("a"), node("b"), agent, plain(size=3)]
+    small = obj("v1", "Node", "b", status={"allocatable": {"cpu": 1, "pods": 9}})
+    assert stranded(tmp_path, cluster, "--add", [small]) == []

@@ -111,6 +111,12 @@ def test_a_lower_minimum_says_if_the_minimums_of_the_tasks_lapse(tasks, lapse):
     assert text == f"lower the minimum of g from 4 to 3{lapses}{SMALLER}"
 
 
+def test_a_group_of_a_cluster_without_a_workload_is_called_by_its_own_name():
+    group, *pods = gang(3)
+    text, _ = offer("lower-minimum", node("n", 2), dumped(group), *map(dumped, pods), name="g")
+    assert text == f"lower the minimum of g from 3 to 2{SMALLER}"
+
+
 def test_a_group_that_volcano_has_named_is_called_by_its_job():
     owner = dumped(vcjob("j", 3, template(1), minAvailable=3))
     text, _ = offer("lower-minimum", node("n", 2), owner, group(3), *map(member, "abc"))
@@ -188,6 +194,7 @@ def priority_patch(name):
         ([1, 2, 3, 4, 5, 6], 2, 3),
         ([1, 2, 3, 4, 5], 3, 5),
         ([10**9], 4, 10**9),
+        ([9, 8, 7], 4, 7),
     ],
 )
 def test_the_lowest_class_that_works_is_chosen_among_the_three_lowest_and_the_highest(values, victim, chosen):
@@ -329,6 +336,20 @@ def test_only_the_rule_in_the_way_is_removed(spec, kind, rule, patch):
 
 def test_a_selector_stays_if_one_of_its_labels_in_the_way_is_the_platform():
     assert texts(node("n"), pod("j", nodeSelector={"pool": "x", "kubernetes.io/arch": "arm64"})) == []
+
+
+def test_an_affinity_stays_if_one_of_its_labels_is_the_platform():
+    lines = [{"key": key, "operator": "In", "values": ["x"]} for key in ("pool", "kubernetes.io/arch")]
+    affinity = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [{"matchExpressions": lines}]}}}
+    assert texts(node("n"), pod("j", affinity=affinity)) == []
+
+
+def test_a_role_without_the_affinity_is_not_edited():
+    manifest = vcjob("j", 1, template(4))
+    tied = template(4, affinity={"nodeAffinity": {REQUIRED: IN_POOL}})
+    manifest["spec"]["tasks"].append({"name": "z", "replicas": 1, "template": tied})
+    (edit,) = remedy("remove-affinity", node("n"), manifest).change.workloads
+    assert edit.operations == (remove(f"/spec/tasks/1/template/spec/affinity/nodeAffinity/{REQUIRED}"),)
 
 
 def test_a_role_without_the_selector_is_not_edited():

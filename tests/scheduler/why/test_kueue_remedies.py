@@ -5,7 +5,8 @@ import re
 
 import pytest
 
-from tests.dump_manifests import pending_job
+from tests import dump_manifests as dump
+from tests.dump_manifests import admitted_job, at, pending_job
 from tests.kueue_manifests import (
     API,
     BLOCK,
@@ -14,12 +15,14 @@ from tests.kueue_manifests import (
     after,
     asking,
     cluster,
+    configuration,
     flavor,
     groups,
     host,
     job,
     kueue,
     node,
+    places,
     placing_flavor,
     queue,
     queued,
@@ -239,6 +242,39 @@ def test_a_deployment_is_scaled_to_its_running_replicas_but_not_to_none(quota, e
     assert [(each.count, each.text) for each in remedies if each.kind == "lower-replicas"] == expected
 
 
+def test_a_job_whose_pods_are_not_ready_is_deleted_to_unblock_admission():
+    blocking = configuration(waitForPodsReady={"timeout": "5m", "blockAdmission": True})
+    engine = cluster(blocking, queue("x", 99), job("stuck", "x", 1, gpus=8), job("j", "x"), gpus=4)
+    assert offered(engine, "delete-jobs")[0] == "delete job/default/stuck to unblock admission"
+
+
+@pytest.mark.parametrize("running", ["a", "z"])
+def test_it_waits_for_a_job_that_runs_rather_than_for_one_that_only_the_model_has_admitted(running):
+    jobs = *admitted_job(running, 1), *pending_job("m", 1), *pending_job("j", 1, at(5))
+    engine = loaded(node(), flavor(), *queue("x", 1), *jobs)
+    engine.apply(*queue("x", 2))
+    assert offered(engine, "wait-for-jobs") == [f"wait for job/default/{running} to end"]
+
+
+def test_a_terminating_replica_is_not_counted():
+    web = dump.dumped(deployment("j", 2), replicas=2)
+    replica_set = dump.dumped(obj("apps/v1", "ReplicaSet", "j-1", spec=web["spec"]), owner=web)
+    gated = {"schedulingGates": [{"name": "kueue.x-k8s.io/admission"}]}
+    pods = [
+        dump.pod("a", None, replica_set, "n"),
+        dump.pod("b", None, replica_set, "n"),
+        dump.pod("c", None, replica_set, **gated),
+    ]
+    for each in pods:
+        each["metadata"]["labels"] = {"app": "j", "kueue.x-k8s.io/queue-name": "x", "kueue.x-k8s.io/managed": "true"}
+    pods[0]["metadata"]["deletionTimestamp"] = at(1)
+    engine = loaded(node(), flavor(), *queue("x", 1), web, replica_set, *pods)
+    assert offered(engine, "lower-replicas", "deploy/j") == [
+        "scale deployment/default/j from 2 to 1, the number that Kueue admits",
+        f"kubectl scale deployment/j {HERE} --replicas=1",
+    ]
+
+
 # --- topology ---------------------------------------------------------------------------------------------------------
 
 
@@ -294,3 +330,18 @@ def test_new_nodes_are_added_to_the_domain_that_the_job_requires(mine, where):
     assert offered(in_hall([host("b-r1-1")], mine), "add-nodes") == [
         f"add 1 node like b-r1-1 (4 GPUs, 256 CPUs, 1Ti memory){where}"
     ]
+
+
+def test_a_service_that_kueue_has_placed_is_scaled_down_for_its_room():
+    engine = in_hall([host("b-r1-1")], deployment("web", 4))
+    places(engine)
+    places(engine, asking(job("j", "x", 1, 2), required_topology=RACK))
+    assert offered(engine, "scale-down") == [
+        "scale deployment/default/web from 4 to 2 to free the room",
+        f"kubectl scale deployment/web {HERE} --replicas=2",
+    ]
+
+
+def test_no_uncordoning_and_no_nodes_are_offered_for_a_rack_that_the_job_may_not_use():
+    kept = [{"key": "CriticalAddonsOnly", "effect": "NoSchedule"}]
+    assert in_hall([host("b-r1-1", unschedulable=True, taints=kept)], in_rack(1)).why("j").remedies == ()

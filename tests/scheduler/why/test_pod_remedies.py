@@ -293,3 +293,17 @@ def test_only_an_unbound_claim_of_a_class_without_a_provisioner_gets_a_local_vol
 )
 def test_no_local_volume_is_offered_if_its_place_or_its_labels_are_unknown(host, spec):
     assert offer("add-volumes", host, LOCAL, claim("data", **spec), pod("j", **mounts("data"))) == []
+
+
+def test_no_local_volumes_are_offered_alone_for_a_gang_that_lacks_room():
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "j", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
+    pods = (pod(name, schedulingGroup={"podGroupName": "j"}, **mounts(name)) for name in "ab")
+    assert offer("add-volumes", node("n"), LOCAL, claim("a"), claim("b"), group, *pods) == []
+
+
+def test_a_claim_template_without_a_class_gets_a_volume_of_the_default_class():
+    templates = [{"metadata": {"name": "data"}, "spec": claim("data")["spec"]}]
+    found = remedy("add-volumes", node("n"), LOCAL, app("StatefulSet", "j", replicas=1, volumeClaimTemplates=templates))
+    assert found.document()["change"]["add"] == [
+        local_volume("local-new-1", "n", claimRef={"namespace": "default", "name": "data-j-0"})
+    ]

@@ -4,8 +4,20 @@ import pytest
 
 from gangsched.why.remedies.edits import json_patch
 from tests import kueue_manifests as kueue
-from tests.scheduler.why.manifests import GPU, dumped, node, obj, owned_by, pod, quota, template, vcjob
-from tests.scheduler.why.offers import AGAIN, HERE, add, offer, patches, remove, replace, replaces
+from tests.scheduler.why.manifests import (
+    GPU,
+    dumped,
+    loaded,
+    node,
+    obj,
+    owned_by,
+    pod,
+    priority_class,
+    quota,
+    template,
+    vcjob,
+)
+from tests.scheduler.why.offers import AGAIN, HERE, add, offer, patches, remedy, remove, replace, replaces
 from tests.scheduler.why.situations import HOST, app, plain, quota_refusal, running_on
 
 OF_J = owned_by("batch/v1", "Job", "j")
@@ -51,6 +63,30 @@ def test_an_edit_has_no_command_without_its_workload(owner, clause):
     assert offer("remove-selector", node("b"), waits("j-0", owned_by(*owner, "j"), **ON_A), name="j-0") == [
         REMOVE + clause
     ]
+
+
+def test_pods_with_other_requests_get_a_patch_each():
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "j", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
+    pods = [pod(name, 0, 33, schedulingGroup={"podGroupName": "j"}) for name in "ab"]
+    pods[1]["spec"]["containers"].insert(0, {"name": "side", "image": "app"})
+    assert offer("lower-requests", node("m"), node("n"), group, *pods)[1:] == [
+        replaces(f"pod/{name} {HERE}", [add(f"/spec/containers/{at}/resources/requests", {"cpu": "32"})])
+        for at, name in enumerate("ab")
+    ]
+
+
+def test_a_group_of_volcano_is_replaced_without_its_pods_and_needs_no_administrator():
+    meta = {"annotations": {"scheduling.k8s.io/group-name": "j"}}
+    group = obj("scheduling.volcano.sh/v1beta1", "PodGroup", "j", spec={"minMember": 1})
+    old = running_on("old", schedulerName="volcano")
+    manifests = node("a"), priority_class("high", 9), old, group, pod("p", meta=meta, schedulerName="volcano")
+    config = {"actions": "allocate, preempt", "tiers": [{"plugins": [{"name": "priority"}, {"name": "predicates"}]}]}
+    found = remedy("raise-priority", *manifests, config=config)
+    patch = {"spec": {"priority": None, "priorityClassName": "high", "preemptionPolicy": None}}
+    assert (found.who, found.shell_lines()) == (
+        "owner",
+        [replaces(f"podgroup.scheduling.volcano.sh/j pod/p {HERE}", patch)],
+    )
 
 
 def test_a_pod_with_tolerations_is_replaced_for_another_edit():
@@ -128,6 +164,21 @@ RAISED = [
 def test_only_a_controller_of_kubernetes_is_woken_after_a_raised_quota(owner, retry):
     manifests = node("a", 16), quota(8), running_on("old"), owner, quota_refusal("Job", "j")
     assert offer("raise-quota", *manifests) == RAISED + retry
+
+
+def test_a_job_that_is_edited_anyway_is_not_woken_after_a_raised_quota():
+    manifests = node("a"), quota(8), waits("big", nodeSelector={"pool": "x"}), dumped(plain(suspend=True))
+    engine = loaded(*manifests)
+    (pair,) = engine.why("j").remedies
+    assert (pair.who, pair.shell_lines()) == (
+        "administrator",
+        [RAISED[1], patches(f"job/j {HERE}", [replace("/spec/suspend", False)])],
+    )
+
+
+def test_a_job_that_waits_for_room_is_not_woken():
+    manifests = node("a", 16), quota(8), running_on("old"), dumped(plain(), ready=0), quota_refusal("Job", "j")
+    assert offer("wait-for-jobs", *manifests) == ["wait for pod/default/old to end"]
 
 
 def test_a_quota_is_raised_only_where_it_is_too_low_and_only_for_its_namespace():
