@@ -126,3 +126,21 @@ def test_every_output_equals_the_engines(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(share_log, "_BATCH_CELLS", draw.choice([1, 20, 8192]))
     for name, output in outputs(rows, nodes, tmp_path / "jobs", "job-level", **options).items():
         assert output == expected[name], name
+
+
+def crowded_rows(draw):
+    """Small gangs that arrive faster than they end. Their limits often tie, and many overrun them."""
+    rows = []
+    for number in range(24):
+        pods = draw.choice([1, 1, 2, 3])
+        row = {"pods": pods, "gpus": pods * draw.choice([1, 2, 3, 4]), "submit": number * draw.choice([1, 2])}
+        row |= {"duration": draw.choice([10, 20, 30]), "time_limit": draw.choice([10, 20, 30, 60, None])}
+        rows.append(row | {"cpu": pods * draw.choice([1, 2, 5]), "gpu_model": draw.choice([None, None, "A"])})
+    return rows
+
+
+@pytest.mark.parametrize("seed", [2, 3, 6, 9, 10])
+def test_easy_makes_the_engines_attempts_on_a_crowded_cluster(seed):
+    rows, nodes = crowded_rows(random.Random(seed)), ["2x4gpu,cpu=8,model=A", "2x4gpu,cpu=8,model=B"]
+    fast, slow = (replay_trace(rows, nodes, policy="easy", full_engine=each, quiet=True) for each in (False, True))
+    assert fast.summary == slow.summary | {"path": "job-level"}

@@ -50,3 +50,24 @@ def test_a_job_that_is_refused_for_the_reservation_says_so(tmp_path):
         "default/job-000003-0": {"code": "Unschedulable"},
         "default/job-000003-1": {"code": "Unschedulable", "plugins": ["EasyBackfill"]},
     }
+
+
+def test_the_reservation_waits_until_the_small_pod_of_the_first_job_fits_too():
+    """The pod of 8 GPUs fits at 50 s, and that of 4 at 100 s. So the last job may stay on the first node until 72 s."""
+    jobs = [row("a", 0, 50, 6), row("b", 0, 100, 6), row("first", 1, 10, 12), row("last", 2, 70, 2)]
+    replay = noted(jobs, nodes="2x8gpu", policy="easy")
+    assert columns(replay.jobs, "placed") == [(0,), (0,), (100,), (2,)]
+    assert replay.pods[-1]["node"] == "node-1"
+
+
+def test_only_the_jobs_behind_the_first_are_said_to_be_passed_over():
+    jobs = [row("long", gpus=4), row("short", 0, 5, 2), row("first", 1), row("behind", 2, gpus=1)]
+    assert columns(noted(jobs, nodes="1x8gpu", policy="strict-fifo", until=50).jobs[2:], "why") == [
+        ("0/1 nodes are available: 1 Insufficient nvidia.com/gpu.",),
+        ("passed over: NoBackfill keeps it behind podgroup/job-000003",),
+    ]
+
+
+def test_a_job_may_take_all_the_cpus_that_the_reservation_leaves():
+    jobs = [row("running", gpus=0, cpu=4), row("first", 1, gpus=0, cpu=6), row("beside", 2, 500, 0, cpu=2)]
+    assert columns(noted(jobs, nodes="1xcpu=8", policy="easy").jobs, "placed") == [(0,), (100,), (2,)]

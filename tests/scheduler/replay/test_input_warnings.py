@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import GangschedError, ReplayOptions, compare, replay_trace
+from gangsched import Engine, GangschedError, ReplayOptions, compare, replay_trace
 from gangsched.replay import notes
 from tests import kueue_manifests as kueue
 from tests.queue_histories import history, local_queue, volcano_queue
@@ -125,6 +125,20 @@ def test_a_seed_that_has_too_few_days_to_shuffle_before_the_cut_draws_a_warning(
     jobs = [row(f"day-{day}", day * 86400) for day in range(4)]
     replay = noted(jobs, nodes="1x8gpu", policy="fifo", seed=1, resample="days", until=until)
     assert replay.warnings == warns * ["--until leaves fewer than two whole days, so the seed moves no job"]
+
+
+def test_a_seed_with_drawn_outages_says_that_it_moves_no_job_of_a_list(tmp_path):
+    (tmp_path / "list.json").write_text(history("kueue", "jobs"))
+    notes = noted(tmp_path / "list.json", policy="fifo", seed=1, mtbf="900d").notes
+    assert "note: with --mtbf, a seed moves the jobs of a list only under --resample days or weeks" in notes
+
+
+def test_a_given_configuration_keeps_its_own_feature_gates():
+    config = Engine(
+        feature_gates={"GenericWorkload": False, "CompositePodGroup": False, "TopologyAwareWorkloadScheduling": False}
+    ).config
+    replay = noted([row("a", gpus=16)], nodes="1x8gpu", config=config)
+    assert columns(replay.pods, "bound") == [(0,), (100,)]  # without gangs, its pods run one after the other
 
 
 def test_outages_of_nodes_that_a_native_trace_never_has_are_counted(tmp_path):

@@ -66,6 +66,11 @@ def test_a_pod_that_kueue_holds_waits_for_its_queue(tmp_path):
     assert found == {"job/b": ("pod/b-00000", "started", [("queue", 7)])}
 
 
+def test_a_group_that_comes_after_its_pods_names_the_first_of_them(tmp_path):
+    events = [*BUSY, add(2, pod("a", in_group="late")), add(4, group("late", 1))]
+    assert waits(tmp_path, events, "pg/late") == {"pg/late": ("pod/a", "started", [("capacity", 6), ("invalid", 2)])}
+
+
 def test_a_job_is_found_although_its_victim_comes_back_in_the_instant_of_its_arrival(tmp_path):
     events = [*BUSY, add(2, pod("urgent", duration="1s", priority=9))]
     assert waits(tmp_path, events, "urgent") == {"urgent": ("pod/urgent", "started", [])}

@@ -270,3 +270,48 @@ def test_the_nodes_of_a_pool_take_the_names_of_nodes_only_for_a_table_without_ot
     replays = [replay_trace([row("a")], pool=each, policy="fifo", quiet=True) for each in (own, named)]
     replays.append(replayed(tmp_path, [add(0, pod("a"))], pool=own))
     assert [replay.pods[0]["node"] for replay in replays] == ["node-1", "mine-1", "gpu-1"]
+
+
+# --- counts -----------------------------------------------------------------------------------------------------------
+
+
+def test_a_gang_finishes_when_its_last_running_pod_does_beside_those_it_does_not_need(tmp_path):
+    events = [add(0, node("n1", "2")), add(0, group("g", 1, **WHOLE, **TIDY)), *members(0, "g", 4)]
+    replay = replayed(tmp_path, events)
+    assert columns(replay.jobs, "pods finished") == [(4, 20)]
+    assert replay.summary["pods"] == {"submitted": 4, "placed": 2, "finished": 2}
+    assert replay.summary["never_placed_pods"] == []
+
+
+def test_the_pods_of_an_earlier_group_of_its_name_do_not_count_for_a_gang(tmp_path):
+    events = [add(0, node("n1", "2")), add(0, group("g", 1)), add(0, pod("done", in_group="g", duration="1s"))]
+    events += [add(0, pod("lost", in_group="g")), add(2, pod("urgent", "2", duration="1s", priority=9))]
+    events += [delete(5, "PodGroup", "g"), add(6, group("g", 1)), add(6, pod("new", in_group="g", duration="1s"))]
+    assert columns(replayed(tmp_path, events, evicted="lost").jobs[:2], "pods finished") == [(2, None), (1, 7)]
+
+
+def test_a_gang_that_never_had_its_minimum_does_not_finish(tmp_path):
+    events = [add(0, node("n1")), add(0, group("g", 2)), *members(0, "g", 1, duration="5s", nodeName="n1")]
+    assert columns(replayed(tmp_path, events).jobs, "placed finished") == [(None, None)]
+
+
+def test_a_deleted_pod_that_had_finished_still_counts_for_its_gang(tmp_path):
+    events = [add(0, node("n1")), add(0, group("g", 1)), *members(0, "g", 2, duration="5s"), delete(9, "Pod", "g-0")]
+    replay = replayed(tmp_path, events)
+    assert (replay.jobs[0]["pods"], columns(replay.pods, "finished deleted")) == (2, [(5, None)] * 2)
+
+
+def test_a_node_that_grows_offers_its_new_size_from_then_on(tmp_path):
+    events = [add(0, node("n1", "2")), add(0, pod("a", duration="10s")), update(5, node("n1", "6"))]
+    assert replayed(tmp_path, events).summary["main_utilisation"] == 10 / (2 * 5 + 6 * 5)
+
+
+def test_the_retries_after_the_end_add_no_time_to_the_pods_that_still_run(tmp_path):
+    events = [add(0, node("n1", "2")), add(0, pod("a")), add(0, group("g", 1)), *members(0, "g", 1, "2")]
+    summary = replayed(tmp_path, [*events, add(10, node("n2", "0"))]).summary
+    assert (summary["end_seconds"], summary["main_utilisation"]) == (10, 0.5)
+
+
+def test_parts_of_a_gpu_count_in_the_gpu_time():
+    replay = replay_trace([row("a", gpus=0.25)], "1x1gpu", plugins=["GPUSharing"], quiet=True)
+    assert replay.summary["gpu_seconds"] == {"capacity": 100, "useful": 25, "idle": 75, "held": 0, "lost": 0}

@@ -185,6 +185,11 @@ ENDINGS = {
         {"evicted": "lost"},
         (0, None, 15, 0),
     ),
+    "the restarted one is deleted": (
+        [*ran(0, owned("a-0"), 10), *ran(0, owned("a-1"), 20), *ran(15, URGENT, 30)],
+        {"on_instant": lambda player: player.engine.now == 15 * 10**9 and player.engine.delete("pod/a-1")},
+        (0, None, 15, 0),
+    ),
     "one restarts": (
         [*ran(0, owned("a-0"), 10), *ran(0, owned("a-1"), 20), *ran(15, URGENT, 30)],
         {},

@@ -148,3 +148,24 @@ def test_run_json_holds_each_option_as_its_flag_takes_it_and_a_hash_of_each_file
     assert stored["inputs"] == [
         {"path": name, "sha256": sha256(text.encode()).hexdigest()} for name, text in files.items()
     ]
+
+
+@pytest.mark.parametrize("fault", ["no hard links", "mount point", "read-only parent"])
+def test_a_folder_that_cannot_be_swapped_gets_the_new_run_file_by_file(tmp_path, monkeypatch, fault):
+    def refuse(*_):
+        raise OSError(errno.EPERM, "Operation not permitted")
+
+    monkeypatch.setattr(os, "fsync", lambda _: None)
+    out = tmp_path / "out"
+    run(out, policy="fifo")
+    (out / "notes.txt").write_text("mine")
+    before = out.stat().st_ino
+    faults = {
+        "no hard links": (os, "link", refuse),
+        "mount point": (os.path, "ismount", lambda _: True),
+        "read-only parent": (os, "access", lambda *_: False),
+    }
+    monkeypatch.setattr(*faults[fault])
+    run(out, "newer", policy="fifo")
+    assert (out.stat().st_ino, (out / "notes.txt").read_text()) == (before, "mine")
+    assert "newer" in (out / "groups.csv").read_text()
