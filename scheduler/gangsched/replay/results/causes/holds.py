@@ -130,7 +130,9 @@ class Holds:
         if held and (pod := next((pod for pod in lack.pods if pod.key in held), None)) is not None:
             return self._before_creation(job, lack, pod)
         scheduler = lack.pods[0].scheduler_name
-        if scheduler == VOLCANO and self._engine.core.volcano is not None:
+        if scheduler == VOLCANO and (volcano := self._engine.core.volcano) is not None:
+            if self._had_session and not volcano.has_work:  # it came in time for this session, and no other is due
+                self._seen_by_session[job] = None
             return self._in_sessions(job, lack, refusal)
         profile = self._engine.core.frameworks.get(scheduler)
         return ALWAYS[Cause.OTHER] if profile is None else self._in_cycles(job, lack, refusal, profile)

@@ -1,0 +1,417 @@
+"""The cause of a job's time in line: which of its pods must fit, and what holds it if they do."""
+
+import pytest
+
+from gangsched import replay_trace
+from gangsched_framework import registry
+from tests import claim_manifests as claims
+from tests import kueue_manifests as kueue
+from tests.scheduler.engine.volcano import racks
+from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
+from tests.scheduler.why.manifests import conf, queue
+
+END = 100
+RACK = {"schedulingConstraints": {"topology": [{"key": "rack"}]}}
+PORT = [{"containerPort": 80, "hostPort": 80}]
+
+
+@pytest.fixture(autouse=True)
+def no_installed_plugins(monkeypatch):
+    """Looking for them takes longer than these replays."""
+    monkeypatch.setattr(registry, "entry_points", lambda group: ())
+
+
+@pytest.fixture
+def replayed(tmp_path):
+    """Replays 100 s of a trace. A manifest without a time is added at 0."""
+
+    def replay(*items, **options):
+        events = [item if "t" in item else add(0, item) for item in items]
+        trace = write(
+            tmp_path / "t.jsonl", [*sorted(events, key=lambda event: event["t"]), add(END, node("last", "0"))]
+        )
+        return replay_trace(trace, **{"retry": "on-release"} | options, until=END, causes=True, quiet=True)
+
+    return replay
+
+
+@pytest.fixture
+def causes(replayed):
+    def job_seconds(*items, **options):
+        split = replayed(*items, **options).summary["causes"]
+        return {cause: share["job_seconds"] for cause, share in split.items() if share["job_seconds"]}
+
+    return job_seconds
+
+
+def changed(manifest, labels=None, annotations=None, ports=None, **spec):
+    metadata = manifest["metadata"]
+    metadata["labels"], metadata["annotations"] = labels or {}, metadata.get("annotations", {}) | (annotations or {})
+    manifest["spec"] = manifest.get("spec", {}) | spec
+    if ports:
+        manifest["spec"]["containers"][0]["ports"] = ports
+    return manifest
+
+
+def in_rack(name, rack, cpu="4"):
+    return changed(node(name, cpu), {"rack": rack})
+
+
+def in_queue(manifest, name="q"):
+    return changed(manifest, annotations={"scheduling.volcano.sh/queue-name": name})
+
+
+def gang(minimum, *cpus, name="g", parent="", **spec):
+    pods = (pod(f"{name}-{at}", str(cpu), name) for at, cpu in enumerate(cpus))
+    return [changed(group(name, minimum, parent), **spec), *pods]
+
+
+# --- jobs that no scheduler tries -------------------------------------------------------------------------------------
+
+GATED = {"schedulingGates": [{"name": "wait"}]}
+NOT_TRIED = {
+    "a gate": ([pod("p", **GATED)], "other"),
+    "one gate in a gang": ([*gang(2, 1), pod("p", "1", "g", **GATED)], "other"),
+    "too few pods": (gang(2, 1), "other"),
+    "no pod": (gang(2), "other"),
+    "too few pods that are too large": (gang(2, 9), "capacity"),
+    "an unknown scheduler": ([pod("p", schedulerName="mine")], "other"),
+    "a missing parent": (gang(1, 1, parent="absent"), "other"),
+    "too few groups": ([composite("top", 2), *gang(1, 1, parent="top")], "other"),
+    "a group with too few pods": (
+        [composite("top", 2), *gang(1, 1, parent="top"), *gang(2, 1, name="h", parent="top")],
+        "other",
+    ),
+}
+
+
+@pytest.mark.parametrize("objects, cause", NOT_TRIED.values(), ids=NOT_TRIED)
+def test_a_job_that_is_incomplete_or_gated_is_other_while_its_pods_fit(causes, objects, cause):
+    assert causes(node("n"), *objects) == {cause: END}
+
+
+def test_a_gang_whose_pod_is_deleted_is_incomplete_from_then_on(causes):
+    assert causes(node("n"), *gang(2, 1, 9), delete(30, "Pod", "g-1")) == {"capacity": 30, "other": 70}
+
+
+# --- jobs that fit, and that the scheduler does not place -------------------------------------------------------------
+
+
+def misplaced(group_spec=None, **of_first_pod):
+    """The small pod takes the larger node, which the other pod needs."""
+    own, first, second = gang(2, 2, 4, **group_spec or {})
+    return [in_rack("large", "r", "5"), in_rack("small", "r", "2"), own, changed(first, **of_first_pod), second]
+
+
+@pytest.mark.parametrize(
+    "group_spec, options, cause",
+    [
+        ({}, {}, "fragmentation"),
+        (RACK, {}, "topology"),
+        ({}, dict(retry="backoff"), "order"),
+    ],
+)
+def test_pods_that_take_each_others_nodes(causes, group_spec, options, cause):
+    assert causes(*misplaced(group_spec), **options) == {cause: END}
+
+
+def test_a_tree_whose_groups_take_each_others_nodes_has_all_that_it_needs(causes):
+    tree = [composite("top", 2), *gang(1, 2, parent="top"), *gang(1, 4, name="h", parent="top")]
+    assert causes(node("large", "5"), node("small", "2"), *tree) == {"fragmentation": END}
+
+
+NOBODY = {"topologyKey": "rack", "labelSelector": {"matchLabels": {"app": "absent"}}}
+APART = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [NOBODY]}}
+SPREAD = [NOBODY | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]
+VOLUME = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+FILTERED = {"order": 1, "other": 99}
+
+
+@pytest.mark.parametrize(
+    "of_pod, plugins, expected",
+    [
+        ({}, "predicates nodeorder proportion", {"order": 1.75, "queue": 98.25}),
+        ({}, "predicates nodeorder", {"order": END}),
+        (dict(affinity=APART), "predicates nodeorder", FILTERED),
+        (dict(topologySpreadConstraints=SPREAD), "predicates nodeorder", FILTERED),
+        (dict(ports=PORT), "predicates nodeorder", FILTERED),
+        (dict(volumes=VOLUME), "predicates nodeorder", FILTERED),
+    ],
+)
+def test_a_job_that_a_session_passes_over(causes, of_pod, plugins, expected):
+    """Sessions run at whole seconds. One is due at 1 s, and another after a node joins at 50.25 s."""
+    volume = claims.pv("disk", claimRef={"namespace": "default", "name": "data"})
+    claim = claims.manifest("v1", "PersistentVolumeClaim", "data", spec={"volumeName": "disk"})
+    claim["metadata"]["annotations"] = {"pv.kubernetes.io/bind-completed": "yes"}
+    objects = [*([volume, claim] if "volumes" in of_pod else []), *misplaced(**of_pod)]
+    found = causes(*objects, add(50.25, node("tiny", "0")), policy="volcano", config=conf(second=plugins))
+    assert found == expected
+
+
+def test_a_host_port_that_is_taken_is_other_for_each_job(causes):
+    assert causes(node("n"), *(changed(pod(name), ports=PORT) for name in "abc")) == {"other": 2 * END}
+
+
+def test_a_pod_that_waits_beside_a_nominated_one_is_held_by_the_order(causes):
+    """The victim has 30 s to leave, and the free CPU is kept for the pod that evicted it."""
+    objects = [node("n"), pod("victim", "3"), add(10, pod("urgent", "4", duration="60s", priority=9))]
+    found = causes(*objects, add(20, pod("small", "1")), grace=30, evicted="lost")
+    assert found == {"capacity": 30 + 60, "order": 20}
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_pods_that_need_a_node_each_are_fragmented_on_one(full_engine):
+    jobs = [dict(submit=0, duration=100, gpus=8, nodes=1), dict(submit=0, duration=1, gpus=2, nodes=2)]
+    split = replay_trace(jobs, "2x8gpu", policy="fifo", causes=True, full_engine=full_engine).summary["causes"]
+    assert split["fragmentation"] == dict(job_seconds=100, idle_gpu_seconds=200, after_eviction_seconds=0)
+
+
+@pytest.mark.parametrize("policy", ["kube", "volcano"])
+def test_the_port_that_keeps_a_jobs_pods_apart_is_no_other_filter(policy):
+    """The second job fits once the first has ended, and then waits for its next attempt."""
+    jobs = [dict(submit=0, duration=2.5, gpus=8, nodes=1), dict(submit=1, duration=1, gpus=2, nodes=2)]
+    split = replay_trace(jobs, "2x8gpu", causes=True, policy=policy).summary["causes"]
+    assert {name for name, share in split.items() if share["job_seconds"]} == {"fragmentation", "order"}
+
+
+# --- queues -----------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("policy", ["drf", "proportion", "volcano"])
+@pytest.mark.parametrize("queues", [[], [queue("q") | {"status": {"state": "Closed"}}]], ids=["missing", "closed"])
+def test_a_queue_that_takes_no_job(causes, queues, policy):
+    assert causes(node("n"), *queues, in_queue(pod("p")), policy=policy) == {"queue": END}
+
+
+@pytest.mark.parametrize("gpus", [0, 4], ids=["without GPUs", "all free GPUs"])
+def test_a_queue_holds_a_job_only_while_it_is_at_its_limit(causes, gpus):
+    """The job's port is taken all the time. From 6 s to 20 s, another job has the last CPU of its queue."""
+    holder, waits = (in_queue(changed(pod(name), ports=PORT)) for name in ("holder", "waits"))
+    waits["spec"]["containers"][0]["resources"]["limits"] = {kueue.GPU: gpus}
+    cluster = [node("n", **{kueue.GPU: str(gpus)}), queue("q", capability={"cpu": 2})]
+    found = causes(*cluster, holder, waits, add(6, in_queue(pod("passes", duration="14s"))), policy="proportion")
+    assert found == {"other": 86, "queue": 14}
+
+
+@pytest.mark.parametrize("job", [in_queue(pod("p")), racks.vcjob(1, queue="q")], ids=["a pod", "a Volcano Job"])
+@pytest.mark.parametrize("arrival, expected", [(10, {"queue": 90}), (9.5, {"order": 0.5, "queue": 90})])
+def test_under_volcano_a_job_waits_for_its_first_session_and_then_for_its_queue(causes, job, arrival, expected):
+    assert causes(node("n"), add(arrival, job), policy="volcano") == expected
+
+
+def test_a_job_is_not_refused_for_an_earlier_one_of_its_name(causes):
+    first = [in_queue(pod("p")), delete(5, "Pod", "p")]
+    assert causes(node("n"), *first, add(9.5, in_queue(pod("p"))), policy="volcano") == {"order": 0.5, "queue": 95}
+
+
+def test_each_scheduler_has_its_own_holds(causes):
+    """Volcano runs, but these pods name kube-scheduler."""
+    assert causes(*misplaced(), config=conf(), policy=None) == {"fragmentation": END}
+
+
+# --- Kueue ------------------------------------------------------------------------------------------------------------
+
+CLUSTER = [kueue.flavor(), kueue.node()]
+
+
+def test_a_job_without_a_local_queue_waits_for_its_queue(causes):
+    assert causes(*CLUSTER, *kueue.queue("lab", 8), kueue.job("lost", "absent"), policy="kueue") == {"queue": END}
+
+
+def test_block_admission_holds_a_job_that_has_quota(causes):
+    ready = kueue.configuration(waitForPodsReady={"timeout": "1h", "blockAdmission": True})
+    jobs = [
+        kueue.job("unready", "lab", 1, 65),
+        add(10, kueue.job("small", "lab")),
+        add(10, kueue.job("large", "lab", 1, 9)),
+    ]
+    found = causes(ready, *CLUSTER, *kueue.queue("lab", 70), *jobs, policy="kueue")
+    assert found == {"capacity": END, "order": 90, "queue": 90}
+
+
+def test_a_strict_queue_holds_a_job_although_others_of_its_cohort_are_not_strict(causes):
+    strict = kueue.queue("lab", 8, queueingStrategy="StrictFIFO", cohortName="all")
+    jobs = [kueue.job("head", "lab", 1, 9), add(10, kueue.job("next", "lab"))]
+    found = causes(*CLUSTER, *strict, *kueue.queue("web", 0, cohortName="all"), *jobs, policy="kueue")
+    assert found == {"queue": END, "order": 90}
+
+
+HALL = [kueue.topology(), kueue.placing_flavor(), kueue.host("b-r1-1"), kueue.host("b-r2-2")]
+
+
+@pytest.mark.parametrize(
+    "asked, quota, cause",
+    [
+        (dict(required_topology=kueue.RACK), 4, "topology"),
+        (dict(preferred_topology=kueue.RACK), 4, "queue"),
+        (dict(slice_required_topology=kueue.RACK, slice_size=1), 4, "queue"),
+        (dict(slice_required_topology=kueue.RACK, slice_size=2), 8, "topology"),
+    ],
+)
+def test_only_a_required_domain_comes_before_the_quota(causes, asked, quota, cause):
+    pair = kueue.asking(kueue.job("pair", "lab", 2, 4), **asked)
+    assert causes(*HALL, *kueue.queue("lab", quota), pair, policy="kueue") == {cause: 2 * END}
+
+
+@pytest.mark.parametrize("cluster, cause", [(HALL, "capacity"), ([kueue.flavor(), *HALL[2:]], "queue")])
+def test_only_in_a_topology_must_the_pods_of_a_workload_fit_together(causes, cluster, cause):
+    assert causes(*cluster, *kueue.queue("lab", 4), kueue.job("three", "lab", 3, 4), policy="kueue") == {cause: 3 * END}
+
+
+@pytest.mark.parametrize(
+    "job, cause",
+    [(kueue.job("lost", "absent"), "queue"), (changed(kueue.job("unlabelled", "", suspend=True)), "other")],
+)
+def test_a_job_that_no_cluster_queue_takes_is_not_placed_in_a_topology(causes, job, cause):
+    assert causes(*HALL, *kueue.queue("lab", 4), job, policy="kueue") == {cause: END}
+
+
+# --- the pods that a job lacks ----------------------------------------------------------------------------------------
+
+TWO_NODES = [node("m"), node("n")]
+"""A pod of 5 to 8 CPUs is fragmented on them, and a larger one lacks capacity."""
+
+
+def of_role(role, name, cpu):
+    return changed(pod(name, str(cpu), "g"), annotations={"volcano.sh/task-spec": role})
+
+
+@pytest.mark.parametrize(
+    "objects, cause",
+    [(gang(1, 9, 5), "fragmentation"), (gang(2, 9, 5, 3), "fragmentation"), (gang(2, 9, 5, 4), "capacity")],
+)
+def test_a_gang_lacks_only_its_smallest_pods(causes, objects, cause):
+    assert causes(*TWO_NODES, *objects) == {cause: END}
+
+
+@pytest.mark.parametrize(
+    "minimum, of_roles, cause",
+    [
+        (1, {"large": 1}, "capacity"),
+        (1, {"medium": 1}, "fragmentation"),
+        (2, {"medium": 1}, "fragmentation"),
+        (2, {"medium": 2}, "capacity"),
+        (4, {"medium": 1}, "capacity"),
+    ],
+)
+def test_a_gang_lacks_the_minimum_of_each_role_first(causes, minimum, of_roles, cause):
+    own = claims.manifest("scheduling.volcano.sh/v1beta1", "PodGroup", "g")
+    own["spec"] = {"minMember": minimum, "minTaskMember": of_roles}
+    sizes = [("large", 9), ("medium", 5), ("medium", 6), ("small", 2), ("small", 2)]
+    pods = [of_role(role, f"p{at}", cpu) for at, (role, cpu) in enumerate(sizes)]
+    for each in pods:
+        del each["spec"]["schedulingGroup"]
+        each["metadata"]["annotations"]["scheduling.k8s.io/group-name"] = "g"
+    found = causes(*TWO_NODES, own, *pods, policy="volcano", config=conf("allocate", "predicates"))
+    assert found == {cause: END}
+
+
+@pytest.mark.parametrize("needs, cause", [("a=1,b=1", "fragmentation"), ("a=1,c=1", "capacity")])
+def test_a_role_that_runs_is_not_lacking(causes, needs, cause):
+    pods = [of_role("a", "runs", 1), of_role("a", "spare", 5), of_role("b", "b", 6), of_role("c", "c", 9)]
+    assert causes(*TWO_NODES, group("g", None, **{"gangsched.dev/needs": needs}), *pods) == {cause: END}
+
+
+@pytest.mark.parametrize(
+    "replacements, cause", [([9, 5, 5], "fragmentation"), ([9], "capacity")], ids=["the smallest", "the only one"]
+)
+def test_a_gang_that_has_started_lacks_only_the_pods_that_it_lost(causes, replacements, cause):
+    later = [add(40, pod(f"new-{at}", str(cpu), "g")) for at, cpu in enumerate(replacements)]
+    assert causes(*TWO_NODES, *gang(2, 1, 1), delete(40, "Pod", "g-1"), *later) == {cause: 60}
+
+
+@pytest.mark.parametrize(
+    "children, cause",
+    [
+        ([(2, 5, 5), (1, 5)], "fragmentation"),
+        ([(2, 5, 1), (1, 9)], "capacity"),
+        ([(2, 5), (2, 5, 5)], "capacity"),
+    ],
+    ids=["fewer pods", "fewer pods, though larger", "a complete group"],
+)
+def test_a_tree_lacks_only_as_many_of_its_easiest_groups_as_it_needs(causes, children, cause):
+    groups = [
+        each for name, child in zip("gh", children, strict=True) for each in gang(*child, name=name, parent="top")
+    ]
+    assert causes(*TWO_NODES, composite("top", 1), *groups) == {cause: END}
+
+
+def test_a_tree_that_has_started_lacks_the_pods_of_the_groups_that_started(causes):
+    groups = [each for name, cpu in dict(f=9, g=1, h=1).items() for each in gang(1, cpu, name=name, parent="top")]
+    lost = [delete(40, "Pod", "h-0"), add(40, pod("h-1", "5", "h"))]
+    assert causes(*TWO_NODES, composite("top", 1), *groups, *lost) == {"fragmentation": 60}
+
+
+@pytest.mark.parametrize(
+    "cpus, cause",
+    [((1, 5), "capacity"), ((4, 3), "fragmentation"), ((3, 3), "other")],
+    ids=["too little on its own nodes", "each needs the same node", "they fit"],
+)
+def test_each_pod_has_only_the_nodes_that_it_may_use(causes, cpus, cause):
+    """The gang has a third pod to come. Its second pod needs rack a."""
+    own, anywhere, selective = gang(3, *cpus)
+    nodes = [in_rack("a", "a"), in_rack("b", "b", "3"), in_rack("c", "c", "3")]
+    assert causes(*nodes, own, anywhere, changed(selective, nodeSelector={"rack": "a"})) == {cause: END}
+
+
+# --- domains ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_gang_that_runs_in_a_rack_needs_room_in_that_rack(causes):
+    nodes = [in_rack("a", "r1"), add(10, in_rack("b", "r2"))]
+    lost = [delete(40, "Pod", "g-1"), add(40, pod("g-2", "4", "g"))]
+    assert causes(*nodes, *gang(2, 1, 1, **RACK), *lost, retry="backoff") == {"topology": 60}
+
+
+@pytest.mark.parametrize(
+    "top, sizes, cause", [({}, (3, 3), "other"), (RACK, (3, 3), "topology"), ({}, (4, 1), "other")]
+)
+def test_the_groups_of_a_tree_have_a_rack_each_unless_their_parent_asks_for_one(causes, top, sizes, cause):
+    """The tree has a third group to come."""
+    groups = [
+        each for name, cpu in zip("gh", sizes, strict=True) for each in gang(1, cpu, name=name, parent="top", **RACK)
+    ]
+    assert causes(in_rack("a", "r1"), in_rack("b", "r2"), composite("top", 3, **top), *groups) == {cause: END}
+
+
+@pytest.mark.parametrize(
+    "size, topology, cause",
+    [
+        (2, {"highestTierAllowed": 1}, "other"),
+        (3, {"highestTierAllowed": 1}, "topology"),
+        (3, {"highestTierName": "rack"}, "topology"),
+        (3, {"highestTierAllowed": 2}, "other"),
+        (5, {"highestTierName": "spine"}, "topology"),
+        (3, {"mode": "soft", "highestTierAllowed": 1}, "other"),
+        (3, {"mode": "hard"}, "other"),
+    ],
+)
+def test_under_volcano_a_domain_is_a_hypernode_up_to_the_tier_that_the_job_allows(causes, size, topology, cause):
+    """Three racks of two nodes, of which two share a spine. A gate keeps the job from starting."""
+    job = racks.vcjob(size, topology)
+    job["spec"]["tasks"][0]["template"] = {"spec": racks.POD | GATED}
+    config = conf("allocate", "predicates network-topology-aware")
+    assert causes(*racks.racks(a=2, b=2, c=2), job, policy="volcano", config=config) == {cause: END}
+
+
+# --- the causes of one job --------------------------------------------------------------------------------------------
+
+
+def test_the_wait_of_a_job_has_only_its_own_causes(replayed):
+    again = [pod("p", "9"), delete(10, "Pod", "p"), add(20, pod("p", "5")), add(50, node("third"))]
+    tree = [
+        composite("top", 1),
+        *gang(1, 9, parent="top"),
+        composite("second", 1),
+        *gang(1, 5, name="h", parent="second"),
+    ]
+    found = replayed(*TWO_NODES, *again, *tree).figures.causes
+
+    def of_wait(*job):
+        return [(row["cause"], row["seconds"], row["share"]) for row in found.of_wait(*job)]
+
+    assert of_wait("pod/default/p", 0) == [("capacity", 10, 1)]
+    assert of_wait("pod/default/p", 20) == [("fragmentation", 80, 1)]
+    assert of_wait("compositepodgroup/default/top", 0) == [("capacity", 50, 0.5), ("fragmentation", 50, 0.5)]
+    spans = [(0, 5 * 10**9), (45 * 10**9, 70 * 10**9)]
+    assert found.during("compositepodgroup/default/top", spans) == [("fragmentation", 20 * 10**9), ("capacity", 10**10)]
