@@ -189,12 +189,16 @@ def test_the_charts_run_from_the_first_arrival_to_shortly_after(jobs, end, shown
 
 
 def test_the_longest_waits_of_a_cpu_cluster_are_sized_in_cpus():
-    own = run("a", job("x", 0, 60, gpus=0, cpus=1200), job("y", 0, 5, gpus=0, cpus=None))
-    assert lines_of([next(page_details.details([own], [], [], 0, 1))])[2:] == [
+    runs = [run("a", job("x", 0, 60, gpus=0, cpus=1200), job("y", 0, 5, gpus=0, cpus=None))]
+    runs.append(run("b", job("x", 0, 1, gpus=0, cpus=2)))
+    assert lines_of([next(page_details.details(runs, [], [], 0, 1))])[2:] == [
         "a",
         "job|queue|pods|CPUs|arrived|waited|causes",
         "x|a|1|1,200|0s|1m|not recorded",
         "y|a|1|-|0s|5s|not recorded",
+        "b",
+        "job|queue|pods|CPUs|arrived|waited|causes",
+        "x|a|1|2|0s|1s|not recorded",
     ]
 
 
@@ -217,6 +221,11 @@ def test_the_shares_are_drawn_in_the_resource_that_the_jobs_compete_for(resource
     own = run("a", job("x", 0, 0, gpus=int(not on_cpus), cpus=1), shares=shares_of(*resources), queues=sizes)
     _, _, names, resource, *_ = page_details.every_chart([own], ["a"], [], [], 0, 1)["queues"]
     assert (names, resource) == (["large", "small", "other"], drawn)
+
+
+def test_no_queue_is_said_to_be_left_out_if_all_are_drawn():
+    own = run("a", shares=shares_of(GPU), queues={"a": queue(1)})
+    assert lines_of(page_details._queues([own], 0, 1))[1] == "Solid: what each queue held. Dotted: what it deserved."
 
 
 @pytest.mark.parametrize("known", [dict(shares=shares_of(GPU)), dict(queues={"a": queue(1)})])

@@ -146,6 +146,7 @@ def test_only_a_sweep_with_goals_has_settings_and_a_verdict():
     judged = with_goals(warnings=["late", "late"], advice=["add quota"]).document()
     assert (judged["verdict"], judged["warnings"]) == ([VERDICT, "Add quota."], ["late", "add quota"])
     assert judged["cheapest"] == judged["settings"][1]
+    assert (with_goals().goals_met, with_goals(1).goals_met) == (True, False)
 
 
 def test_the_verdict_stands_under_the_settings():

@@ -79,7 +79,7 @@ def test_the_cost_of_an_addition_is_set_against_the_same_setting_without_it(as_i
     "settings, verdict",
     [
         (
-            [priced(9, f"1x{A100}"), priced(9.0000001, f"1x{H100}"), priced(9.000001, f"2x{H100}")],
+            [priced(9.0000001, f"1x{A100}"), priced(9, f"1x{H100}"), priced(9.000001, f"2x{H100}")],
             'The cheapest addition that meets queued_max<=1m is 1 A100 node: 9 a day. It ties with "1 H100 node".',
         ),
         (
@@ -98,7 +98,7 @@ def test_the_cost_of_an_addition_is_set_against_the_same_setting_without_it(as_i
         ),
     ],
 )
-def test_the_verdict_names_the_cheapest_and_each_doubt_about_it(settings, verdict):
+def test_the_verdict_names_the_cheapest_and_every_doubt_about_it(settings, verdict):
     (line,) = sentences(choice(*settings))
     assert (line, isinstance(line, Missed)) == (f"{verdict} {ONE_ORDER}", False)
 
@@ -167,6 +167,12 @@ def test_each_trace_and_load_has_a_verdict_and_a_first_setting_of_its_own():
     ]
 
 
+def test_a_resample_is_judged_against_the_same_resample_of_the_first_setting():
+    first, own = priced(1, base="first", resamples=[SLOW, QUICK]), priced(2, resamples=[SLOW, SLOW])
+    (verdict,) = choice(first, own, require="queued_max<=1x").judged[1].verdicts
+    assert (verdict["met"], verdict["met_in"], verdict["resamples"]) == (True, 1, 2)
+
+
 def test_a_relative_goal_is_missed_where_the_replay_of_the_first_setting_failed():
     first = setting(base="first", failed=True, resamples=[None, SLOW])
     own = choice(first, priced(1, resamples=[QUICK, QUICK]), require="queued_max<=1x")
@@ -230,8 +236,9 @@ def test_the_closest_names_the_rows_that_miss():
 
 
 def test_nothing_is_close_if_every_replay_failed():
-    own = choice(setting(failed=True))
-    assert (sentences(own), own.cost_metric) == (["No setting meets queued_max<=1m."], "node_hours")
+    own = choice(setting(failed=True), require="queued_max<=1x")
+    assert sentences(own) == ["The factors refer to the first setting, fifo. No setting meets queued_max<=1x."]
+    assert own.cost_metric == "node_hours"
 
 
 # --- the table --------------------------------------------------------------------------------------------------------
