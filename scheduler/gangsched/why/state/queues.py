@@ -27,12 +27,8 @@ def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterato
     while (queue := queues.pop(name, None)) is not None and name in cluster.shares:
         for resource, value in total_of(pods).items():
             if resource != PODS and resource in (queue.capability or {}):
-                if (
-                    resource in (CPU, MEMORY)
-                    and not capability_of(queue, resource)
-                    and cluster.jobs.in_sessions(pods[0])
-                ):
-                    continue  # Volcano reads this 0 as no limit
+                if resource in (CPU, MEMORY) and not capability_of(queue, resource):
+                    continue  # Volcano and the kube plugins read this 0 as no limit
                 required = round(cluster.shares[name].allocated.get(resource, 0) * per_unit(resource)) + value
                 # Volcano's own request may be higher than the pods' total, since it counts minResources.
                 if limit is not None and (limit.queue, limit.resource) == (name, resource):
