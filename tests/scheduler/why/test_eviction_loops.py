@@ -1,4 +1,4 @@
-"""A remedy is not offered if it starts the job but makes other jobs evict each other."""
+"""Jobs that evict each other for ever: the answer says so, and no remedy starts such a loop."""
 
 import pytest
 
@@ -28,3 +28,14 @@ def test_reclaim_is_offered_only_if_it_starts_no_loop(others_would_loop, offers_
     remedies = engine.why("mine").remedies
 
     assert any("reclaim" in remedy.text for remedy in remedies) == offers_reclaim
+
+
+def test_only_the_jobs_of_a_loop_have_it_as_their_cause():
+    config = {"actions": "allocate, reclaim", "tiers": [{"plugins": FIRST}]}
+    rivals = vcjob("x", 1, queue="blue"), vcjob("y", 1, queue="red")
+    bystander, *looping = loaded(node("a"), queue("red"), queue("blue"), *rivals, pod("p", 9), config=config).why()
+    assert (bystander.cause, {each.cause for each in looping}) == ("pod-too-large", {"eviction-loop"})
+    assert looping[-1].details == (
+        "Evicted each time: default/x-worker-0.",
+        "Volcano keeps no room for a preemptor, and the next session serves the victim's job first.",
+    )

@@ -1,0 +1,110 @@
+"""The summary of a dump, and the warnings on queues and groups that their scheduler does not heed."""
+
+import pytest
+
+from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
+from gangsched_framework.objects import QUEUE_NAME
+from tests.scheduler.why.manifests import GPU, conf, dumped, node, obj, pod, queue
+from tests.scheduler.why.readings import empty, members, pod_group, profile, read, volcano_group, volcano_pods
+from tests.scheduler.why.situations import OF_TRAIN, pending, plain, running
+
+NO_SHARING = "is not heeded, as profile default-scheduler has no fair sharing; enable Proportion at queueSort"
+AS_VOLCANO = profile(schedulerName="volcano")
+
+
+def warnings(check, *manifests, config=None):
+    engine = empty(config)
+    return list(check(engine, read(engine, *manifests).objects))
+
+
+def queued(name, **spec):
+    return pod(f"of-{name}", meta={"annotations": {QUEUE_NAME: name}}, **spec)
+
+
+def sorting(*plugins):
+    return profile(plugins={"queueSort": {"enabled": [{"name": name} for name in plugins]}})
+
+
+PODS = running(meta=OF_TRAIN), pending(), dumped(pod("done"), phase="Failed")
+
+
+@pytest.mark.parametrize(
+    ("more", "text"),
+    [
+        ([], "pods: 3 (1 pending, 1 finished)"),
+        ([plain("new", 2), pod("own")], "pods: 6 (4 pending, 1 finished), 2 of them expanded from templates"),
+        (
+            [dumped(obj("v1", kind, "x")) for kind in ("Event", "Secret", "Endpoints")],
+            "pods: 3 (1 pending, 1 finished); skipped Endpoints (1), Secret (1)",
+        ),
+    ],
+)
+def test_the_summary_of_a_dump_counts_each_pod_once(more, text):
+    assert dump_summary(read(empty(), node("n"), *PODS, *more)) == f"read nodes: 1, {text}"
+
+
+@pytest.mark.parametrize(
+    ("manifests", "config", "expected"),
+    [
+        ([queue("a"), queued("a")], None, [f"Queue/a: {NO_SHARING}"]),
+        ([queue("a"), queue("b"), queued("a"), queued("b")], None, [f"Queue/a: {NO_SHARING} (1 more)"]),
+        ([queue("a"), queued("a", nodeName="n"), queued("missing")], None, []),
+        ([queue("default"), pod("p")], None, []),
+        (
+            [queue("default"), pod("p", schedulerName="volcano")],
+            AS_VOLCANO,
+            [f"Queue/default: {NO_SHARING.replace('default-scheduler', 'volcano')}"],
+        ),
+        ([queue("a"), queue("b"), queued("a"), queued("b")], sorting("DRF"), []),
+        ([queue("a"), queue("b", weight=2), queued("a"), queued("b")], sorting("Proportion"), []),
+        (
+            [queue("a"), queue("b", weight=2), queued("a"), queued("b")],
+            sorting("DRF"),
+            ["Queue/a: spec.weight: is not heeded, as profile default-scheduler lacks Proportion"],
+        ),
+        (
+            [queue("a"), queue("b", capability={GPU: 1}), queued("a"), queued("b")],
+            sorting("DRF"),
+            ["Queue/b: spec.capability: is not heeded, as profile default-scheduler lacks Proportion or Capacity"],
+        ),
+        (
+            [queue("a", capability={GPU: 1}, deserved={GPU: 1}), queued("a")],
+            sorting("Proportion"),
+            ["Queue/a: spec.deserved: is not heeded, as profile default-scheduler lacks Capacity"],
+        ),
+        ([volcano_group("g", 1), *members("g", 1)], None, []),
+        (
+            [volcano_group("g", 2, minResources={GPU: 1}), *members("g", 1, 1)],
+            None,
+            ["PodGroup/g: spec.minResources: is not heeded by the kube profile default-scheduler"],
+        ),
+    ],
+)
+def test_a_field_of_a_queue_draws_a_warning_if_the_profile_of_a_waiting_pod_ignores_it(manifests, config, expected):
+    assert warnings(unheeded_queues, *manifests, config=config) == expected
+
+
+CHILDREN = [each for name in "gh" for each in (pod_group(name, 1, "root"), *members(name, 1, schedulerName="volcano"))]
+IN_RACK = volcano_group("g", 2, networkTopology={"highestTierAllowed": 1})
+
+
+@pytest.mark.parametrize(
+    ("manifests", "config", "expected"),
+    [
+        ([pod("p")], conf(), ["the Volcano configuration decides nothing, as no pod has schedulerName volcano"]),
+        ([pod("p")], None, []),
+        ([pod("p", schedulerName="volcano")], conf(), []),
+        (CHILDREN[:2], None, ["PodGroup/g: its parent group is not heeded by Volcano sessions"]),
+        (CHILDREN, None, ["PodGroup/g: its parent group is not heeded by Volcano sessions (1 more)"]),
+        (CHILDREN, AS_VOLCANO, []),
+        ([pod_group("g", 1, "root"), *members("g", 1)], None, []),
+        ([IN_RACK, *volcano_pods("g", 1), pod("p")], None, []),
+        (
+            [IN_RACK, *members("g", 1, 1)],
+            None,
+            ["PodGroup/g: networkTopology and subgroups are not heeded by the kube profile default-scheduler"],
+        ),
+    ],
+)
+def test_each_scheduler_warns_of_the_fields_that_only_the_other_reads(manifests, config, expected):
+    assert warnings(unheeded_by_volcano, *manifests, config=config) == expected

@@ -1,0 +1,133 @@
+"""The sentence on why evictions do not start a job."""
+
+import pytest
+
+from gangsched_framework.objects import QUEUE_NAME
+from tests.scheduler.why.manifests import GPU, conf, node, pod, priority_class, queue
+from tests.scheduler.why.readings import gang, loaded, profile, volcano_group, volcano_pods
+
+FAIR = profile(plugins={"queueSort": {"enabled": [{"name": "DRF"}, {"name": "Proportion"}]}})
+LEAVING = {"deletionTimestamp": "2026-03-01T10:00:00Z"}
+RECLAIMS = " Only Volcano sessions reclaim from other queues."
+
+
+def old(name="old", gpus=8, priority=0, **more):
+    return pod(name, gpus, nodeName="n", priority=priority, **more)
+
+
+def in_queue(name):
+    return {"annotations": {QUEUE_NAME: name}}
+
+
+def sentence(name, *manifests, config=None):
+    return next(
+        each for each in loaded(node("n"), *manifests, config=config).why() if each.job.endswith(name)
+    ).preemption
+
+
+@pytest.mark.parametrize(
+    ("manifests", "config", "reason"),
+    [
+        ([old(priority=5), pod("p", priority=5), pod("lower")], None, "no running pod has a priority below 5."),
+        ([old(), pod("p", priority=5, preemptionPolicy="Never")], None, "its preemptionPolicy is Never."),
+        (
+            [old(), pod("p", priority=5)],
+            profile(plugins={"multiPoint": {"disabled": [{"name": "DefaultPreemption"}]}}),
+            "the profile has no preemption plugin.",
+        ),
+        (
+            [old("a", 1), old("b", 1, 4), old("c", 6, 5), pod("p", priority=5)],
+            None,
+            "it would not fit even without the 2 pods of lower priority.",
+        ),
+        ([old(), *gang(8, name="p")], None, "no running pod has a priority below 0."),
+        (
+            [queue("a", capability={GPU: 2}), old(gpus=1), pod("p", 4, meta=in_queue("a"), priority=5)],
+            FAIR,
+            "evictions would not end the queue's refusal.",
+        ),
+        (
+            [queue("a", capability={GPU: 2}), old("a", 1), old("b", 7, 9), pod("p", 4, meta=in_queue("a"), priority=5)],
+            FAIR,
+            f"it would not fit even without the 1 pod of lower priority.{RECLAIMS}",
+        ),
+    ],
+)
+def test_a_kube_profile_names_the_first_reason_against_preemption(manifests, config, reason):
+    assert sentence("/p", *manifests, config=config) == f"Preemption does not help: {reason}"
+
+
+def test_a_nominated_pod_waits_for_its_victims():
+    nominated = pod("p", priority=5) | {"status": {"nominatedNodeName": "n"}}
+    assert sentence("/p", old(meta=LEAVING), nominated) == (
+        "Preemption does not help: it is already nominated to n, and waits for the victims to end."
+    )
+
+
+def holder(to, gpus=(8,), name="old", **more):
+    pods = volcano_pods(name, *gpus, nodeName="n", **more)
+    group = volcano_group(name, len(gpus), "Running", queue=to)
+    return [group, *(each | {"status": {"phase": "Running"}} for each in pods)]
+
+
+def waiting(**spec):
+    return [volcano_group("j", 1, queue="a", **spec), *volcano_pods("j", 8)]
+
+
+NO_VICTIMS = "no node has enough tasks that may be evicted"
+KEPT = {"annotations": {"volcano.sh/preemptable": "false"}}
+
+
+def under_volcano(action, others):
+    queues = queue("a"), queue("b"), queue("closed", reclaimable=False)
+    return sentence("/j", *queues, *others, *waiting(), config=conf(f"enqueue, allocate, {action}", "predicates"))
+
+
+@pytest.mark.parametrize(
+    ("others", "reason"),
+    [
+        (holder("a"), "plugin priority protects 1 pod"),
+        (holder("b"), f"{NO_VICTIMS}; it evicts only in the job's own queue, a"),
+        (holder("a", **KEPT), f"{NO_VICTIMS}; volcano.sh/preemptable is false on 1 running pod"),
+        ([old()], f"{NO_VICTIMS}; Volcano evicts no pod of another scheduler"),
+        ([old(gpus=4), *holder("b", (4,), name="x")], f"{NO_VICTIMS}; it evicts only in the job's own queue, a"),
+    ],
+)
+def test_why_volcanos_preempt_reaches_no_pod(others, reason):
+    assert under_volcano("preempt", others) == f"No preempt: {reason}. No reclaim: it is not among Volcano's actions."
+
+
+@pytest.mark.parametrize(
+    ("others", "reason"),
+    [
+        (holder("a"), f"{NO_VICTIMS}; it evicts only in other queues"),
+        (holder("closed"), f"{NO_VICTIMS}; reclaimable is false in queue closed"),
+        (holder("b"), "plugin gang protects 1 pod"),
+        (
+            [*holder("a", (4,)), *holder("closed", (4,), name="x")],
+            f"{NO_VICTIMS}; reclaimable is false in queue closed",
+        ),
+    ],
+)
+def test_why_volcanos_reclaim_reaches_no_pod(others, reason):
+    assert under_volcano("reclaim", others) == f"No preempt: it is not among Volcano's actions. No reclaim: {reason}."
+
+
+def test_an_action_for_gangs_stands_in_for_its_kind():
+    assert under_volcano("gangpreempt", holder("a")) == (
+        "No gangpreempt: evicting all that may be evicted would not make room for the pending pods."
+        " No reclaim: it is not among Volcano's actions."
+    )
+
+
+def test_volcano_evicts_nothing_without_an_action_for_it():
+    expected = "Nothing is evicted: Volcano's actions include neither preempt nor reclaim."
+    assert under_volcano("backfill", holder("a")) == expected
+
+
+def test_volcano_evicts_nothing_for_a_job_that_it_has_not_admitted():
+    job = waiting(minResources={GPU: 8}, priorityClassName="high")
+    manifests = priority_class("high", 9), queue("a", capability={GPU: 4}), *job
+    assert sentence("/j", *manifests, config=conf("enqueue, allocate, preempt")) == (
+        "Nothing is evicted: preempt and reclaim serve only jobs that their queue has admitted."
+    )
