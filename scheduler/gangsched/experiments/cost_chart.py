@@ -28,6 +28,8 @@ def cost_against_goal(choice: Choice) -> Chart:
     """A panel for each trace and load."""
     groups, names = choice.rivals[:_MOST_PANELS], Names(choice.candidates)
     figure = Chart((9, 0.4 + 3.4 * len(groups)), layout="constrained")
+    if len(groups) < len(choice.rivals):
+        figure.suptitle(f"The first {len(groups)} of {len(choice.rivals):,} traces and loads", size=9)
     for rivals in groups:
         axes = figure.add_subplot(len(groups), 1, groups.index(rivals) + 1)
         axes.set_title(short(names.demand(rivals[0].candidate), 80), loc="left", size=9, weight="bold")

@@ -65,8 +65,14 @@ def test_the_worst_row_is_drawn_and_no_limit_if_each_row_has_its_own():
 
 def test_each_load_has_a_panel():
     figure = cost_against_goal(choice(*(setting(load=load, node_hours=5, queued_max=load) for load in (1, 2))))
+    assert figure.get_suptitle() == ""
     assert [(axes.get_title("left"), points_of(axes)) for axes in figure.axes] == [
         ("load 1", {"meets the goals": [[5, 1]]}),
         ("load 2", {"meets the goals": [[5, 2]]}),
     ]
     assert [axes.get_subplotspec().get_geometry() for axes in figure.axes] == [(2, 1, 0, 0), (2, 1, 1, 1)]
+
+
+def test_the_chart_says_that_it_leaves_out_loads():
+    figure = cost_against_goal(choice(*(setting(load=load, node_hours=5, queued_max=load) for load in range(1, 8))))
+    assert (len(figure.axes), figure.get_suptitle()) == (6, "The first 6 of 7 traces and loads")
