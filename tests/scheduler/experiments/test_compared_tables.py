@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from gangsched import GangschedError, InputError, compare, replay_trace
-from gangsched.experiments import charts
+from gangsched.experiments import charts, replays
 from gangsched.experiments.comparison import Comparison
 from gangsched.experiments.days import Days
 from gangsched.experiments.idle_time import late_start_warnings
@@ -33,8 +33,9 @@ def arriving(*times, sha256=None, until=None, **trace):
 
 
 def test_runs_of_one_name_are_numbered(replay):
+    assert compare(TWO, "1x8gpu", policy="fifo", runs=[replay], require="jobs<=1x", quiet=True).goals_met
     replay_trace(TWO, "1x8gpu", out="fifo", quiet=True)
-    result = compare(TWO, "1x8gpu", policy="fifo", runs=[replay, "./fifo/", replay], require="jobs<=1x", quiet=True)
+    result = compare(TWO, "1x8gpu", policy="fifo", runs=[replay, "./fifo/", replay], quiet=True)
     assert [row["run"] for row in result.table] == ["replay", "fifo", "replay (3)", "fifo (4)"]
     assert [row["run"] for row in compare(runs={1: replay}).table] == ["1"]
 
@@ -215,6 +216,12 @@ def test_rows_are_in_the_order_of_their_numbers_and_an_empty_cell_is_last():
     assert Comparison([run("a", *jobs)]).by == []
 
 
+def test_a_summary_of_an_earlier_release_gets_the_metrics_that_it_lacks_from_the_jobs():
+    older = run("run", job("x", 0, 30, 50), waiting_seconds=dict(count=0, mean=0), utilisation=None)
+    (row,) = Comparison([older]).table
+    assert [row[name] for name in ("wait_mean", "queued_max", "cpu_utilisation", "evictions")] == [30, 30, None, 0]
+
+
 def test_the_statistics_of_a_row_are_those_of_its_own_jobs():
     jobs = [job(f"j{wait}", 0, wait, wait + 20) for wait in range(1, 101)]
     others = [job("runs", 0, 0, queue="b"), job("waits", 0, None, queue="b", queued=300)]
@@ -275,6 +282,42 @@ def test_without_outages_a_policy_is_not_replayed_for_seeds_that_vary_only_those
     ]
     assert (result.warnings, result.seed_warnings) == ([warning], [warning])
     assert [row["queued_mean"] for row in result.resamples] == [50, 50]
+
+
+def test_seeds_on_enough_days_reorder_them_unless_another_resample_is_asked_for():
+    jobs = [TWO[0] | dict(submit=day * DAY) for day in range(3)]
+    for asked, resample in (({}, "days"), (dict(resample="jobs"), "jobs")):
+        result, notes = notes_of(jobs, "1x8gpu", policy="fifo", seeds=2, **asked)
+        assert [row["resample"] for row in result.resamples] == [resample] * 2
+        assert notes[:4] == [
+            "replaying under fifo, also with 2 seeds",
+            "[1/3] fifo",
+            "[2/3] fifo, seed 1",
+            "[3/3] fifo, seed 2",
+        ]
+
+
+def test_a_warning_that_only_resamples_give_is_said_once(monkeypatch):
+    def with_warnings(*, options, on_note, **keywords):
+        on_note(f"warning: {options.seed or 0},000 jobs are odd")
+        if options.seed:
+            on_note(f"warning: {options.seed}.5 jobs are stuck")
+        return replay_trace(options=options, quiet=True, **keywords)
+
+    monkeypatch.setattr(replays, "replay_trace", with_warnings)
+    result, notes = notes_of(TWO, "1x8gpu", policy="fifo", seeds=2, resample="chance")
+    assert [note for note in notes if note.startswith("warning")] == [
+        "warning: 0,000 jobs are odd",
+        "warning: in a resample: 2.5 jobs are stuck",
+    ]
+    assert result.not_judged == ["0,000 jobs are odd"]
+
+
+def test_skipped_lines_are_counted_once_for_all_runs():
+    Path("jobs.csv").write_text("submit,duration,gpus\n0,10,1\n5,soon,1\n")
+    notes = []
+    compare("jobs.csv", "1x8gpu", policies=["fifo", "sjf"], lenient=True, on_note=notes.append)
+    assert [note[:41] for note in notes if note.startswith("skipped")] == ["skipped lines: 1; the first: jobs.csv:3: "]
 
 
 def test_only_the_unchanged_trace_is_written_to_the_folder_and_has_its_causes_found():

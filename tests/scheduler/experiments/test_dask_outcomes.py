@@ -112,14 +112,19 @@ def test_a_result_that_is_lost_with_its_worker_is_awaited_again(monkeypatch):
     assert outcomes() == (ALL, [])
 
 
-@pytest.mark.parametrize("problem, has_traceback", [(KeyError("bug"), True), (GangschedError("bad input"), False)])
-def test_only_an_unexpected_error_brings_its_traceback_from_the_worker(monkeypatch, problem, has_traceback):
+@pytest.mark.parametrize("kind, has_traceback", [(KeyError, True), (GangschedError, False)])
+def test_only_an_unexpected_error_brings_its_traceback_from_the_worker(monkeypatch, kind, has_traceback):
     def fails():
-        raise problem
+        raise kind("no")
 
     Client(monkeypatch)
     ((_, outcome),) = on_dask(fails, [()], ADDRESS, print)
-    assert (outcome, "in fails" in "".join(getattr(outcome, "__notes__", ()))) == (problem, has_traceback)
+    assert (type(outcome), "in fails" in "".join(getattr(outcome, "__notes__", ()))) == (kind, has_traceback)
+
+
+def test_a_failed_run_names_the_type_of_an_unexpected_error(monkeypatch):
+    Client(monkeypatch, lambda client: client.tasks[0].fail(MemoryError("full")) or 1)
+    assert sweep("jobs.csv", "2x8gpu", scheduler=ADDRESS, quiet=True).runs[0]["error"] == "MemoryError: full"
 
 
 def test_a_sweep_reports_the_runs_that_dask_lost_and_caches_the_others(monkeypatch):

@@ -8,6 +8,7 @@ from gangsched.experiments.figures import Figures, Measured
 from gangsched.experiments.finding import finding
 from gangsched.experiments.goals import parse_goals
 from gangsched.experiments.outcome import Outcome
+from gangsched.replay.results.estimated import Estimated
 from tests.scheduler.experiments import given_results as given
 
 
@@ -52,6 +53,23 @@ def sentences(*runs, **more):
 )
 def test_up_to_four_runs_are_named_with_their_means(means, times):
     assert sentences(*map(run, means)) == [f"The mean time in line is {times}, in this one run."]
+
+
+@pytest.mark.parametrize(
+    "estimated, expected",
+    [
+        (Estimated(), ["The trace recorded a mean wait of 1m."]),
+        (
+            Estimated(1),
+            [
+                "The trace recorded a mean wait of 1m, for the jobs that had started.",
+                "Durations are estimated for 1 job that had not ended in the history.",
+            ],
+        ),
+    ],
+)
+def test_the_recorded_wait_and_the_estimates_come_last(estimated, expected):
+    assert finding(outcome(run()), {"wait_mean": 60}, estimated)["sentences"][1:] == expected
 
 
 def test_one_run_with_seeds_has_nothing_to_be_compared_with():
@@ -121,10 +139,15 @@ def test_a_run_that_serves_fewer_jobs_only_in_a_resample_does_not_win():
     )
 
 
-@pytest.mark.parametrize("metric, best", [("queued_mean", None), ("failed", 1), ("jobs", None)])
+@pytest.mark.parametrize("metric, best", [("queued_mean", None), ("failed", 1)])
 def test_a_run_that_serves_fewer_jobs_may_still_be_the_best_in_a_count(metric, best):
     before, after = run({metric: 100}), run({metric: 50, "never_placed": 1})
     assert outcome(before, after, seeds=2).best(metric) == best
+
+
+@pytest.mark.parametrize("after", [50, 100])
+def test_no_run_is_the_best_in_a_metric_that_has_no_better_side(after):
+    assert outcome(run({"jobs": 100}), run({"jobs": after}), seeds=2).best("jobs") is None
 
 
 @pytest.mark.parametrize("values, best", [([0.5, 0.9], 1), ([0.9, 0.5], 0), ([0.5], None)])
@@ -283,6 +306,8 @@ def test_only_a_time_must_differ_by_more_than_two_seconds(metric, before, after,
         (steady(5, seeds=1), steady(10, seeds=1), "100% more in 1 resample of this history alone"),
         (steady(0), Values(0, {0: 0, 1: 0, 2: 6}, 3, [0, 0]), "95%: 17s less to 17s more; more in 0 of 2 resamples"),
         (steady(0), steady(1)._replace(resamples=[0, 1]), "95%: 5s less to 6s more; more in 1 of 2 resamples"),
+        (steady(100), steady(50)._replace(resamples=[150, 150]), "95%: 50% less to 50% more; more in 2 of 2 resamples"),
+        (steady(100), steady(100)._replace(resamples=[50, 50]), "95%: 50% less to 0% more; less in 2 of 2 resamples"),
         (steady(0), steady(60)._replace(resamples=[0, 0]), "95%: 0s to 1m more; more in 0 of 2 resamples"),
         (steady(100), steady(50)._replace(resamples=[80, 80]), "95%: 20% to 50% less; less in 2 of 2 resamples"),
         (steady(100), steady(150)._replace(resamples=[110, 110]), "95%: 10% to 50% more; more in 2 of 2 resamples"),
@@ -327,6 +352,21 @@ def test_the_advice_counts_the_days_of_the_shortest_trace(hours, days):
         f"An interval needs jobs on 3 whole days, and these runs have {days}.",
         "More days would help, and more seeds would not.",
     ]
+
+
+def test_values_below_one_give_a_ratio_too():
+    effect = paired_effect("goodput", steady(0.75, days=0), steady(0.25, days=0))
+    assert [effect[key] for key in ("kind", "estimate", "ci_low", "needs")] == ["ratio", 0.333333, None, None]
+
+
+def test_a_day_without_which_a_run_has_no_value_leaves_no_interval():
+    after = steady(50, days=4)._replace(without_day={0: 50, 1: 50, 2: 50, 3: None})
+    effect = paired_effect("queued_mean", steady(100, days=4), after)
+    assert (effect["ci_low"], effect["days"]) == (None, 0)
+
+
+def test_one_resample_of_a_short_trace_needs_more_days_first():
+    assert paired_effect("queued_mean", steady(100, days=2, seeds=1), steady(50, days=2, seeds=1))["needs"] == "days"
 
 
 def test_a_row_that_only_the_resamples_have_gets_no_interval():

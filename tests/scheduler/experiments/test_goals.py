@@ -24,6 +24,8 @@ def replay():
         ("completion_mean<=1m40s", 100, True),
         ("completion_mean<=99.9", 99.9, False),
         ("completion_mean>=0x", 0, True),
+        ("completion_mean<=0.5x+50", 100, True),
+        ("completion_mean<=2x-101", 99, False),
         ("slowdown_mean<=1.5", 1.5, True),
         ("wait_mean_3-4_gpus<=0", 0, True),
         ("wait_mean_5-8_gpus<=1h", 3600, False),
@@ -55,12 +57,19 @@ def test_a_job_that_never_starts_misses_only_an_upper_limit_on_a_time(goal, met,
     assert (verdict["met"], verdict["never_placed"], verdict["baseline"]) == (met, never_placed, None)
 
 
+def test_a_job_that_is_stuck_counts_only_against_a_limit_on_a_time():
+    down = [dict(node="node-1", down=50, up=None)]
+    result = compare(ONE, "1x8gpu", failures=down, require=["queued_max<=1d", "jobs<=1"], quiet=True)
+    assert [(row["value"], row["met"], row["stopped"]) for row in result.goals] == [(None, False, 1), (None, True, 0)]
+
+
 @pytest.mark.parametrize(
     "goal, expected",
     [
         ("jain_share>=1.1", "a number from 0 to 1"),
         ("jain_share>=80%", "a number from 0 to 1"),
         ("goodput>=101%", "a part from 0 to 1, or a percentage such as 80%"),
+        ("evictions<=50%", "a number from 0"),
         ("evictions<=-1", "a number from 0"),
         ("evictions<=inf", "a number from 0"),
     ],
@@ -73,7 +82,14 @@ def test_a_limit_must_suit_its_metric(goal, expected):
     assert str(caught.value) == f'--require: found text "{limit}", but expected {expected}, {factor}'
 
 
-@pytest.mark.parametrize("goal, message", [(5, "METRIC<=VALUE"), ("jobs<=infx", "a factor on the first run's value")])
-def test_a_goal_is_text_with_a_finite_factor(goal, message):
+@pytest.mark.parametrize(
+    "goal, message",
+    [
+        (5, "METRIC<=VALUE"),
+        ("job<=1", "expected a metric of compare.*did you mean jobs"),
+        ("jobs<=infx", "a factor on the first run's value"),
+    ],
+)
+def test_a_goal_is_text_with_a_known_metric_and_a_finite_factor(goal, message):
     with pytest.raises(InputError, match=message):
         compare(ONE, require=goal)

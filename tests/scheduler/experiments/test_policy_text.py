@@ -3,9 +3,12 @@
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
-from gangsched import InputError, ReplayOptions
+from gangsched import Engine, InputError, ReplayOptions
 from gangsched.experiments.policies import named_policies, parse_policy
+from gangsched.experiments.removed_objects import with_removed_objects
+from tests import kueue_manifests as kueue
 
 
 @pytest.fixture(autouse=True)
@@ -47,12 +50,18 @@ ANY_PART = "a configuration file, FILE.py:CLASS or an option such as gangs=none"
             "found backoff and on-release, but expected one of them; repeat --policy to compare them",
         ),
         ("queues=1x8gpu", 'found queues=text "1x8gpu", which does not exist, but expected a file$'),
+        ("nodes=8gpu", 'found nodes=text "8gpu", which does not exist, but expected a file, or a count and a shape'),
         ("pool=c.yaml", 'found pool=text "c.yaml", but expected'),
     ],
 )
 def test_a_part_that_means_nothing_is_refused(text, message):
     with pytest.raises(InputError, match=f"^--policy: {message}"):
         parse_policy(text)
+
+
+def test_a_missing_table_of_speeds_is_refused():
+    with pytest.raises(InputError, match=r"absent\.csv"):
+        parse_policy("speed=absent.csv")
 
 
 @pytest.mark.parametrize("policies", [[], {}, {"a": {}, "b": "fifo"}])
@@ -87,3 +96,16 @@ def test_a_policy_overrides_the_common_options_and_adds_to_the_plugins():
 )
 def test_a_fixed_cluster_keeps_a_common_boot_time_only_to_warn_that_no_pool_uses_it(policies, common, boots):
     assert [each.boot for each in named_policies(policies, ReplayOptions(boot="1m", **common)).values()] == boots
+
+
+@pytest.mark.parametrize(
+    "policy, in_kueue, removed",
+    [("kueue", None, True), (None, True, True), (None, False, False), ("fifo", None, False)],
+)
+def test_only_a_run_under_kueue_lacks_the_objects_that_an_earlier_one_has(policy, in_kueue, removed):
+    queues = [kueue.flavor(), *kueue.queue("lab", 8)]
+    config = None if in_kueue is None else evolve(Engine().config, queues_in_kueue=in_kueue)
+    first = ReplayOptions(policy="kueue", queues=[*queues, kueue.priority_class(9)])
+    runs = [first, evolve(first, queues=queues), ReplayOptions(policy=policy, config=config, queues=list(queues))]
+    lacking = ("WorkloadPriorityClass/default/p9",)
+    assert [run.removed_objects for run in with_removed_objects(runs)] == [(), lacking, lacking * removed]

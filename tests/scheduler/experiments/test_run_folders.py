@@ -246,6 +246,25 @@ def test_a_gang_is_stuck_if_too_few_pods_run_and_one_waits(last_events, stopped)
         assert result.goals[0]["stopped"] == stopped
 
 
+def test_a_gang_that_has_enough_pods_is_stuck_if_it_lacks_a_role():
+    def of_role(name, cpu="1"):
+        manifest = pod(name, cpu, "g")
+        manifest["metadata"]["annotations"] = {"volcano.sh/task-spec": name[0]}
+        return manifest
+
+    start = [group("g", None, **{"gangsched.dev/needs": "a=1,b=1"}), of_role("a1"), of_role("a2"), of_role("b1")]
+    events = trace(*(add(0, each) for each in start), delete(10, "Pod", "b1"), add(10, of_role("b2", "9")))
+    for result in both(events, require="queued_max<=1d"):
+        assert result.goals[0]["stopped"] == 1
+
+
+def test_a_folder_of_0_1_0_tells_its_stuck_jobs_from_those_that_still_run():
+    both([LOW, HIGH], "1x8gpu", until=10)
+    keep_columns("pods.csv", 8)
+    keep_columns("groups.csv", 9)
+    assert compare(runs="run", require="queued_max<=1d").goals[0]["stopped"] == 1
+
+
 # --- where the replay ends --------------------------------------------------------------------------------------------
 
 

@@ -283,6 +283,33 @@ def test_a_module_of_another_folder_is_only_named(importable):
     assert fingerprint([helper, helper.closed, json, json.loads])[1] == ["own_helper", "own_helper.closed"]
 
 
+@pytest.mark.parametrize(
+    "body, only_named",
+    [
+        ("import json, own_other", ["own_other"]),
+        ("return len, json.loads, cached", ["own_helper.cached"]),
+        ("return run", ["exec"]),
+        ("modules = {}; return x.exec, 'modules', modules", []),
+    ],
+)
+def test_the_code_that_a_function_only_names(importable, body, only_named):
+    start = "import functools, json\nrun = exec\n@functools.cache\ndef cached(): ...\n"
+    save("own_helper.py", f"{start}def closed(x):\n    {body}")
+    importable()
+    assert fingerprint(importlib.import_module("own_helper").closed)[1] == only_named
+
+
+def test_the_key_of_a_notebooks_class_depends_on_its_name_and_code_but_not_on_its_cell():
+    def key(cell, name="Mine", score=1):
+        notebook = {"__name__": "notebook"}
+        code = f"class Mine:\n    def score(self): return {score}\nMine.__name__ = {name!r}"
+        exec(compile(code, cell, "exec"), notebook)
+        return fingerprint(notebook["Mine"])[0]
+
+    assert key("1.py") == key("2.py")
+    assert len({key("1.py"), key("1.py", score=2), key("1.py", name="Other")}) == 3
+
+
 def test_a_module_that_the_program_sends_by_value_itself_stays_registered(importable, request):
     helper = helper_in(importable, "own_helper.py")
     cloudpickle.register_pickle_by_value(helper)

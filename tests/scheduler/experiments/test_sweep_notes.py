@@ -8,10 +8,12 @@ from types import SimpleNamespace
 import pytest
 
 from gangsched import InputError, ReplayOptions
+from gangsched.experiments import sweeps
 from gangsched.experiments.grid import grid
 from gangsched.experiments.progress import Countdown, Heartbeat
 from tests import kueue_manifests as kueue
 from tests.scheduler.experiments.scripted_dask import sweep_here
+from tests.scheduler.experiments.traces import native, pod
 from tests.scheduler.traces.histories import Job, written
 
 TWO = [dict(submit=0, duration=100, gpus=8), dict(submit=0, duration=50, gpus=8)]
@@ -51,10 +53,19 @@ def test_seeds_are_a_count_or_a_list_without_repeats(seeds, expected):
         (None, [None]),
         ([[]], ["<nodes 1>"]),
         ({"name": ["a", "b"], "gpus": [8, 8]}, ["<nodes 1>"]),
+        ({"name": "a", "gpus": 8}, ["<nodes 1>"]),
+        ({"small": "1x8gpu", 2: [{"name": "a"}]}, ["small", "2"]),
+        ("200000..200001x8gpu", ["200000x8gpu", "200001x8gpu"]),
     ],
 )
 def test_a_range_of_nodes_gives_a_cluster_for_each_size(nodes, expected):
     assert labels("nodes", nodes) == expected
+
+
+def test_added_nodes_are_named_after_the_cluster_and_a_count_of_0_is_left_out():
+    added = {"p": ReplayOptions(add_nodes=["0..1x8gpu", "2x4gpu"])}
+    assert labels("nodes", "1x8gpu", added) == ["1x8gpu + 2x4gpu", "1x8gpu + 1x8gpu + 2x4gpu"]
+    assert labels("nodes", None, {"p": ReplayOptions(add_nodes="0..1x8gpu")}) == [None, "+ 1x8gpu"]
 
 
 def test_a_file_is_no_range_of_nodes():
@@ -84,7 +95,7 @@ def test_a_policy_with_its_own_nodes_names_them_in_its_rows():
     [
         (dict(traces=[]), "found no run, but expected 1 to 100,000"),
         (dict(loads=[]), "found no run, but expected 1 to 100,000"),
-        (dict(traces=["a", "b"], seeds=50_001), "found too many runs, but expected 1 to 100,000"),
+        (dict(nodes="1..1001x8gpu", seeds=100), "found too many runs, but expected 1 to 100,000"),
         (dict(policies={"p": ReplayOptions(seed=1, out="run")}), "remove the option seed; use the arguments"),
     ],
 )
@@ -99,6 +110,8 @@ def test_a_grid_that_cannot_be_run_is_refused(arguments, message):
         (dict(by=["queue"], require="jobs<=9"), "by: found a list, but expected the name of one column"),
         (dict(by="queue"), "--by: a sweep has rows only for goals"),
         (dict(require="jobs<=1x", loads=[1, 2]), "compares with the first run, but there is only one"),
+        (dict(failures=[dict(node="node-1", down="soon", up=None)]), "soon"),
+        (dict(cache="jobs.csv/cache"), "--cache: cannot write to jobs.csv/cache"),
         (dict(processes=0), "processes: found 0, but expected a whole number from 1"),
         (dict(processes=1.5), "processes: found 1.5, but expected a whole number from 1"),
     ],
@@ -128,9 +141,9 @@ def test_each_run_is_named_as_it_ends(swept):
 @pytest.mark.parametrize(
     "arguments, further",
     [
-        (dict(seeds=2), []),
+        (dict(seeds=1), []),
         (dict(require="jobs<=9"), []),
-        (dict(seeds=2, require="jobs<=9"), ["replays of the unchanged trace, for the goals: 1"]),
+        (dict(seeds=1, require="jobs<=9"), ["replays of the unchanged trace, for the goals: 1"]),
     ],
 )
 def test_the_unchanged_trace_is_replayed_only_for_a_goal_or_an_effect(swept, arguments, further):
@@ -195,13 +208,13 @@ def test_a_long_replay_reports_every_20_seconds(clock, capsys):
 
 
 def test_a_cached_run_that_lacks_a_part_is_repeated(swept):
-    first, _ = swept(TWO, "2x8gpu", cache="cache")
-    (file,) = Path("cache").iterdir()
+    first, _ = swept(TWO, "2x8gpu", cache="new/cache")
+    (file,) = Path("new/cache").iterdir()
     for part in ("notes", "not_judged", "error", "queued_mean"):
         result = json.loads(file.read_text())
         del (result if part in result else result["row"])[part]
         file.write_text(json.dumps(result))
-        again, _ = swept(TWO, "2x8gpu", cache="cache")
+        again, _ = swept(TWO, "2x8gpu", cache="new/cache")
         assert (again.reused, again.runs) == (0, first.runs), part
 
 
@@ -223,10 +236,9 @@ def advice(share, policy="kueue"):
         ("1..2x8gpu", {}, advice("100%")),
         ("1x8gpu", dict(add_nodes="1x8gpu", policy="kueue-topology"), advice("100%", "kueue-topology")),
         ("2x8gpu", {}, []),
-        ("1..2x8gpu", dict(seeds=1), advice("100%")),
         ("1..2x4gpu", {}, []),
     ],
-    ids=["two sizes", "added nodes", "one cluster", "with seeds", "too few nodes"],
+    ids=["two sizes", "added nodes", "one cluster", "too few nodes"],
 )
 def test_a_sweep_over_nodes_says_if_jobs_wait_for_quota(swept, nodes, arguments, expected):
     result, notes = swept(TWO, nodes, queues=QUOTA, **{"policy": "kueue", "until": 150} | arguments)
@@ -257,14 +269,30 @@ CUT = "the jobs that arrive after 1m, where --until ends the replay"
 @pytest.mark.parametrize(
     "arguments, expected",
     [
-        (dict(nodes="1..2x8gpu"), CUT),
         (dict(loads=[1, 2]), f"under load 1: {CUT}"),
         (dict(policy=None, policies={"cut": {}, "whole": {"until": None}}), f"under cut: {CUT}"),
-        (dict(add_nodes="0..1x8gpu", loads=[1, 2]), f"under 1x8gpu, load 1, 1x8gpu + 1x8gpu, load 1: {CUT}"),
     ],
 )
 def test_what_only_some_settings_leave_out_names_them_by_what_varies(swept, arguments, expected):
     assert swept(LATER, **{"nodes": "1x8gpu", "until": 60} | arguments)[0].not_judged == [expected]
+
+
+def test_shares_that_differ_between_settings_become_one_range(swept, monkeypatch):
+    shares = iter(["9.5 % of 80 %", "77 % of 80 %", "9.5 % of 70 %"])
+    monkeypatch.setattr(sweeps, "not_judged_in", lambda _run: [next(shares), "5% in all", "no share"])
+    assert swept(TWO, "1..3x8gpu")[0].not_judged == [
+        "under 1x8gpu, 2x8gpu: 9.5 % to 77 % of 80 %",
+        "5% in all",
+        "no share",
+        "under 3x8gpu: 9.5 % of 70 %",
+    ]
+
+
+def test_the_cluster_of_the_trace_is_named_beside_those_with_added_nodes(swept, monkeypatch):
+    texts = iter([["a gap"], []])
+    monkeypatch.setattr(sweeps, "not_judged_in", lambda _run: next(texts))
+    trace = native((0, kueue.node()), (0, pod("a")))
+    assert swept(trace, add_nodes="0..1x8gpu")[0].not_judged == ["under no added node: a gap"]
 
 
 REPEATS = "other orders of the jobs: the seeds changed nothing, so every resample repeats the trace"
@@ -273,9 +301,9 @@ REPEATS = "other orders of the jobs: the seeds changed nothing, so every resampl
 @pytest.mark.parametrize(
     "arguments, expected",
     [
-        (dict(seeds=2, resample="none", require="jobs<=9"), [REPEATS]),
-        (dict(seeds=2, resample="none"), []),
-        (dict(seeds=2, resample="chance", require="jobs<=9"), []),
+        (dict(seeds=1, resample="none", require="jobs<=9"), [REPEATS]),
+        (dict(seeds=1, resample="none"), []),
+        (dict(seeds=1, resample="chance", require="jobs<=9"), []),
         (dict(require="jobs<=9"), []),
     ],
 )

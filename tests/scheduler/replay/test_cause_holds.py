@@ -354,7 +354,29 @@ def test_each_pod_has_only_the_nodes_that_it_may_use(causes, cpus, cause):
     assert causes(*nodes, own, anywhere, changed(selective, nodeSelector={"rack": "a"})) == {cause: END}
 
 
+@pytest.mark.parametrize("cpus, cause", [((3, 2, 2), "other"), ((3, 3, 2), "fragmentation")])
+def test_pods_of_several_sizes_must_fit_together(causes, cpus, cause):
+    """The gang has a further pod to come. It arrives after a pod that took a whole node has left."""
+    late = [add(40, each) for each in gang(4, *cpus)]
+    assert causes(*TWO_NODES, pod("before", "4", duration="10s"), *late) == {cause: 60}
+
+
+def test_the_outer_tree_lacks_the_inner_one_that_has_started(causes):
+    inner = [composite(name, 1, "top") for name in ("idle", "busy")]
+    groups = [*gang(1, 9, name="f", parent="idle"), *gang(1, 1, parent="busy")]
+    lost = [delete(40, "Pod", "g-0"), add(40, pod("g-1", "5", "g"))]
+    assert causes(*TWO_NODES, composite("top", 1), *inner, *groups, *lost) == {"fragmentation": 60}
+
+
 # --- domains ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_topology_constraint_that_no_plugin_enforces_is_no_domain(causes):
+    off = {"placementGenerate": {"disabled": [{"name": "*"}]}}
+    head = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    objects = [in_rack("a", "r1"), in_rack("b", "r2"), *gang(3, 3, 3, **RACK)]
+    assert causes(*objects) == {"topology": END}
+    assert causes(*objects, config=head | {"profiles": [{"plugins": off}]}) == {"other": END}
 
 
 def test_a_gang_that_runs_in_a_rack_needs_room_in_that_rack(causes):
