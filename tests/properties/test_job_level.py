@@ -10,6 +10,7 @@ from attrs import evolve
 from gangsched import replay_trace
 from gangsched.replay.job_level import cluster, queues
 from gangsched.replay.job_level.allow_list import PRESETS
+from gangsched.replay.job_level.shapes import PodKind
 from gangsched.replay.playing import share_log
 from gangsched.traces.tables.pools import GPU_MODEL, partition_label
 from gangsched.traces.tables.reader import JobReader
@@ -135,12 +136,42 @@ def crowded_rows(draw):
         pods = draw.choice([1, 1, 2, 3])
         row = {"pods": pods, "gpus": pods * draw.choice([1, 2, 3, 4]), "submit": number * draw.choice([1, 2])}
         row |= {"duration": draw.choice([10, 20, 30]), "time_limit": draw.choice([10, 20, 30, 60, None])}
+        row["queue"] = f"q{number % 4}"
         rows.append(row | {"cpu": pods * draw.choice([1, 2, 5]), "gpu_model": draw.choice([None, None, "A"])})
     return rows
 
 
-@pytest.mark.parametrize("seed", [2, 3, 6, 9, 10])
-def test_easy_makes_the_engines_attempts_on_a_crowded_cluster(seed):
+@pytest.mark.parametrize(
+    ("policy", "seed", "few_queues"),
+    [*(("easy", seed, 32) for seed in (2, 3, 6, 9, 10)), ("fifo", 1, 32), ("drf", 1, 32), ("drf", 2, 0)],
+)
+def test_a_crowded_cluster_gets_the_engines_attempts(policy, seed, few_queues, monkeypatch):
+    monkeypatch.setattr(queues, "FEW_QUEUES", few_queues)
     rows, nodes = crowded_rows(random.Random(seed)), ["2x4gpu,cpu=8,model=A", "2x4gpu,cpu=8,model=B"]
-    fast, slow = (replay_trace(rows, nodes, policy="easy", full_engine=each, quiet=True) for each in (False, True))
+    fast, slow = (replay_trace(rows, nodes, policy=policy, full_engine=each, quiet=True) for each in (False, True))
     assert fast.summary == slow.summary | {"path": "job-level"}
+
+
+def test_the_cluster_answers_alike_by_state_and_over_all_nodes(monkeypatch):
+    draw, sizes = random.Random(1), ((0, 1, 4, 8), (0, 3, 8), (1, 3, 9), (0, 1, 2, 8))
+    amounts = [map(draw.choice, sizes) for _ in range(17)]
+    nodes = [Resources(cpu, memory, pods=pods, scalars={"nvidia.com/gpu": gpus}) for cpu, memory, pods, gpus in amounts]
+    asked = ((1, 0, 0), (0, 2, 0), (0, 0, 1), (2, 1, 2), (0, 0, 0))
+    kinds = [PodKind(*each, 1, max(1, each[0]), draw.getrandbits(17) | 255, draw.choice([1, 99])) for each in asked]
+    both, running = {few: cluster.Cluster(nodes, {"cpu": 1, "nvidia.com/gpu": 3}) for few in (0, 99)}, []
+    for _ in range(300):
+        kind, answers = draw.choice(kinds), []
+        allowed = kind.nodes & draw.choice([-1, draw.getrandbits(17)])
+        for few, own in both.items():
+            monkeypatch.setattr(cluster, "FEW_STATES", few)
+            spaces = set(own.with_space(kind, allowed))
+            answers.append((own.best(kind, allowed), own.slots(kind), own.shortages(kind, allowed), spaces))
+        assert answers[0] == answers[1]
+        if answers[0][0] >= 0 and draw.random() < 0.8:
+            running.append(change := (answers[0][0], kind))
+            for own in both.values():
+                own.take(*change, 1)
+        elif running:
+            change = running.pop(draw.randrange(len(running)))
+            for own in both.values():
+                own.take(*change, -1)

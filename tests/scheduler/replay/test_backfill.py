@@ -71,3 +71,8 @@ def test_only_the_jobs_behind_the_first_are_said_to_be_passed_over():
 def test_a_job_may_take_all_the_cpus_that_the_reservation_leaves():
     jobs = [row("running", gpus=0, cpu=4), row("first", 1, gpus=0, cpu=6), row("beside", 2, 500, 0, cpu=2)]
     assert columns(noted(jobs, nodes="1xcpu=8", policy="easy").jobs, "placed") == [(0,), (100,), (2,)]
+
+
+@pytest.mark.parametrize(("until", "finished"), [(100, 100), (99, None)])
+def test_a_job_that_ends_at_the_cut_has_finished(until, finished):
+    assert noted([row("a")], nodes="1x8gpu", policy="easy", until=until).jobs[0]["finished"] == finished

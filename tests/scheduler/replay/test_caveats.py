@@ -47,11 +47,11 @@ FIFO = {"policy": "fifo"}
 PARTITIONS = [*twice(partition="p"), row("c", partition="q")]
 
 CASES = {
-    "no NodePorts": ([row("a", nodes=2)], "2x8gpu", without("NodePorts"), [SAME_NODE]),
+    "no NodePorts": ([row("a", nodes=2), row("b", 200, nodes=1)], "2x8gpu", without("NodePorts"), [SAME_NODE]),
     "no NodePorts, one node": ([row("a", nodes=1)], "2x8gpu", without("NodePorts"), []),
     "no NodePorts, pods": ([row("a", pods=2)], "2x8gpu", without("NodePorts"), []),
     "no NodeAffinity": (
-        [row("a", partition="p")],
+        [row("a", partition="p"), row("b", 200, partition=None)],
         of_nodes("partition", "p", "q"),
         without("NodeAffinity"),
         [ANY_NODE],
@@ -119,6 +119,13 @@ CASES = {
     "slots, no more GPUs": (twice(gpus=2, cpu=1), "1x3gpu,cpu=2,pods=1", FIFO, []),
     "slots, no more CPUs": (twice(gpus=1, cpu=2), "1x2gpu,cpu=3,pods=1", FIFO, []),
     "slots, never all used": ([*twice(), row("c", 300, gpus=1)], "1x8gpu,pods=2", FIFO, []),
+    "slots, parts of a GPU": (twice(gpus=0.5), "1x1gpu,pods=1", FIFO | {"plugins": ["GPUSharing"]}, [SLOTS]),
+    "slots, freed by an eviction": (
+        [row("a", priority=0), row("b", 1, priority=9), row("c", 2, gpus=1, priority=0)],
+        "1x8gpu,pods=2",
+        {"retry": "on-release"},
+        [FIRST_WAIT_ONLY],
+    ),
     "evictions": ([row("a", priority=0), row("b", 1, priority=9)], "1x8gpu", {}, [FIRST_WAIT_ONLY]),
     "pods that never ran": (
         [row("a", gpus=12, pods=3, minimum=2), row("b", 500, gpus=12, pods=3, minimum=3)],

@@ -4,8 +4,8 @@ import pytest
 
 from tests import kueue_manifests as kueue
 from tests.queue_histories import volcano_queue
-from tests.scheduler.replay.noted import GPU, noted, replayed, row
-from tests.scheduler.replay.traces import add, delete
+from tests.scheduler.replay.noted import GPU, marked, noted, replayed, row
+from tests.scheduler.replay.traces import add, delete, node, pod
 
 CAPPED = [volcano_queue("x", capability={GPU: 4})]
 GUARANTEED = [volcano_queue("x"), volcano_queue("y", guarantee={"resource": {GPU: 4}})]
@@ -80,3 +80,28 @@ def test_a_flavor_is_not_blamed_for_a_job_that_has_run_on_its_nodes(tmp_path):
     objects = [kueue.node(), kueue.flavor(), *kueue.queue("x", 8), kueue.job("a", "x"), kueue.job("b", "x", gpus=8)]
     replay = replayed(tmp_path, [*(add(0, each) for each in objects), delete(5, "Node", "n")], policy="kueue")
     assert never(replay) == [ONE_JOB + "no node has the nodeLabels of ResourceFlavor a; correct them"]
+
+
+def test_a_deleted_job_draws_no_warning_and_a_missing_queue_is_to_be_added(tmp_path):
+    pods = [marked(pod(name), annotations={"scheduling.volcano.sh/queue-name": "x"}) for name in "ab"]
+    events = [add(0, node("n1")), *(add(0, each) for each in pods), delete(5, "Pod", "b")]
+    (warning,) = never(replayed(tmp_path, events, policy="proportion"))
+    assert warning == ONE_JOB + "queue x does not exist; add that Queue"
+
+
+@pytest.mark.parametrize("labels", [{}, {"pool": "a"}])
+def test_a_flavor_that_has_any_node_is_not_blamed(tmp_path, labels):
+    flavor = kueue.kueue("ResourceFlavor", "a", nodeLabels=labels)
+    objects = [
+        kueue.node("m", pool="b"),
+        kueue.node(),
+        flavor,
+        *kueue.queue("x", 1),
+        *(kueue.job(n, "x") for n in "ab"),
+    ]
+    assert never(replayed(tmp_path, [add(0, each) for each in objects], policy="kueue")) == []
+
+
+def test_one_limit_on_one_resource_is_enough_to_blame_the_queues():
+    queues = [*CAPPED, volcano_queue("y")]
+    assert len(never(noted([row("a", queue="x")], nodes="1x8gpu", policy="kueue", queues=queues))) == 1

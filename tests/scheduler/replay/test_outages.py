@@ -265,3 +265,31 @@ def test_it_says_so_if_it_leaves_out_later_jobs(failing_hourly, until, warnings)
 def test_a_job_that_never_fits_makes_it_neither_longer_nor_warn(failing_hourly):
     found = failing_hourly((0, 1, 8), (2, 1, 64), nodes="4x8gpu", repair=9 * HOUR)
     assert (found.summary["end_seconds"], found.warnings) == (2 * HOUR, [])
+
+
+def test_a_node_that_joins_during_a_window_counts_as_an_outage_only_once_it_is_down(replay):
+    events = [(time, "add", node(f"n{time}", rack="r")) for time in (0, 15, 25)]
+    events += [(26, "add", node("brief", rack="r")), (26, "delete", gone("brief")), (99, "add", job("a", seconds=1))]
+    found = replay(*events, failures=[outage("rack=r", 20, 30, cordon=10)])
+    assert found.summary["failures"]["outages"] == 3
+
+
+@pytest.mark.parametrize("until", [None, 500])
+def test_a_repair_that_no_job_waits_for_does_not_make_the_replay_longer(replay, until):
+    events = [(0, "add", node("n1")), (0, "add", job("service")), (5, "add", node("n2"))]
+    assert replay(*events, failures=[outage("n2", 5, 900)], until=until).summary["end_seconds"] == 5
+
+
+@pytest.mark.parametrize("options", [{"seed": 1}, {"until": "9d"}])
+def test_a_resample_or_a_cut_only_warns_of_dates_that_it_does_not_reach(options):
+    late = [outage("node-1", "2026-04-07 00:00", "")]
+    (warning,) = noted([row("a", "08:00", "1h")], nodes="1x8gpu", policy="fifo", failures=late, **options).warnings
+    assert warning == "every outage begins after the replay has ended, at 1h; give times within the trace"
+
+
+def test_a_seed_draws_other_outages_and_no_seed_is_0():
+    def ends(seed):
+        found = noted([row("a", "08:00", "2h")], nodes="1x8gpu", policy="fifo", mtbf="2h", seed=seed, resample="none")
+        return found.summary["end_seconds"]
+
+    assert ends(None) == ends(0) != ends(1)

@@ -315,3 +315,20 @@ def test_the_retries_after_the_end_add_no_time_to_the_pods_that_still_run(tmp_pa
 def test_parts_of_a_gpu_count_in_the_gpu_time():
     replay = replay_trace([row("a", gpus=0.25)], "1x1gpu", plugins=["GPUSharing"], quiet=True)
     assert replay.summary["gpu_seconds"] == {"capacity": 100, "useful": 25, "idle": 75, "held": 0, "lost": 0}
+
+
+def test_an_update_may_give_a_waiting_pod_another_duration(tmp_path):
+    events = [add(0, pod("a", duration="5s")), update(1, pod("a", duration="9s")), add(2, node("n1"))]
+    events += [add(2, pod("b", duration="5s", nodeName="n1")), update(3, pod("b", nodeName="n1"))]
+    assert columns(replayed(tmp_path, events).jobs, "duration") == [(9,), (None,)]
+
+
+def test_a_pod_whose_group_never_comes_counts_in_no_wait(tmp_path):
+    summary = replayed(tmp_path, [add(0, pod("a", in_group="absent")), add(5, node("n1"))]).summary
+    assert (summary["queued_seconds"]["count"], columns(summary["never_placed_pods"], "pod")) == (0, [("a",)])
+
+
+def test_a_group_without_pods_has_its_own_queue_and_priority(tmp_path):
+    empty = group("g", 1, **{"scheduling.volcano.sh/queue-name": "lab"})
+    empty["spec"]["priority"] = 7
+    assert columns(replayed(tmp_path, [add(0, empty)]).jobs, "queue priority") == [("lab", 7)]

@@ -6,7 +6,7 @@ from gangsched.replay.results.cost import money
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.text import replay_text
 from tests.scheduler.replay.noted import GPU, columns, noted, replayed, row
-from tests.scheduler.replay.traces import add, node, pod
+from tests.scheduler.replay.traces import add, group, node, pod
 
 
 @pytest.fixture
@@ -240,3 +240,18 @@ def test_the_ten_queues_that_are_furthest_off_are_shown_unless_all_are_as_record
 def test_a_replay_that_places_no_recorded_job_says_so():
     match = noted([row("a", gpus=16, wait=5)], nodes="1x8gpu", policy="fifo").summary["recorded"]["match"]
     assert match == "No job that really started was placed in the replay."
+
+
+def test_a_deadlock_of_one_job_has_its_own_words_and_shows_the_held_gpu_time():
+    replay = noted([row("a", gpus=16), row("b", 10, gpus=16)], nodes="1x8gpu", gangs="none")
+    assert replay.warnings == ["deadlock: a holds its nodes for ever, because the rest of its pods do not fit"]
+    assert "goodput 0.0% of the GPU time (0.0% idle, 100.0% held, 0.0% lost)" in words(block(replay, "virtual time"))
+    assert block(replay, "DEADLOCK") == [
+        "DEADLOCK                 PODS BOUND   GPUS HELD",
+        "default/job-000001 (a)       1 of 2           8",
+    ]
+
+
+def test_only_the_jobs_of_a_table_can_be_in_a_deadlock(tmp_path):
+    events = [add(0, node("n1")), add(0, group("g", 2)), add(0, pod("a", in_group="g", nodeName="n1"))]
+    assert "deadlock" not in replayed(tmp_path, events).summary

@@ -228,3 +228,46 @@ def test_a_restart_of_all_its_pods_is_no_second_wait_in_the_jobs_queue(tmp_path)
     events = [*ran(0, owned("a-0")), *ran(2, owned("a-1")), *ran(15, URGENT, 30)]
     waits = recorded(tmp_path, events, queues=[]).summary["queues"]["default"]["waiting_seconds"]
     assert (waits["count"], waits["max"]) == (2, 2)
+
+
+# --- names that are used again, and later pods ------------------------------------------------------------------------
+
+
+def test_each_group_of_one_name_has_its_own_workload_and_its_own_recorded_wait(tmp_path):
+    def submitted(time, name, wait):
+        own = marked(group("g", 1), uid=name)
+        return [add(time, own), *ran(time, owned(name, "", in_group="g"), 10, wait), update(time + 1, own)]
+
+    events = [*submitted(0, "a", 1), delete(20, "PodGroup", "g"), *submitted(30, "b", 5), delete(31, "Pod", "a")]
+    assert columns(under_kueue(tmp_path, events).jobs, "placed finished recorded_wait") == [(0, 10, 1), (30, 40, 5)]
+
+
+def test_the_pods_that_a_job_replaces_later_do_not_count_as_its_first(tmp_path):
+    events = [*ran(0, owned("a-0"), 10), *ran(0, owned("a-1"), 100), *ran(10, owned("a-2"), 10)]
+    replay = under_kueue(tmp_path, events)
+    assert columns(replay.pods, "pod bound") == [("a-0", 0), ("a-1", 0), ("a-2", 10)]
+    assert columns(replay.jobs, "pods minimum") == [(3, 2)]
+
+
+@pytest.mark.parametrize(("options", "arrival"), [({}, 25), ({"evicted": "lost"}, 5)])
+def test_a_jobs_next_pod_arrives_when_the_one_before_it_ends_or_is_lost(tmp_path, options, arrival):
+    events = [*ran(0, owned("a-0"), 10), *ran(5, URGENT, 10), *ran(10, owned("a-1"), 10)]
+    replay = recorded(tmp_path, events, **options)
+    assert (replay.pods[-1]["created"], replay.summary["last_arrival_seconds"]) == (arrival, arrival)
+
+
+def test_a_job_that_never_starts_has_the_reason_of_its_slowest_pod(tmp_path):
+    events = [*ran(0, owned("a-0"), 10), *ran(2, owned("a-1", **LARGE), 20)]
+    replay = recorded(tmp_path, events, policy="fifo")
+    assert columns(replay.jobs, "why") == [("0/1 nodes are available: 1 Insufficient nvidia.com/gpu.",)]
+
+
+@pytest.mark.parametrize(("seconds", "is_excused"), [(10, True), (2, False)])
+def test_the_match_leaves_out_estimated_jobs_and_says_why_a_replay_may_be_above_it(tmp_path, seconds, is_excused):
+    first, second, running = (owned(name, "", labels={}, gpus=gpus) for name, gpus in (("a", 64), ("b", 64), ("c", 0)))
+    events = [*ran(0, first, seconds), *ran(0, second, wait=1), add(0, running)]
+    events.append(update(50, marked(running, annotations={"gangsched.dev/recorded-wait": str(50 * 10**9)})))
+    found = recorded(tmp_path, events).summary["recorded"]
+    assert found["by_queue"] == {"default": {"jobs": 2, "replayed": seconds / 2, "recorded": 0.5}}
+    assert found["match"].startswith("For the jobs that had ended, the replay's mean wait is")
+    assert found["match"].endswith("so a good replay may be above them.") == is_excused

@@ -8,7 +8,7 @@ from gangsched.replay.results.tables import names_in_results
 from gangsched.replay.results.trees import whole_job_rows
 from tests import kueue_manifests as kueue
 from tests.scheduler.replay.noted import columns, marked, noted, replayed, row
-from tests.scheduler.replay.traces import add, delete, group, node, pod
+from tests.scheduler.replay.traces import add, composite, delete, group, node, pod
 
 TREES = {"feature_gates": {"CompositePodGroup": True}}
 
@@ -98,3 +98,15 @@ def test_a_job_that_kueue_holds_has_kueues_reason_and_both_its_queues(tmp_path):
     why = "not admitted by Kueue: it needs 2 GPUs, more than the whole quota of ClusterQueue main"
     want = [("lab", "main", "job/a", why)]
     assert [columns(rows, "queue cluster_queue workload why") for rows in (replay.jobs, replay.pods)] == [want, want]
+
+
+def test_each_row_of_a_tree_has_the_trees_time_in_line(tmp_path):
+    objects = [
+        composite("root", 1),
+        group("g", 1, "root"),
+        group("h", 1, "root"),
+        pod("a", "1", "g"),
+        pod("b", "2", "h"),
+    ]
+    events = [*(add(0, each) for each in objects), add(3, node("n1", "1")), add(9, node("n2", "2"))]
+    assert columns(replayed(tmp_path, events, TREES, policy="fifo").jobs, "wait queued") == [(3, 3), (9, 3)]

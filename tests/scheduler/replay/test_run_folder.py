@@ -9,6 +9,7 @@ import shutil
 import signal
 import sys
 from hashlib import sha256
+from pathlib import Path
 
 import pytest
 
@@ -169,3 +170,26 @@ def test_a_folder_that_cannot_be_swapped_gets_the_new_run_file_by_file(tmp_path,
     run(out, "newer", policy="fifo")
     assert (out.stat().st_ino, (out / "notes.txt").read_text()) == (before, "mine")
     assert "newer" in (out / "groups.csv").read_text()
+
+
+def test_a_link_in_a_folder_stays_a_link(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "fsync", lambda _: None)
+    run(out := tmp_path / "out", policy="fifo")
+    (out / "latest").symlink_to("plots")
+    (out / "plots").mkdir()
+    run(out, "newer", policy="fifo")
+    assert (out / "latest").is_symlink()
+
+
+def test_a_folder_whose_replacement_is_interrupted_does_not_look_finished(tmp_path, monkeypatch):
+    def refuse(*_):
+        raise OSError(errno.EIO, "Input/output error")
+
+    monkeypatch.setattr(os, "fsync", lambda _: None)
+    run(tmp_path, policy="fifo")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(Path, "replace", refuse)
+    with pytest.raises(GangschedError, match="Input/output error"):
+        run(tmp_path, "newer", policy="fifo")
+    assert not {"run.json", "summary.json"} & set(os.listdir())
+    assert len(list(tmp_path.glob(".gangsched-*/run/run.json"))) == 1

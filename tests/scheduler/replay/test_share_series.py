@@ -12,6 +12,7 @@ import pytest
 from gangsched import replay_trace
 from gangsched.replay.playing import share_log
 from gangsched.replay.results.queue_summary import jain
+from tests.pool_manifests import job
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.replay.noted import columns, replayed
 from tests.scheduler.replay.traces import add, delete, update
@@ -223,3 +224,41 @@ def test_what_a_queue_deserves_follows_its_weight_and_the_nodes(tmp_path: Path) 
 
 def test_a_replay_without_events_has_no_shares(tmp_path: Path) -> None:
     assert replayed(tmp_path, [], queues=[]).shares == []
+
+
+def test_thinning_keeps_the_first_and_the_last_instant_and_doubles_the_distance(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(share_log, "MOST_SAMPLES", 4)
+    log = share_log.ShareLog()
+    for time in range(100, 121):
+        log.instant(time, share_log.Setting(("pods",), (9,), {"a": 1}) if time == 100 else None)
+        log.change("a", (1, 1))
+    # Every other one of five samples is kept at 104, 106, 110 and 118.
+    assert [row[0] for row in log.rows()] == [100, 110, 118, 120]
+
+
+@pytest.mark.parametrize(
+    ("sharing", "spec", "deserved"),
+    [
+        ("Proportion", {"guarantee": {"resource": {"cpu": 3}}}, 3),
+        ("Capacity", {"deserved": {"cpu": 3}}, 3),
+        ("Proportion", {}, 2),
+    ],
+)
+def test_a_guarantee_or_a_deserved_amount_outranks_the_weight(
+    tmp_path: Path, sharing: str, spec: Any, deserved: int
+) -> None:
+    pods = [pod(f"{name}{n}", name, 20) for name in "ab" for n in range(4)]
+    events = [add(0, each) for each in (NODE, queue("a", 1) | {"spec": spec}, queue("b", 1), *pods)]
+    config = HEADER["config"] | {"profiles": [{"plugins": {"queueSort": {"enabled": [{"name": sharing}]}}}]}
+    time, name, _, found = cpu_shares(replayed(tmp_path, events, config=config, until=1))[0]
+    assert (time, name, found) == (0, "a", deserved)
+
+
+def test_a_queue_that_only_asks_is_listed_but_a_suspended_job_asks_for_nothing(tmp_path: Path) -> None:
+    paused = job("paused")
+    paused["spec"]["suspend"] = True
+    events = [add(0, paused), add(0, pod("a", "asks", 1)), add(5, pod("b", "asks", 1))]
+    queues = replayed(tmp_path, events, queues=[]).summary["queues"]
+    assert {name: each["contending_seconds"] for name, each in queues.items()} == {"asks": 5}

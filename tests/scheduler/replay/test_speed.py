@@ -212,6 +212,11 @@ def test_a_job_without_gpus_is_counted_if_the_speed_of_a_gpu_model_changes_its_t
     assert [text for text in replay.warnings if "no GPU," in text] == [f"{WITHOUT_GPUS}{count}"][:count]
 
 
+def test_a_table_s_job_counts_once_however_many_pods_it_has():
+    replay = noted([job("a", 9, 0, cpus=2, pods=2)], nodes="1x8gpu,model=A100", policy="fifo", speed="A100=2")
+    assert replay.warnings == [f"{WITHOUT_GPUS}1"]
+
+
 def of_model(name, model):
     return marked(traces.node(name, **{GPU: "8"}), labels={"nvidia.com/gpu.product": model})
 

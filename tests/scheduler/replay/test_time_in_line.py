@@ -68,9 +68,23 @@ def test_a_tree_counts_once(tmp_path):
 
 
 def test_the_spans_of_a_tree_are_merged_and_leave_out_groups_that_never_started():
-    leaves = [(True, [(0, 5), (10, 20)]), (True, [(1, 7), (15, 30), (40, 41)]), (False, [(0, 99)])]
+    leaves = [(True, [(0, 5), (10, 20)]), (True, [(1, 7), (15, 30), (30, 31), (40, 41)]), (False, [(0, 99)])]
     as_spans = [(placed, [spans_from_pods(*span, 1, (), 99)[0] for span in spans]) for placed, spans in leaves]
-    assert spans_of_tree(as_spans) == [(0, 5), (10, 30), (40, 41)]
+    assert spans_of_tree(as_spans) == [(0, 5), (10, 31), (40, 41)]
+    assert spans_of_tree([(False, spans) for _, spans in as_spans[:2]]) == [(0, 7)]
+
+
+@pytest.mark.parametrize(
+    ("placed", "pods", "spans"),
+    [
+        (None, [(None, None, 5), (None, None, None)], [(0, 99)]),
+        (3, [(3, None, 3), (8, None, None)], [(0, 3), (3, 8)]),
+        (3, [(3, None, 8), (None, None, 8)], [(0, 3)]),
+    ],
+    ids=["one pod still waits", "evicted as it starts", "deleted as it is evicted"],
+)
+def test_the_spans_of_a_job_whose_pods_leave_early(placed, pods, spans):
+    assert spans_from_pods(0, placed, 1, [PodTimes(*each) for each in pods], 99) == spans
 
 
 def test_pods_that_finish_do_not_put_a_job_back_in_line():
