@@ -390,3 +390,38 @@ def test_dumped_workloads_of_equal_age_keep_the_order_of_the_input():
     engine.apply(pending_job("b", 4)[0])
     engine.delete("workload/w")
     assert after(engine) == {"b": 4}
+
+
+def test_of_the_jobs_without_a_workload_the_youngest_is_evicted_first_but_after_a_new_one():
+    young, old = ([each[0], each[2]] for each in (admitted_job("young", 1), admitted_job("old", 1)))
+    young[1]["metadata"]["creationTimestamp"] = at(5)
+    engine = cluster(queue("x", 3, **PREEMPTS), priority_class(9), young, old)
+    after(engine, job("new", "x"))
+    assert after(engine, job("one", "x", priority=9)) == {"young": 1, "old": 1, "one": 1}
+    assert after(engine, job("two", "x", priority=9)) == {"old": 1, "one": 1, "two": 1}
+
+
+def test_a_running_job_that_comes_in_a_later_read_is_charged_and_counts_as_having_been_ready():
+    owner, _, waiting = admitted_job("a", 1, on="")
+    engine = cluster(
+        configuration(waitForPodsReady={"timeout": "30m", "recoveryTimeout": "5m"}), queue("x", 10), gpus=1
+    )
+    engine.apply(owner, waiting)
+    assert (free(engine), minutes_left(engine)) == (9, None)
+    engine.run_ready()
+    engine.api_server.drain(engine.cluster.nodes["n"].node)
+    assert minutes_left(engine) == 5
+
+
+def test_a_written_pod_with_kueues_gate_is_admitted_at_once_beside_a_dump():
+    written = {**queued_pod("p", schedulingGates=GATES[:1]), "status": {}}
+    written["metadata"] = {"name": "p", "labels": written["metadata"]["labels"]}
+    engine = cluster(queue("x", 10), holding(), written)
+    engine.run_ready()
+    assert engine.bindings == {"default/p": "n"}
+
+
+def test_a_workload_and_a_queue_may_come_in_one_later_read():
+    engine = cluster(queue("x", 1))
+    engine.apply(queue("x", 10), holding())
+    assert free(engine) == 6

@@ -19,7 +19,7 @@ from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
-from gangsched.host.kueue.admitted import Admitted, local_queue_key
+from gangsched.host.kueue.admitted import Admitted, local_queue_key, ungated
 from gangsched.host.kueue.adoption import Adoption
 from gangsched.host.kueue.by_weight import levels_of, sharing_queues
 from gangsched.host.kueue.catalog import Catalog
@@ -331,7 +331,7 @@ class Kueue(Gate):
         return Obstacle("kueue", text, waits_for=workload.key)
 
     def as_admitted(self, pod: Pod) -> Pod:
-        return self.members.as_admitted(pod) if self.manages(pod) else pod
+        return ungated(self.members.as_admitted(pod)) if self.manages(pod) else pod
 
     def next_due(self) -> int | None:
         """When the next timeout or backoff ends."""
