@@ -7,6 +7,7 @@ import pytest
 from gangsched import Engine
 from tests.kueue_manifests import (
     BLOCK,
+    GPU,
     HOST,
     RACK,
     asking,
@@ -21,7 +22,7 @@ from tests.kueue_manifests import (
     topology,
 )
 from tests.scheduler.host.engines import reasons
-from tests.scheduler.host.test_kueue_flavors import with_pods
+from tests.scheduler.host.test_kueue_flavors import covering, with_pods
 from tests.scheduler.host.test_kueue_topology import PREEMPTS, hall, in_rack, job_set, plain_pod
 
 REQUIRES = f"it requires one {RACK}, and the best one,"
@@ -376,3 +377,28 @@ def test_the_answer_speaks_of_the_flavor_that_comes_closest(quotas, holders, rea
     engine = hall()
     engine.apply(host("c-r3-1", 12, "b"), placing_flavor("b"), *queue("q", quotas), *holders, in_rack("j", 4))
     assert reasons(engine) == {"j": reason}
+
+
+def test_the_answer_looks_only_at_flavors_with_quota_for_every_resource_and_at_the_pods_of_the_best_rack():
+    quotas = {"b": {GPU: 99, "cpu": 1}, "c": {GPU: 99, "cpu": 99}, "a": {GPU: 8, "cpu": 2}}
+    engine, cpus = hall(), plain_pod("y", "b-r1-1", 0)
+    cpus["spec"]["containers"][0]["resources"]["limits"]["cpu"] = 2
+    others = plain_pod("x", "b-r1-1", 4), cpus, plain_pod("z1", "b-r2-1", 4), plain_pod("z2", "b-r2-2", 4)
+    flavors = placing_flavor("b"), placing_flavor("c"), host("c-r3-1", 8, "b")
+    engine.apply(*flavors, covering("q", quotas), *others, with_pods(in_rack("j", 2), {"cpu": 1}))
+    pods = "pods that Kueue has not placed take room there: pod/default/y, pod/default/x"
+    assert reasons(engine) == {"j": f"{REQUIRES} b/r1, has room for 1 of 2 pods; {pods}"}
+
+
+def test_if_no_rack_is_large_enough_the_answer_names_the_largest():
+    engine = hall({"b-r1-1": 4, "b-r2-1": 8})
+    engine.apply(in_rack("j", 3))
+    assert reasons(engine) == {"j": f"{REQUIRES} b/r2, has room for 2 of 3 pods, {NEVER}"}
+
+
+def test_a_pod_outside_kueue_takes_exactly_its_requests_and_one_pod():
+    small = host("b-r1-1", 8)
+    small["status"]["allocatable"]["pods"] = 5
+    engine = hall({})
+    places(engine, small, in_rack("first", 1, 1))
+    assert len(places(engine, plain_pod("x", "b-r1-1", 3), in_rack("j", 8, 1, minimum=1))["j"]) == 3

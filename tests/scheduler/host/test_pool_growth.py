@@ -175,7 +175,9 @@ def test_a_pod_that_names_its_node_brings_only_that_one(names, nodes):
 
 def test_the_room_beside_a_pod_that_repels_the_waiting_one_does_not_count():
     hermit = bare_pod("hermit", "n1", gpus=1, affinity=APART)
-    assert added(pool(), member("n1", FIXED), hermit, job("a", gpus=1)) == {"gpu": 1}
+    term = {"topologyKey": HOST, "labelSelector": {"matchLabels": {"app": "hermit"}}}
+    friend = bare_pod("friend", "n1", gpus=1, affinity={"podAffinity": {REQUIRED: [term]}})
+    assert added(pool(), member("n1", FIXED), hermit, friend, job("a", gpus=1)) == {"gpu": 1}
 
 
 def test_a_waiting_pod_repels_those_that_are_packed_after_it():
@@ -236,6 +238,16 @@ def test_waste_is_the_unused_share_of_cpu_plus_that_of_memory(a, b, nodes):
 def test_the_largest_pods_are_packed_first(resource, small, large):
     work = requesting("a", 2, **{resource: small}), requesting("b", 2, **{resource: large})
     assert changes(engine_with(pool(), *work), 70) == {70: "+gpu-1 +gpu-2"}
+
+
+def test_a_new_node_takes_no_more_pods_than_it_allows():
+    assert changes(engine_with(offering(pool(), pods=2), job("a", 4, gpus=1)), 100) == {90: "+gpu-1 +gpu-2"}
+
+
+def test_the_estimate_for_one_pool_leaves_no_pod_behind_that_repels_it_from_the_next():
+    by_zone = {"podAntiAffinity": {REQUIRED: [{"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "a"}}}]}}
+    pools = (pool(name, cpu=cpu, labels={"zone": "z", "pool": name}) for name, cpu in (("big", 64), ("small", 8)))
+    assert added(*pools, job("a", affinity=by_zone)) == {"small": 1}
 
 
 def test_a_pod_that_fits_no_new_node_does_not_keep_the_others_from_theirs():

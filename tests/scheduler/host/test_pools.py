@@ -345,6 +345,26 @@ def test_no_pool_is_blamed_that_could_not_help(objects, config, kinds):
     assert list(stuck(settled(*objects, config=config))) == kinds
 
 
+def gang(name, pods):
+    manifest = job(name, pods)
+    manifest["spec"] |= {"completionMode": "Indexed", "scheduling": {"schedulingPolicy": {"gang": {}}}}
+    return manifest
+
+
+def test_a_gang_is_in_a_deadlock_only_if_nodes_idle_for_it():
+    assert stuck(settled(pool(max=1), gang("a", 2), gang("b", 2))) == {"at-maximum": ("podgroup/default/a",)}
+
+
+def test_one_pool_with_room_is_enough_for_a_deadlock_with_volcano():
+    full, kept = pool("full", max=1), member("n1", pool("full"), annotations=KEPT["metadata"]["annotations"])
+    assert list(stuck(settled(full, kept, pool(), volcano_job(2)))) == ["volcano-enqueue"]
+    assert list(stuck(settled(full, kept, pool(), volcano_job(2), config=NO_ENQUEUE))) == ["volcano-gang"]
+
+
+def test_a_job_that_kueue_holds_for_its_quota_is_in_no_deadlock():
+    assert stuck(settled(pool(), kueue.flavor(), kueue.queue("q", 1), kueue.job("a", "q", 1, 8))) == {}
+
+
 def test_jobs_that_wait_for_one_reason_share_a_deadlock_once_the_pools_have_settled():
     engine = engine_with(*atomic(max=1), *(kueue.job(name, "q", 2, 8) for name in "ba"))
     assert stuck(engine) == {}
