@@ -5,8 +5,8 @@ import pytest
 from gangsched.why.waiting import Waiting
 from tests.scheduler.engine.volcano import racks
 from tests.scheduler.why.manifests import GPU, conf, node, pod, queue
-from tests.scheduler.why.readings import gang, loaded, members, volcano_group, volcano_pods
-from tests.scheduler.why.situations import MOUNT
+from tests.scheduler.why.readings import composite, gang, loaded, members, volcano_group, volcano_pods
+from tests.scheduler.why.situations import HOST, MOUNT, apart
 
 VOLCANO = {"schedulerName": "volcano"}
 LEAVING = {"deletionTimestamp": "2026-03-01T10:00:00Z"}
@@ -91,6 +91,26 @@ def test_a_refusal_of_the_pod_itself_holds_for_every_node():
 def test_a_running_pod_may_use_the_highest_hypernode_that_its_job_allows(topology, expected):
     engine = racks.after([*racks.racks(a=1, b=1, c=1), racks.vcjob(1, topology)])
     assert verdicts(engine.explain("j-w-0")) == expected
+
+
+def test_a_bound_pod_does_not_stand_in_its_own_way():
+    own = pod("p", 1, meta={"labels": {"app": "x"}}, nodeName="n", affinity=apart(HOST), **VOLCANO)
+    assert verdicts(loaded(node("n"), own | {"status": {"phase": "Running"}}).explain("p")) == {"n": "fits"}
+
+
+def test_a_session_names_the_plugin_that_refuses_a_node():
+    (refused,) = loaded(node("n", unschedulable=True), pod("p", **VOLCANO)).explain("p").nodes
+    assert (refused.plugin, refused.message) == ("predicates", "node(s) were unschedulable")
+
+
+def test_a_pod_on_a_node_that_is_gone_does_not_wait():
+    found = loaded(node("n"), pod("p", nodeName="gone")).explain("p")
+    assert (found.node, found.waiting, found.attempt) == ("gone", None, ())
+
+
+def test_a_member_of_a_tree_waits_as_its_root():
+    found = loaded(node("n"), composite("r", 1), *gang(1, parent="r")).explain("g-0")
+    assert (found.entity, found.waiting) == ("compositepodgroup/default/r", Waiting("active"))
 
 
 def test_a_full_node_outside_the_hypernode_keeps_its_own_reason():

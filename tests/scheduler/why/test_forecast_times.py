@@ -110,6 +110,13 @@ def test_a_start_needs_the_end_of_every_pod_in_its_way():
     assert outlook(timed("a", 10, 4), pod("b", 4, nodeName="n"), pod("p")) == STILL
 
 
+def test_a_pod_of_the_dump_that_only_the_model_starts_runs_from_now():
+    first = waiting("first", meta=lasting(duration="5s"), priority=9)
+    engine = loaded(node("n"), NOON, first, waiting())
+    engine.advance(100)
+    assert forecast(engine).starts_in_seconds == 5
+
+
 def test_a_job_ahead_runs_first():
     assert outlook(timed("old", 10), pod("first", meta=lasting(duration="5s")), pod("p")) == 15
 
@@ -181,6 +188,15 @@ def test_a_job_stands_in_line_only_with_those_of_its_scheduler_and_queue():
     kube = pod("k", meta={"annotations": {QUEUE_NAME: "a"}}), pod("l")
     engine = loaded(node("n"), pod("old", nodeName="n"), queue("a"), queue("b"), *groups, *pods, *kube, config=conf())
     assert [place(engine, name) for name in "yzl"] == [("a", 2, 2), ("b", 1, 1), ("", 2, 2)]
+
+
+def test_the_queues_of_volcano_have_their_own_lines_even_without_limits():
+    jobs = (each for name in "ab" for each in (volcano_group(f"j{name}", 1, queue=name), *volcano_pods(f"j{name}", 9)))
+    assert place(loaded(node("n"), queue("a"), queue("b"), *jobs, config=conf(second="predicates")), "jb") == (
+        "b",
+        1,
+        1,
+    )
 
 
 def test_a_higher_priority_stands_ahead_and_a_gang_counts_once():

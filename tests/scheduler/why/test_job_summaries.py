@@ -304,6 +304,21 @@ def test_a_job_of_volcano_keeps_its_kind_in_json_if_a_pod_names_a_batch_job_like
     assert loaded(node("n"), node("m"), namesake, vcjob("j", 1)).why("vcjob/j").job == "vcjob/default/j"
 
 
+def test_a_named_pod_of_a_gang_counts_alone_and_names_its_gang():
+    found = said("pod/g-1", *gang(8, 8))
+    assert (found[0], found[2:]) == ("pod/default/g-1 waiting 0/1", ["It is scheduled as part of podgroup/default/g."])
+
+
+def test_a_gang_of_a_cluster_below_its_quorum_counts_the_pods_that_exist():
+    assert reading(only_answer(node("n"), *map(dumped, gang(1, minimum=2))))[0] == "podgroup/default/g waiting 0/1"
+
+
+def test_the_empty_group_of_a_workload_that_has_ended_is_finished():
+    group = dumped(with_meta(volcano_group("g", 1), **OF_TRAIN), phase="Pending")
+    done = dumped(plain("train"), conditions=[condition("Complete")])
+    assert said("g", group, done) == ["podgroup/default/g finished 0/0", "Its status is Complete."]
+
+
 def test_a_composite_without_pods_can_be_named():
     assert said("r", composite("r", 1))[1] == "quorum: needs 1 child group and has 0; 1 missing."
 

@@ -81,6 +81,14 @@ def test_only_an_edit_of_a_clusters_job_says_what_it_takes_there(own, text):
     assert (first.text, any("CronJob" in each.text for each in rest)) == (text, False)
 
 
+def test_a_remedy_names_the_job_whose_room_it_takes():
+    rivals = pod("first"), job("j", 1)
+    (remedy,) = (
+        each for each in loaded(*CLASSES, node("n"), *rivals).why("j").remedies if each.kind == "raise-priority"
+    )
+    assert remedy.text == "raise its priority to 1 with priorityClassName low; it takes the room of pod/default/first"
+
+
 def test_one_victim_with_a_disruption_budget_is_enough_to_name_it():
     budget = obj("policy/v1", "PodDisruptionBudget", "b", spec={"selector": {"matchLabels": {"app": "a"}}})
     victims = pod("a", 4, meta={"labels": {"app": "a"}}, nodeName="n"), pod("b", 4, nodeName="n")

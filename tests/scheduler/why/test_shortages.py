@@ -40,6 +40,10 @@ def rack(name, *hosts, gpus=8):
     [
         ([node("a"), pod("p", 9)], "9 GPUs; the largest node has 8."),
         ([node("a", 0), pod("p", 1)], "1 GPU; no node has any."),
+        (
+            [offering(node("a"), {"pods": 1}), daemon(0, 1), pod("p")],
+            "1 pod slot; DaemonSets leave at most 0 on a node.",
+        ),
         ([node("a"), pod("p", 8, 33)], "33 CPUs; the largest node has 32."),
         ([node("a"), daemon(0, 2), pod("p", 8, 32)], "32 CPUs; DaemonSets leave at most 30 on a node."),
         (
@@ -202,6 +206,18 @@ def test_a_rule_counts_the_full_nodes_that_it_excludes_too():
 def test_pod_slots_are_not_named_while_there_is_one_for_each_pod():
     roomy = offering(node("a", taints=RESERVED), {"pods": 1})
     assert only_answer(roomy, pod("p", 0)).summary.startswith("needs 1 pod of 1 CPU; 0 fit.")
+
+
+def test_a_node_counts_only_under_the_first_rule_that_it_breaks():
+    answer = only_answer(node("a", unschedulable=True, taints=RESERVED), pod("p"))
+    assert answer.summary.endswith("Ruled out: 1 node by a cordon (spec.unschedulable).")
+
+
+def test_a_cordon_that_the_pod_tolerates_is_no_reason():
+    tolerant = pod("p", tolerations=[{"key": "node.kubernetes.io/unschedulable", "operator": "Exists"}])
+    assert diagnosis(node("a", unschedulable=True), pod("old", nodeName="a"), tolerant) == [
+        "capacity: needs 1 pod of 8 GPUs; 0 fit. The cluster has 0 of 8 GPUs free, 8 too few."
+    ]
 
 
 def test_a_rule_is_no_reason_if_the_profile_lacks_its_plugin():

@@ -184,7 +184,7 @@ REFUSES = "quota: ResourceQuota team refuses"
             [f"{REFUSES} the pod it needs: requests.{GPU} would be 0 + 8, above the limit of 4."],
         ),
         (
-            [quota(4), job("j", 2)],
+            [quota(4), job("j", 3, scheduling={"schedulingPolicy": {"gang": {"minCount": 2}}})],
             [f"{REFUSES} the 2 pods it needs: requests.{GPU} would be 0 + 16, above the limit of 4."],
         ),
         (
@@ -246,3 +246,16 @@ def test_without_its_gang_plugin_volcano_needs_only_the_smallest_pod():
     config = {"actions": "allocate", "tiers": [{"plugins": [{"name": "predicates"}]}]}
     answer = only_answer(node("n"), pod("old", nodeName="n"), group, *pods, config=config)
     assert answer.summary.startswith("needs 1 pod of 2 GPUs;")
+
+
+def test_under_a_kube_profile_one_gated_member_holds_its_whole_group():
+    assert only_answer(node("n"), *gang(1), *members("g", 1, first=1, **GATES)).brief == (
+        "gated: scheduling gates hold 1 of its 2 pods: a, b."
+    )
+
+
+def test_the_minimum_of_a_group_holds_under_a_scheduler_that_is_not_modelled():
+    answer = only_answer(node("n"), *gang(8, 8, **OTHER))
+    assert answer.summary.endswith(
+        "(capacity): needs 2 pods of 8 GPUs; 1 fits. The cluster has 8 of 8 GPUs free, 8 too few."
+    )

@@ -57,6 +57,12 @@ def test_a_kube_profile_names_the_first_reason_against_preemption(manifests, con
     assert sentence("/p", *manifests, config=config) == f"Preemption does not help: {reason}"
 
 
+def test_a_job_is_judged_although_another_one_has_preempted():
+    assert sentence("/p", old(), pod("high", priority=9), pod("p")) == (
+        "Preemption does not help: no running pod has a priority below 0."
+    )
+
+
 def test_a_nominated_pod_waits_for_its_victims():
     nominated = pod("p", priority=5) | {"status": {"nominatedNodeName": "n"}}
     assert sentence("/p", old(meta=LEAVING), nominated) == (
