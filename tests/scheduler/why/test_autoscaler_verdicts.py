@@ -71,6 +71,7 @@ def at_maximum(most, more=""):
     return "at-limit", "gpu", f"The pool gpu is at its maximum of {most}.{more}"
 
 
+TEAM = {"key": "team", "effect": "NoSchedule"}
 TWO_POOLS = [*BUSY, *busy("big-1")]
 FITS = [node("gpu-1"), NOW, *gang(1)]
 BOTH_LIMITS = f"{FULL}, 1 max cluster cpu limit reached"
@@ -146,12 +147,26 @@ OF_CLUSTER_AUTOSCALER = {
         [node("gpu-1", taints=[{"key": "not-ready", "effect": "NoSchedule"}]), NOW, *gang(1), status(1, 1, 1)],
         at_maximum("1 node"),
     ),
+    "two refusals": ([*SYSTEM, *gang(2), refused("older", minute=29), refused("newer", "g-1")], no_pool("newer")),
+    "largest node of the pool": (
+        [*busy("gpu-1"), *busy("gpu-2", gpus=16), NOW, *gang(3), status(2, 3, 4)],
+        adding(),
+    ),
+    "member that no scheduler has tried": (
+        [*busy("gpu-1"), NOW, *gang(2)[:2], dumped(pod("g-1", schedulingGroup={"podGroupName": "g"})), status(1, 1, 4)],
+        None,
+    ),
+    "free node that it may not use": ([*BUSY, node("big-1", taints=[TEAM]), status(1, 1, 1)], at_maximum("1 node")),
+    "node that it does not select": (
+        [node("gpu-1"), NOW, waiting("p", nodeSelector={"a": "b"}), status(1, 1, 1)],
+        None,
+    ),
     "node of another team": (
-        [node("gpu-1", taints=[{"key": "team", "effect": "NoSchedule"}]), NOW, *gang(1), status(1, 1, 1)],
+        [node("gpu-1", taints=[{**TEAM, "key": "not-ready"}, TEAM]), NOW, *gang(1), status(1, 1, 1)],
         None,
     ),
     "idle node": (
-        [node("gpu-1"), *busy("gpu-2"), node("big-1"), NOW, *gang(3), status(2, 2, 2)],
+        [node("gpu-1"), *busy("gpu-2", gpus=16), node("gpu-3", 4), node("big-1"), NOW, *gang(4), status(2, 2, 2)],
         at_maximum("2 nodes", " It keeps 1 node idle for this gang."),
     ),
     "idle node, but unequal pods": (
@@ -342,6 +357,8 @@ UNSEEN = {
         unseen("it does not see a gang without its quorum."),
     ),
     "priority -10": ([*ROOMY, waiting("p", priority=-10)], None),
+    "priority -11 under Karpenter": ([*SYSTEM, waiting("p", priority=-11), node_claim()], launching()),
+    "priority -11 of one pod": ([*ROOMY, waiting("p", meta=OF_JOB, priority=-11), waiting("q", meta=OF_JOB)], None),
     "priority -11": (
         [*ROOMY, waiting("p", priority=-11)],
         unseen("by default it ignores pods with a priority below -10."),

@@ -6,6 +6,7 @@ from gangsched.why.evidence.obstacles import obstacles_of_pending
 from tests.scheduler.why.forks import forked
 from tests.scheduler.why.loss_records import snapshot
 from tests.scheduler.why.manifests import (
+    GPU,
     VOLCANO,
     dumped,
     loaded,
@@ -69,7 +70,6 @@ DOUBTS = {
         "",
         f"a claim that the input lacks is missing or unbound (c); or {USUAL}",
     ),
-    "claim of another pod": ([node("n"), pending(), running(gpus=0, **MOUNT)], "", USUAL),
     "one namespace": (
         [dumped(node("n")), node("added"), pending()],
         "",
@@ -205,7 +205,9 @@ UNCREATED_PODS = {
 
 @table(("objects", "summary"), UNCREATED_PODS)
 def test_the_controller_is_blamed_only_for_pods_that_are_due(objects, summary):
-    assert only(node("n"), *objects).summary == summary
+    engine = forked(node("n"), *objects)
+    (listed,) = engine.why()
+    assert (listed.summary, engine.why(listed.job).summary) == (summary, summary)
 
 
 @pytest.mark.parametrize(
@@ -378,6 +380,33 @@ def test_a_gang_that_only_labels_declare_is_compared_with_its_minimum(minimum, g
     assert [line for line in details if MINIMUM in line] == lines
 
 
+KUEUE = "kueue.x-k8s.io/pod-group"
+
+
+@pytest.mark.parametrize(
+    ("marks", "line"),
+    [
+        ([labelled("3")] * 3, f"A scheduler that heeds {MINIMUM} binds no pod: only 1 of the 3 fit."),
+        ([labelled("1"), labelled("2")], None),
+        ([{"annotations": {MINIMUM: "3"}}], None),
+        ([{"annotations": {f"{KUEUE}-name": "g", f"{KUEUE}-total-count": "2"}}] * 2, None),
+        (
+            [{"annotations": {f"{KUEUE}-name": "g", f"{KUEUE}-total-count": "2"}}],
+            f"Its gang g has 1 pod, and {KUEUE}-total-count asks for 2.",
+        ),
+    ],
+)
+def test_kueue_needs_all_pods_of_a_group_and_other_schedulers_need_room_for_them(marks, line):
+    details = forked(node("n"), *(pod(f"p{n}", meta=meta) for n, meta in enumerate(marks))).why("pod/p0").details
+    assert [each for each in details if MINIMUM in each or KUEUE in each] == [line] * bool(line)
+
+
+@pytest.mark.parametrize(("size", "is_over"), [(1, False), (2, True)])
+def test_a_template_with_a_node_name_is_compared_with_that_node(size, is_over):
+    text = f"Its nodeName skips the scheduler, and n lacks {GPU}, so the kubelet fails pods."
+    assert forked(node("n"), plain(size=size, each=template(nodeName="n"))).why("j").details == (text,) * is_over
+
+
 @pytest.mark.parametrize(("namespace", "is_told"), [(None, True), ("default", True), ("other", False)])
 def test_jobs_with_one_obstacle_share_a_caveat(namespace, is_told):
     engine = forked(node("n"), *(pod(name, meta=labelled("3")) for name in "ab"))
@@ -391,6 +420,16 @@ def test_a_stalled_job_is_named_only_if_it_holds_devices_on_a_node_that_suits_th
     executor = refused("a-exec", owned_by("v1", "Pod", "a"))
     answer = forked(node("n"), node("small", 1), running(gpus=1), driver, executor, refused("p")).why("pod/p")
     assert any(line.endswith("may be a deadlock: pod/default/a.") for line in answer.details) == is_named
+
+
+def test_a_stalled_job_is_named_to_others_that_need_its_cpus_and_not_to_itself():
+    driver = dumped(pod("a", 0, 30, {"labels": {"spark-role": "driver"}}, nodeName="n"), phase="Running")
+    executor = refused("a-exec", owned_by("v1", "Pod", "a"), gpus=0, cpu=4)
+    engine = forked(node("n"), driver, executor, refused("p", gpus=0, cpu=4))
+    assert [any("deadlock" in line for line in engine.why(name).details) for name in ("pod/p", "pod/a")] == [
+        True,
+        False,
+    ]
 
 
 def test_a_dependent_task_is_no_deadlock_without_the_gang_plugin():

@@ -249,6 +249,10 @@ OF_QUOTA = {
         f"{NONE_FREE}; its quota is held by job/default/own;"
         " what it may borrow is held by job/default/b, job/default/c",
     ),
+    "its own holder borrows": (
+        [*member("x", 4), *member("y", 4), holding("own", 8), *held()],
+        f"{NONE_FREE}; its quota is held by job/default/own",
+    ),
     "may not borrow": (
         [*member("x", 4, {"borrowingLimit": 0}), *member("y", 4), holding("own", 4), holding("b", 4, "y"), *held()],
         f"{NONE_FREE}; its quota is held by job/default/own",
@@ -280,6 +284,10 @@ OF_QUOTA = {
         "the free quota is kept for job/default/head of a StrictFIFO queue",
     ),
     "stale count": ([*counted(X, 8), *held()], f"{NONE_FREE}; its status counts 8 GPUs {UNSEEN}"),
+    "stale count of a finished job": (
+        [*counted(X, 8), workload("old", condition("Finished"), admission={"clusterQueue": "x"}), *held()],
+        f"{NONE_FREE}; its status counts 8 GPUs {UNSEEN[:-1]}; the Workloads of job/default/old are finished)",
+    ),
     "stale count of a lender": (
         [*member("x", 0), *counted(member("y", 4), 4), *counted(member("z", 2), 2), *held()],
         f"{NONE_FREE}; the status of ClusterQueue y counts 4 GPUs {UNSEEN}",
@@ -292,8 +300,8 @@ def test_the_answer_says_what_is_free_and_who_holds_the_rest(objects, reason):
     assert answer(*objects).summary == f"Kueue keeps it suspended: {reason}."
 
 
-def plain_pod(phase):
-    return dumped(obj("v1", "Pod", "old", spec=template(8)["spec"] | {"nodeName": "n"}), phase=phase)
+def plain_pod(phase, meta=None):
+    return dumped(obj("v1", "Pod", "old", meta, spec=template(8)["spec"] | {"nodeName": "n"}), phase=phase)
 
 
 @pytest.mark.parametrize(
@@ -301,6 +309,7 @@ def plain_pod(phase):
     [
         (OF_JOB, [snapshot()], True),
         (OF_JOB, [], False),
+        (OF_JOB, [snapshot(), plain_pod("Running", owned_by(*OF_JOB, "old"))], False),
         (OF_JOB, [snapshot("Job")], False),
         (("x/v1", "AppWrapper"), [snapshot()], False),
         (None, [snapshot()], False),
@@ -311,6 +320,14 @@ def plain_pod(phase):
 def test_a_holder_counts_as_gone_only_if_the_input_would_show_it(owner, more, has_ended):
     summary = answer(*X, holding("old", 8, owner=owner), *held(), *more).summary
     assert ("although the job has ended or is gone" in summary) == has_ended
+
+
+def test_only_a_strict_queue_makes_a_job_wait_behind_another():
+    first = dumped(job("first", "x", gpus=8, suspend=True)), workload("first", PENDING, spec={"priority": 9})
+    engine = forked(node(), flavor(), *member("x", 4), *member("y", 4), *HEAD, *first, *held())
+    found = engine.why("j")
+    assert found.summary == "Kueue keeps it suspended in queue x, and has written no reason."
+    assert found.forecast.text() == "It is number 2 of 2 in queue x."
 
 
 def test_the_line_on_the_quota_adds_up_the_pods_and_names_the_cohort():

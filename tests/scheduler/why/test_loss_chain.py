@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests import kueue_manifests as kueue
 from tests.scheduler.why.loss_records import (
     LOST,
     PLACED,
@@ -200,7 +201,14 @@ def test_a_rule_that_leads_to_another_end_than_the_cluster_shows_is_not_named():
     assert (found.cause, found.rule, len(found.prevention)) == ("preemption", "Other", 1)
 
 
-@pytest.mark.parametrize(("lost", "advice"), [(9, ["A backoffLimit of 10 would have allowed another try."]), (10, [])])
+@pytest.mark.parametrize(
+    ("lost", "advice"),
+    [
+        (0, ["A backoffLimit of 1 would have allowed another try."]),
+        (9, ["A backoffLimit of 10 would have allowed another try."]),
+        (10, []),
+    ],
+)
 def test_a_limit_is_raised_by_ten_at_most(lost, advice):
     manifest = failed()
     manifest["status"]["failed"] = lost
@@ -211,6 +219,25 @@ def test_a_limit_is_raised_by_ten_at_most(lost, advice):
 def test_only_a_failure_is_put_down_to_a_max_retry_that_the_job_has(phase, spec):
     found = happened(dumped(vcjob("train", **spec), state={"phase": phase}, retryCount=1))
     assert (found.outcome, found.rule, found.reaction) == (phase.lower(), "", "")
+
+
+def test_a_failed_job_is_judged_with_the_losses_that_its_status_counts():
+    manifest = failed(backoffLimit=2)
+    manifest["status"]["failed"] = 3
+    assert happened(manifest, PREEMPTED).reaction == "The Job has lost more pods than its backoffLimit of 2."
+
+
+def test_the_lowest_limit_among_the_jobs_of_a_job_set_is_raised():
+    jobs = [
+        {"name": name, "template": {"spec": train(backoffLimit=limit)["spec"]}} for name, limit in (("a", 5), ("w", 0))
+    ]
+    manifest = obj("jobset.x-k8s.io/v1alpha2", "JobSet", "s", spec={"replicatedJobs": jobs})
+    found = happened(
+        dumped(manifest, conditions=[condition("Failed", "FailedJobs")]),
+        preempted("10:50:00", "s-w-0-0-x7k2p"),
+        name="s",
+    )
+    assert found.prevention[1:] == ("A backoffLimit of 1 would have allowed another try.",)
 
 
 def test_a_job_that_was_aborted_without_a_loss_has_lost_nothing():
@@ -301,7 +328,7 @@ def test_a_service_that_restarts_a_whole_group_gets_advice():
         ),
         ([workload(condition("Evicted", "Other", "Never", status="False"))], []),
         ([workload(condition("Preempted", "QuotaReserved", "Previously: once", status="False"))], []),
-        ([of_job("Stopped", "Not admitted")], []),
+        ([of_job("Stopped", "Not admitted"), workload(condition("Admitted", "Admitted"))], []),
     ],
 )
 def test_only_the_latest_eviction_by_kueue_is_told_and_only_once(records, losses):
@@ -409,3 +436,15 @@ def test_a_simulated_job_fails_at_the_time_of_its_last_loss():
         "a preemption by pod/default/second",
         "The Job has lost more pods than its backoffLimit of 1.",
     )
+
+
+def test_a_simulated_preemption_by_kueue_suspends_the_job():
+    queues = kueue.queue("x", 2, preemption={"withinClusterQueue": "LowerPriority"})
+    engine = kueue.cluster(queues, kueue.priority_class(9), kueue.job("low", "x", 2))
+    kueue.after(engine)
+    kueue.after(engine, kueue.job("high", "x", 2, priority=9))
+    assert engine.why("job/low").happened.lines() == [
+        "In the simulation: Kueue evicted pod/low-00001 on n, for job/default/high. (1 more like it)",
+        f"Then: {SUSPENDS}",
+    ]
+    assert [loss.pod for loss in engine.why("pod/low-00000").happened.losses] == ["default/low-00000"]

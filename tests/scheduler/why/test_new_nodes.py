@@ -25,6 +25,8 @@ def asking(selector=None, **limits):
 EIGHT = asking(**{GPU: 8})
 CASES = {
     "listed as zero": ([joined({}, **{GPU: 0}), EIGHT], True),
+    "label of something else": ([joined({"zone": "a"}), EIGHT], False),
+    "labels of two vendors": ([joined({"nvidia.com/gpu.present": "true", "gpu.intel.com/cards": "1"}), EIGHT], True),
     "taint of the device": ([joined({}, [GPU]), EIGHT], True),
     "taint of a start, but no sign of a device": ([joined({}, ["not-ready"]), EIGHT], False),
     "taint of a start": ([joined(taints=["not-ready"]), EIGHT], True),

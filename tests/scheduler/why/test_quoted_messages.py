@@ -136,3 +136,19 @@ def test_the_warning_of_a_claim_is_quoted_for_its_pod():
 def test_a_warning_without_a_reason_is_a_fault_too():
     (answer,) = loaded(node("a"), starting(LATE), pod_event("p", "", "it broke", type="Warning")).why()
     assert answer.summary == "the kubelet has not started 1 pod on a, and the cluster reports Warning."
+
+
+def test_the_event_is_quoted_if_the_condition_says_nothing():
+    said = pod_event("p", "FailedScheduling", "no room")
+    (answer,) = loaded(node("n"), running(), refused("p", message=""), said).why()
+    assert answer.reported == ("pod/p: FailedScheduling: no room",)
+
+
+def test_a_pod_that_has_its_node_is_not_quoted_with_its_earlier_refusal():
+    events = pod_event("p", "FailedScheduling", "no room"), pod_event("p", "BackOff", "again", type="Warning")
+    (answer,) = loaded(node("a"), starting(LATE), *events, pod_event("p", "Failed", "no image", type="Warning")).why()
+    assert answer.reported == (
+        "pod/p: Failed: no image",
+        "pod/p: BackOff: again",
+        "pod/p: ContainerCreating: container main waits",
+    )

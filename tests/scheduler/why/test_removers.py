@@ -362,7 +362,7 @@ ABSENT = f"Node m is not in the input, and {POD} is gone from it. It was probabl
         ([PLACED, cordoned("10:49:00")], GONE, "10:49:00"),
         ([PLACED, of_node(CORDON, "10:49:00")], GONE, "10:49:00"),
         ([event("Scheduled", PLACED["message"], "10:49:00"), cordoned("10:49:00")], GONE, "10:49:00"),
-        ([PLACED, CLOSED], GONE, None),
+        ([PLACED, CLOSED, undated(of_node(CORDON, "10:49:00"))], GONE, None),
         ([undated(PLACED), cordoned("10:49:00")], GONE, "10:49:00"),
         ([STOPPED, CLOSED], GONE, "10:50:00"),
         ([STOPPED, cordoned("10:50:00")], GONE, "10:50:00"),

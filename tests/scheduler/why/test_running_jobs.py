@@ -139,10 +139,11 @@ def test_a_running_pod_is_compared_with_the_best_other_node(objects, comparison)
     [
         ([started("p", meta=owned_by("apps/v1", "DaemonSet", "d"))], ()),
         ([dumped(pod("p", nodeName="absent"), phase="Running")], ()),
+        ([started("p", meta={"deletionTimestamp": "2026-03-01T10:00:00Z"})], ("Being deleted: p.",)),
         ([started("p"), snapshot("Pod")], ()),
         ([started("p", volumes=EPHEMERAL)], (f"{TODAY} --no-run",)),
     ],
-    ids=["daemon", "node is not in the input", "pods are not in the input", "claim is not in the input"],
+    ids=["daemon", "node is not in the input", "deleted", "pods are not in the input", "claim is not in the input"],
 )
 def test_no_scores_are_given_if_the_pod_has_no_choice_or_the_input_is_incomplete(objects, details):
     assert loaded(node("n"), node("other"), *objects, on_warning=len).why("p").details == details
@@ -152,4 +153,7 @@ def test_the_pod_that_is_explained_is_one_beside_devices_that_it_does_not_use():
     pods = (
         dumped(pod(name, 0, meta=OF_TRAIN, nodeName=on), phase="Running") for name, on in (("a", "cpu"), ("p", "n"))
     )
-    assert loaded(node("n"), node("cpu", 0), *pods).why("train").details[-1] == f"{TODAY} --no-run"
+    assert (
+        loaded(node("n"), node("cpu", 0), started("0-gpu", meta=OF_TRAIN), *pods).why("train").details[-1]
+        == f"{TODAY} --no-run"
+    )
