@@ -10,6 +10,7 @@ from tests.scheduler.why.manifests import (
     owned_by,
     pod,
     priority_class,
+    template,
     vcjob,
 )
 from tests.scheduler.why.situations import plain, running_on
@@ -152,6 +153,28 @@ def test_a_deleted_job_is_listed_whether_it_ran_or_waited(tmp_path, bound):
         HEADER,
         f"job/default/j deleted {bound} → 0/1",
     ]
+
+
+@pytest.mark.parametrize(
+    ("change", "row"),
+    [
+        (("--drain", "a"), "fails 2 → 0/2 by drain of a"),
+        (("--delete", "job/j"), "deleted 2 → 0/0"),
+        (("--delete", "pod/a"), "deleted 2 → 1/1"),
+    ],
+)
+def test_a_group_that_outlives_its_pods_counts_them_only_if_they_fail(tmp_path, change, row):
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 1}}})
+    joins, meta = {"schedulingGroup": {"podGroupName": "g"}}, owned_by("batch/v1", "Job", "j")
+    owner = dumped(plain(size=2, each=template(**joins), backoffLimit=0), active=2)
+    cluster = [node("a"), node("b"), dumped(group), owner, *(running_on(on, on=on, meta=meta, **joins) for on in "ab")]
+    assert lines(tmp_path, cluster, *change)[2].partition(";")[0] == f"podgroup/default/g {row}"
+
+
+def test_a_job_that_the_change_ends_fails_even_if_a_preemptor_would_end_it_too(tmp_path):
+    urgent = pod("urgent", priorityClassName="high")
+    cluster = [node("a"), priority_class("high", 9), *dumped_job("a", backoffLimit=0), urgent]
+    assert document(tmp_path, cluster, "--drain", "a", "--fail-on", "failed")["failOn"] == {"failed": ["job/default/j"]}
 
 
 def test_the_pods_of_a_daemon_set_come_and_go_with_their_nodes(tmp_path):

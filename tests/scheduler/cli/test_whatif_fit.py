@@ -1,7 +1,10 @@
 """``whatif --fit`` counts the copies of a workload, each with its own groups, claims and labels."""
 
+import json
+
 import pytest
 
+from tests import kueue_manifests as kueue
 from tests.scheduler.cli.whatif_answers import document, lines, whatif
 from tests.scheduler.why.manifests import dumped, job, node, obj, pod, priority_class, queue, template, vcjob
 from tests.scheduler.why.situations import HOST, REQUIRED, app, plain, running_on
@@ -92,11 +95,11 @@ def test_a_copy_of_a_dumped_job_starts_from_the_beginning(tmp_path):
 
 
 def test_the_last_copy_of_an_elastic_job_hears_what_the_others_leave(tmp_path):
-    mine = vcjob("j", 3, template(1), minAvailable=1)
-    fit = document(tmp_path, [node("a")], "--fit", [mine])["fit"]
+    mine = vcjob("j", 4, template(1), minAvailable=1)
+    fit = document(tmp_path, [node("a", 9)], "--fit", [mine])["fit"]
     assert (fit["copies"], fit["summary"]) == (
         2,
-        "needs 1 more pod of 1 GPU; 0 fit. The cluster has 0 of 8 GPUs free, 1 too few.",
+        "needs 3 more pods of 1 GPU; 0 fit. The cluster has 0 of 9 GPUs free, 3 too few.",
     )
 
 
@@ -120,7 +123,8 @@ def test_each_copy_has_its_own_claim(tmp_path):
 def test_the_selector_of_a_copys_controller_follows_its_labels(tmp_path):
     labels = {"app": "j"}
     each = template(2, meta={"labels": labels}, restartPolicy="Always")
-    controller = obj("apps/v1", "ReplicaSet", "j", spec={"selector": {"matchLabels": labels}, "template": each})
+    selector = {"matchExpressions": [{"key": "app", "operator": "In", "values": ["j"]}]}
+    controller = obj("apps/v1", "ReplicaSet", "j", spec={"selector": selector, "template": each})
     assert copies(tmp_path, [node("a")], controller) == (4, 1, "capacity")
 
 
@@ -129,3 +133,15 @@ def test_the_rules_of_the_workload_that_are_not_modelled_are_named(tmp_path):
     assert document(tmp_path, [node("a")], "--fit", [mine])["not_judged"] == [
         "KAI's queues, gangs and GPU sharing are not modelled"
     ]
+
+
+def test_a_node_selector_and_a_queue_label_that_have_the_jobs_name_stay(tmp_path):
+    mine = kueue.job("a", "a", 2)
+    mine["spec"]["template"]["spec"]["nodeSelector"] = {"pool": "a"}
+    assert copies(tmp_path, [kueue.node(), kueue.flavor(), *kueue.queue("a", 5)], mine) == (2, 2, "queue")
+
+
+def test_the_items_of_a_typed_list_are_copied(tmp_path):
+    items = [{"metadata": {"name": "p"}, "spec": template(2)["spec"]}]
+    (tmp_path / "pods.json").write_text(json.dumps({"apiVersion": "v1", "kind": "PodList", "items": items}))
+    assert document(tmp_path, [node("a")], "--fit", str(tmp_path / "pods.json"))["fit"]["copies"] == 4

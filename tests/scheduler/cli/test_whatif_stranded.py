@@ -156,3 +156,34 @@ def test_the_pod_of_a_daemon_set_strands_no_job_by_waiting(tmp_path):
     cluster = [node("a"), node("b"), agent, plain(size=3)]
     small = obj("v1", "Node", "b", status={"allocatable": {"cpu": 1, "pods": 9}})
     assert stranded(tmp_path, cluster, "--add", [small]) == []
+
+
+def test_a_file_of_workloads_is_named_for_the_checks_that_cannot_judge_it(tmp_path):
+    cluster = [*IN_KUEUE, dump.admitted_job("j", 4)[1]]
+    assert document(tmp_path, cluster, "--add", kueue.queue("x", 1), "--fail-on", "evicted,stranded")["not_judged"] == [
+        "the input has only the Workloads of job/default/j"
+        "; without their jobs and pods, only --fail-on stranded judges them"
+    ]
+
+
+@pytest.mark.parametrize(("quota", "expected"), [(2, []), (1, [("job/default/j", "queue")])])
+def test_a_pod_set_that_has_finished_is_named_and_asks_for_no_quota(tmp_path, quota, expected):
+    owner, workload, *pods = dump.admitted_job("j", 2)
+    assignments = workload["status"]["admission"]["podSetAssignments"]
+    assignments.append(assignments[0] | {"name": "setup"})
+    workload["status"]["reclaimablePods"] = [{"name": "setup", "count": 2}]
+    arguments = tmp_path, [*IN_KUEUE, owner, workload, *pods], "--add", kueue.queue("x", quota)
+    assert stranded(*arguments) == expected
+    assert document(*arguments, *CHECK)["not_judged"] == [
+        "the finished pod sets of job/default/j, which the next run would have again"
+    ]
+
+
+def test_an_input_without_nodes_is_pointed_out_only_if_it_has_a_job(tmp_path):
+    def caveats(*jobs):
+        return document(tmp_path, [*IN_KUEUE[1:], *jobs], "--add", kueue.queue("x", 4), *CHECK)["not_judged"]
+
+    assert caveats(dump.admitted_job("j", 4)[1]) == [
+        "the input has no nodes, so only a queue or a quota can strand a job"
+    ]
+    assert caveats() == ["the input holds no job that runs or waits, so the change was tried on none"]

@@ -155,6 +155,22 @@ def test_only_the_resources_that_are_short_are_raised(cpus, raised):
     )
 
 
+def test_a_flavor_lacks_as_much_as_its_scarcest_resource():
+    (group,), (other,) = of_resources(1, 9), of_resources(3, 3)
+    group["flavors"].append(other["flavors"][0] | {"name": "b"})
+    objects = node("m", pool="b"), flavor("b"), queue("x", 0, resourceGroups=[group])
+    assert remedy_of(cluster(*objects, with_cpus(job("j", "x", gpus=4), 4)), "raise-nominal-quota").text == (
+        f"raise the nominalQuota of ClusterQueue x to {GPU}=4 in flavor b, cpu=4 in flavor b"
+    )
+
+
+def test_each_pod_set_counts_in_the_flavor_that_the_earlier_ones_leave_best():
+    roles = [{"name": name, "template": {"spec": {"template": template(4)}}} for name in "uv"]
+    job_set = queued("jobset.x-k8s.io/v1alpha2", "JobSet", "j", "x", replicatedJobs=roles)
+    engine = cluster(node("m", pool="b"), flavor("b"), queue("x", {"a": 4, "b": 3}), job_set)
+    assert remedy_of(engine, "raise-nominal-quota", "jobset/j").text.endswith(f"x to {GPU}=4 in flavor b")
+
+
 def test_a_resource_group_that_the_job_does_not_use_keeps_its_quota():
     unused = {
         "coveredResources": ["cpu"],
@@ -240,6 +256,14 @@ def test_a_holder_that_cannot_start_is_deleted_and_not_waited_for():
 def test_a_deployment_is_scaled_to_its_running_replicas_but_not_to_none(quota, expected):
     remedies = cluster(queue("x", quota), deployment("j", 3)).why("deploy/j").remedies
     assert [(each.count, each.text) for each in remedies if each.kind == "lower-replicas"] == expected
+
+
+def test_the_blocked_head_of_a_lender_may_be_deleted():
+    lender = queue("l", 4, cohortName="c", queueingStrategy="StrictFIFO")
+    engine = cluster(lender, queue("x", 0, cohortName="c"), job("a", "l"), job("head", "l", 4))
+    engine.run()
+    engine.apply(job("j", "x"))
+    assert offered(engine, "delete-jobs")[0] == "delete job/default/head (ahead of it in a StrictFIFO queue)"
 
 
 def test_a_job_whose_pods_are_not_ready_is_deleted_to_unblock_admission():

@@ -4,9 +4,9 @@ import pytest
 
 from tests import pool_manifests
 from tests.scheduler.engine.volcano import racks
-from tests.scheduler.why.manifests import GPU, VOLCANO, job, node, obj, owned_by, pod, template
+from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, node, obj, owned_by, pod, template
 from tests.scheduler.why.offers import offer, patches, remedy, texts
-from tests.scheduler.why.situations import HOST, apart
+from tests.scheduler.why.situations import HOST, apart, running_on, waiting
 
 ZONE = "topology.kubernetes.io/zone"
 OF_APP = {"labels": {"app": "x"}}
@@ -170,4 +170,22 @@ def test_a_hypernode_keeps_its_members_when_new_nodes_join_it():
     assert [found.text, *found.shell_lines()] == [
         "add 2 nodes like a0 (1 CPU) to HyperNode a",
         patches("hypernode.topology.volcano.sh/a", {"spec": {"members": members}}),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("reason", "message", "pool", "more"),
+    [
+        ("TriggeredScaleUp", "pod triggered scale-up: [{gpu 1->2 (max: 2)}]", "the pool gpu", "2 nodes"),
+        ("NotTriggerScaleUp", "pod didn't trigger scale-up: 1 max node group size reached", "its pool", "3 nodes"),
+    ],
+)
+def test_the_nodes_that_a_full_pool_of_an_autoscaler_lacks_raise_its_maximum(reason, message, pool, more):
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "j", spec={"schedulingPolicy": {"gang": {"minCount": 3}}})
+    pods = (waiting(name, schedulingGroup={"podGroupName": "j"}) for name in "xyz")
+    said = {"reason": reason, "message": message, "lastTimestamp": "2026-03-01T10:30:00Z"}
+    event = obj("v1", "Event", "e", involvedObject={"kind": "Pod", "name": "x"}, **said)
+    model = node("a", labels={"eks.amazonaws.com/nodegroup": "gpu"})
+    assert offer("raise-pool-maximum", model, running_on("old"), dumped(group), *pods, event) == [
+        f"raise the maximum of {pool} by {more}, so that the autoscaler can add 3 nodes like a {SIZE}"
     ]

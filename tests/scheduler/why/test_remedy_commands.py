@@ -6,6 +6,7 @@ from gangsched.why.remedies.edits import json_patch
 from tests import kueue_manifests as kueue
 from tests.scheduler.why.manifests import (
     GPU,
+    conf,
     dumped,
     loaded,
     node,
@@ -87,6 +88,26 @@ def test_a_group_of_volcano_is_replaced_without_its_pods_and_needs_no_administra
         "owner",
         [replaces(f"podgroup.scheduling.volcano.sh/j pod/p {HERE}", patch)],
     )
+
+
+def test_a_new_class_drops_the_priority_that_the_template_sets():
+    manifests = node("a"), priority_class("high", 9), running_on("old"), plain(each=template(priority=0))
+    edit = [remove("/spec/template/spec/priority"), add("/spec/template/spec/priorityClassName", "high")]
+    assert offer("raise-priority", *manifests)[1:] == [replaces(f"job/j {HERE}", [*edit, *WITHOUT_GENERATED])]
+
+
+def test_a_volcano_job_gets_its_scheduler_beside_its_templates():
+    (edit,) = remedy("set-scheduler", node("a"), vcjob("j", 1, schedulerName="typo"), config=conf()).change.workloads
+    assert replace("/spec/schedulerName", "volcano") in edit.operations
+
+
+def test_an_edited_pod_keeps_what_a_webhook_has_added():
+    taints = [{"key": key, "effect": "NoSchedule"} for key in (GPU, "team")]
+    own = waits("j-0", OF_J, tolerations=[{"key": GPU, "operator": "Exists"}], priority=0)
+    found = remedy("add-toleration", node("a", taints=taints), dumped(plain(), active=1), own, name="job/j")
+    team = {"key": "team", "operator": "Exists", "effect": "NoSchedule"}
+    assert found.change.workloads[0].operations == (add("/spec/template/spec/tolerations", [team]),)
+    assert [each.key for each in found.change.put[0].spec.tolerations] == ["team", GPU]
 
 
 def test_a_pod_with_tolerations_is_replaced_for_another_edit():

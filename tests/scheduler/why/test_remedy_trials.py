@@ -176,6 +176,13 @@ CASES = {
     "a guarantee": [node("n"), queue("a"), queue("b", guarantee={"resource": {GPU: 6}}), IN_A],
     "a closed queue": [node("n"), dumped(queue("a"), state="Closed"), IN_A],
     "Kueue": [*IN_KUEUE, *kueue.queue("x", 2), *AHEAD, kueue.job("j", "x")],
+    "a blocked head": [
+        *IN_KUEUE,
+        *kueue.queue("x", 5, queueingStrategy="StrictFIFO"),
+        kueue.job("head", "x", 6),
+        *AHEAD[:2],
+        kueue.job("j", "x"),
+    ],
     "a strict queue": [*IN_KUEUE, *kueue.queue("x", 3, queueingStrategy="StrictFIFO"), *AHEAD, kueue.job("j", "x")],
 }
 
@@ -194,6 +201,7 @@ CASES = {
         ("a guarantee", 6, 5),
         ("a closed queue", 3, 3),
         ("Kueue", 2, 2),
+        ("a blocked head", 6, 4),
         ("a strict queue", 7, 6),
     ],
 )

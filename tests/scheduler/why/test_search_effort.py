@@ -1,8 +1,10 @@
 """The limits of the search for remedies, and the few trials in which it finds a count."""
 
+from contextlib import nullcontext
+
 import pytest
 
-from gangsched.why.remedies.effort import Effort
+from gangsched.why.remedies.effort import Effort, OutOfWork
 from gangsched.why.remedies.endings import in_stages
 from gangsched.why.remedies.sizes import first_true, first_true_near
 from tests.scheduler.why.manifests import loaded, node, pod
@@ -99,3 +101,36 @@ def test_a_search_stops_at_a_count_that_is_close_enough():
 @pytest.mark.parametrize(("most", "stages"), [(3, ["a", "bc", "de"]), (12, list("abcde"))])
 def test_jobs_end_in_even_stages(most, stages):
     assert list(in_stages("abcde", most)) == stages
+
+
+def test_a_session_costs_as_much_as_a_look_at_the_whole_cluster():
+    def work(size):
+        spent, engine = Effort(size), loaded(node("n"), pod("a", schedulerName="volcano"))
+        spent.run(engine)
+        return spent.work
+
+    sessions = len(loaded(node("n"), pod("a", schedulerName="volcano")).run())
+    assert work(800) - work(400) == (1 + sessions) * 400 // 4
+
+
+@pytest.mark.parametrize(
+    ("size", "work", "has_remedy", "pods", "breaks_off"),
+    [
+        (400, 0, True, 50, False),
+        (400, 0, True, 51, True),
+        (400, 0, False, 51, False),
+        (300, 100, True, 51, False),
+        (400, 900, True, 14, False),
+        (400, 900, True, 15, True),
+    ],
+)
+def test_a_trial_may_use_the_rest_of_the_budget_or_a_quarter_of_it(
+    monkeypatch, size, work, has_remedy, pods, breaks_off
+):
+    monkeypatch.setattr("gangsched.why.remedies.effort.LEAST_BUDGET", 800)
+    monkeypatch.setattr("gangsched.why.remedies.effort.BUDGET_PER_OBJECT", 0)
+    engine = loaded(*map(node, "abc"), *(pod(f"p{at}", 0) for at in range(pods)))  # each costs 14, and the run 100
+    spent = Effort(size, work=work, has_remedy=has_remedy)
+    with pytest.raises(OutOfWork) if breaks_off else nullcontext():
+        spent.run(engine)
+    assert spent.stopped_early == breaks_off

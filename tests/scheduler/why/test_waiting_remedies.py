@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests import kueue_manifests as kueue
 from tests.scheduler.why.manifests import (
     GPU,
     VOLCANO,
@@ -18,7 +19,7 @@ from tests.scheduler.why.manifests import (
     vcjob,
 )
 from tests.scheduler.why.offers import HERE, offer
-from tests.scheduler.why.situations import app, plain, running_on
+from tests.scheduler.why.situations import HOST, app, plain, running_on
 
 
 def waits_for(*names):
@@ -122,3 +123,34 @@ def test_the_largest_failed_job_that_still_holds_nodes_is_deleted():
         "delete pytorchjob/default/b (has failed, but its pods still hold their nodes)",
         f"kubectl delete pytorchjob.kubeflow.org/b {HERE}",
     ]
+
+
+def test_a_job_that_frees_nothing_it_needs_is_left_out():
+    manifests = node("n"), pod("a", 8, 1, nodeName="n"), pod("b", 0, 31, nodeName="n"), pod("j", 0, 20)
+    assert offer("wait-for-jobs", *manifests) == waits_for("b")
+
+
+@pytest.mark.parametrize(("wanted", "awaited"), [("m", ""), ("o", ""), ("elsewhere", "abc")])
+def test_waiting_must_work_whichever_job_ends_first(wanted, awaited):
+    rival = pod("rival", nodeSelector={HOST: wanted})
+    assert offer("wait-for-jobs", *on("m", a=8), *on("n", b=8), *on("o", c=8), job("j", 3), rival) == waits_for(
+        *awaited
+    )
+
+
+def test_the_pods_of_a_job_end_together_unless_a_clusters_kueue_counts_them():
+    meta = owned_by("batch/v1", "Job", "old")
+    old = dumped(plain("old", 2, template(4)), active=2), *(running_on(name, 4, "n", meta) for name in "ab")
+    expected = ["wait for job/default/old to end"]
+    assert offer("wait-for-jobs", node("n"), *old, pod("j"), pod("rival", 4)) == expected
+    jobs = kueue.job("old", "x", 2), kueue.job("j", "x", 2), kueue.job("rival", "x")
+    assert offer("wait-for-jobs", kueue.node(), kueue.flavor(), *kueue.queue("x", 2), *jobs) == expected
+
+
+def test_a_gang_waits_for_the_jobs_of_one_domain():
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "j", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
+    group["spec"]["schedulingConstraints"] = {"topology": [{"key": "rack"}]}
+    nodes = (node(name, labels={"rack": name[0]}) for name in ("a1", "b1", "b2"))
+    held = pod("a", 8, nodeName="a1"), pod("b", 4, nodeName="b1"), pod("c", 4, nodeName="b1")
+    pods = (pod(name, schedulingGroup={"podGroupName": "j"}) for name in "xy")
+    assert offer("wait-for-jobs", *nodes, *held, group, *pods) == waits_for("b", "c")
