@@ -266,3 +266,25 @@ def test_beside_real_controllers_no_pod_waits_for_order_or_for_volcano(workload)
 def test_the_shares_count_the_held_pods_of_a_job_without_their_requests():
     (shares,) = loaded(node("n", 64), quota(8), job("j", 3)).shares().jobs
     assert (shares.key, shares.pods, shares.request[short.GPU]) == ("podgroup/default/j", 3, 8)
+
+
+def test_a_finished_pod_is_not_held():
+    engine = loaded(quota(0), pod("p"))
+    engine.finish("p")
+    assert held(engine) == {}
+
+
+def test_after_the_first_cycle_an_edit_takes_back_no_pod():
+    engine = loaded(quota(4), pod("first", 8), pod("second", 4))
+    engine.run()
+    engine.api_server.edit([], list(loaded(quota(8)).core.world.resource_quotas.values()), [])
+    assert list(held(engine)) == ["first"]
+
+
+def test_a_held_pod_is_listed_from_its_arrival_to_its_deletion():
+    engine = loaded(quota(0))
+    assert dict(engine.cluster.jobs) == {}
+    engine.apply(pod("p"))
+    assert list(engine.cluster.jobs) == ["pod/default/p"]
+    engine.delete("pod/p")
+    assert dict(engine.cluster.jobs) == {}

@@ -250,3 +250,53 @@ def test_a_job_goes_on_after_a_victim_has_finished_within_its_grace_period():
     assert ends(at(engine, 100)) == {"j-00001": 200}
     engine.run()
     assert engine.now == 300 * SECOND
+
+
+# --- what listeners and copies see ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_listener_hears_last_that_the_work_no_longer_runs(is_deleted):
+    engine, running = started(NODES), []
+    engine.api_server.progress.on_settled.append(lambda work, lost: running.append(list(work.running)))
+    engine.apply(alone().bound_to("a"))
+    engine.delete("pod/p") if is_deleted else engine.run()
+    assert running == [["default/p"], []]
+
+
+@pytest.mark.parametrize(("own", "duration", "done"), [(100, 100, 70), (20, 30, 0), (0, 30, 0)])
+def test_a_given_end_counts_the_rest_of_the_duration_as_done(own, duration, done):
+    engine = started(NODES, alone(own))
+    engine.api_server.end_at(engine.cluster.pods["default/p"], 30 * SECOND)
+    work = engine.api_server.progress.work_of("default/p")
+    assert (work.duration, work.done) == (duration * SECOND, done * SECOND)
+
+
+def test_a_restart_that_is_partly_paid_stays_so_when_the_job_changes():
+    engine = at(started(NODES, alone(), resumes=True, restart_cost=10 * SECOND), 40)
+    evict(engine, "p")
+    at(engine, 44).apply(evolve(engine.cluster.pods["default/p"], labels={"updated": "yes"}))
+    assert ends(engine) == {"p": 110}
+
+
+def test_a_waiting_pod_keeps_its_progress_through_an_update():
+    engine = at(started(NODES[0], alone(), resumes=True), 40)
+    engine.api_server.drain(engine.core.node("a"))
+    engine.apply(evolve(engine.cluster.pods["default/p"], **lasting(200)), NODES[1])
+    assert ends(at(engine, 40)) == {"p": 200}
+
+
+def test_a_member_that_gets_its_own_duration_no_longer_slows_its_job():
+    engine = started(NODES[0], group(minimum=1), member("p"), member("q"))
+    engine.apply(member("q", seconds=5))
+    assert ends(engine) == {"p": 100, "q": None}
+
+
+def test_a_pod_whose_parent_group_is_missing_has_no_jobs_timer():
+    engine = started(NODES, member("p").bound_to("a"), group(minimum=1, parent="absent"))
+    assert ends(engine) == {"p": None}
+
+
+def test_a_job_needs_the_minimum_of_each_task():
+    engine = started(NODES, evolve(group(minimum=1), min_task_member={"ps": 1}), member("p").bound_to("a"))
+    assert ends(engine) == {"p": None}

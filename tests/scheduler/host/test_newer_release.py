@@ -54,6 +54,7 @@ def spread(**selector):
         ("v1.38.0", [LOW, pod("high", 0, priority=1), pod("equal", priority=0)], []),
         ("v1.38.0", [evolve(make_pod_group("g").obj(), parent_name="top")], [f"{SAID}; trees of groups may differ"]),
         ("v1.38.0", [LOW, URGENT, in_rack()], [f"{SAID}; victims and topology domains may differ"]),
+        ("v1.38.0", [LOW, pod("top", 0, priority=9), pod("huge", 99, priority=1)], [f"{SAID}; victims may differ"]),
         ("v1.39.0", [pod("p", schedulerName="other")], []),
         ("v1.39.0", [pod("p", schedulerName="volcano")], []),
         ("v1.38.0", [LOW, job("j")], []),

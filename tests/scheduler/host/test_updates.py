@@ -307,3 +307,27 @@ def test_a_terminating_victim_comes_back_only_if_its_job_still_wants_it(change, 
     evict(engine, "web-0")
     change(engine)
     assert created(at(engine, 60)) == left
+
+
+def test_an_object_may_follow_a_manifest_of_the_same_call_with_any_change():
+    engine = Engine()
+    engine.apply(pod("p", nodeName="a"), make_pod("p").node("b").obj())
+    assert places(engine) == {"p": "b"}
+
+
+@pytest.mark.parametrize(
+    ("first", "owner"),
+    [(app("StatefulSet", "web"), None), (pod("web-0"), "another manifest")],
+    ids=["its own", "a pod"],
+)
+def test_a_workload_says_once_whose_pod_it_takes_over(first, owner):
+    engine = loaded(first, *[pod("web-1")] * bool(owner))
+    engine.apply(web())
+    said = f"StatefulSet/default/web: it takes over Pod web-0 from {owner}; rename one of them"
+    assert engine.warnings == [said] * bool(owner)
+
+
+def test_a_pods_own_manifest_is_applied_beside_its_unchanged_workload():
+    engine = ran(node("a"), web())
+    engine.apply(web(), pod("web-0", 1, meta={"labels": {"mine": "yes"}}))
+    assert engine.cluster.pods["default/web-0"].labels == {"mine": "yes"}

@@ -340,3 +340,37 @@ def test_a_restless_controller_is_stopped_after_1000_rounds():
     with pytest.raises(PluginError, match="in 1,000 rounds at one instant"):
         Engine(plugins=[Counting]).run()
     assert len(rounds) == 1000
+
+
+def test_a_timer_outlasts_other_changes_and_does_not_fire_early():
+    class Waiting(Controller):
+        def reconcile(self, client):
+            seconds.append(client.now // SECOND)
+            if len(seconds) == 1:
+                client.requeue_after(60)
+
+        def _reconcil(self): ...
+
+    seconds = []
+    engine = engine_with(Waiting)
+    engine.advance(10)
+    engine.apply(node("late"))
+    engine.run()
+    assert seconds == [0, 10, 60]
+
+
+def test_a_timer_may_repeat_while_work_runs(monkeypatch):
+    class Watching(Controller):
+        def reconcile(self, client):
+            if client.cluster.pods:
+                client.requeue_after(1)
+
+    monkeypatch.setattr("gangsched.host.user_controllers.adapter.MOST_TIMERS", 5)
+    engine = engine_with(Watching, job("a", seconds=20), finish_by_duration=True)
+    engine.run()
+    assert engine.now == 20 * SECOND
+
+
+def test_it_hears_at_once_of_the_pod_that_it_evicts():
+    _, once = acting(lambda client: client.evict(*client.cluster.pods.values()), bare("p"))
+    assert once.lines == [("deleted", "p")]

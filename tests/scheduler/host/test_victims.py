@@ -142,3 +142,37 @@ def test_a_copy_goes_on_routing_the_pods_of_unknown_schedulers():
     engine = started(node("a"), routing=Routing("default-scheduler", ("default-scheduler", "kept"))).fork()
     engine.apply(pod("p", 1, schedulerName="other"), pod("q", 1, schedulerName="kept"))
     assert places(at(engine, 1)) == {"p": "a", "q": ""}
+
+
+def test_of_two_timeouts_the_earlier_fires_first():
+    engine = volcano({"action": "AbortJob", "timeout": "1m"})
+    drain(engine)
+    drain(at(engine, 30), "b")
+    assert (len(places(at(engine, 69))), places(at(engine, 70))) == (2, {})
+
+
+def test_a_failed_binding_starts_no_work():
+    engine = started(node("a"))
+    engine.host.bind_call = lambda bind: "refused"
+    engine.apply(pod("p", meta=lasting(5)))
+    assert (places(at(engine, 10)), engine.api_server.progress.next_due()) == ({"p": ""}, None)
+
+
+def test_a_failed_node_replaces_no_pod_of_the_gang_that_it_ends():
+    engine = started(NODES, job("j", backoffLimit=0))
+    engine.api_server.fail_node(engine.core.node("a"))
+    assert (places(engine), engine.surprises) == (
+        {},
+        ["Job/default/j: the loss of j-00000 ends it (backoffLimit), so no pod of it returns"],
+    )
+
+
+def test_a_finished_pod_that_is_deleted_runs_again_and_the_others_stay_done():
+    manifest = job("j", 3, completionMode="Indexed", scheduling=None)
+    engine = started(node("a", 24), manifest)
+    first, second, third = engine.cluster.pods.values()
+    engine.finish(first)
+    engine.finish(second)
+    engine.api_server.delete_finished(first, EntityKey("node/a"))
+    engine.apply(manifest)
+    assert created(engine) == [first.name, third.name]

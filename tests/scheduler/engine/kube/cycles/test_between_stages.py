@@ -5,10 +5,21 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
+from gangsched.engine.kube.reconcile import TreeError, reconcile
 from gangsched.engine.model.decisions import Nominate
 from gangsched_framework.objects import PodStatus
 from gangsched_framework.status import error
-from tests.scheduler.engine.kube.cycles.harness import Cluster, FilterByPod, binds, codes, node, pod, victims
+from tests.scheduler.engine.kube.cycles.harness import (
+    Cluster,
+    FilterByPod,
+    binds,
+    codes,
+    inner,
+    leaf,
+    node,
+    pod,
+    victims,
+)
 
 
 @pytest.mark.parametrize(
@@ -47,3 +58,21 @@ def test_a_status_without_a_node_makes_a_bound_pod_wait_again() -> None:
     cluster.core.update_status(cluster.pod("p"), "", PodStatus())
     assert cluster.where == {"p": "active"}
     assert (binds(cluster.cycle()), cluster.used_cpu()) == ({"p": "n"}, {"n": 1000})
+
+
+def test_a_pod_that_somebody_binds_after_its_pop_is_not_tried() -> None:
+    cluster = Cluster(node("n"), pod("p"))
+    report = cluster.cycle(after_pop=lambda: cluster.change("p", node_name="n"))
+    assert (report.pods, report.decisions) == ({}, ())
+
+
+@pytest.mark.parametrize(("name", "kind"), [("g", "pod group"), ("mid", "composite pod group")])
+def test_a_tree_fails_if_one_of_its_groups_moves_after_its_pop(name: str, kind: str) -> None:
+    cluster = Cluster(node("n"), inner("top", 1), inner("mid", 1, "top"), leaf("g", 1, "mid"), pod("p", "g"))
+    popped = cluster.core.world.forest.tree(inner("top").key)
+    old = next(each for each in popped.walk() if each.key.name == name)
+    cluster.change(name, parent_name="")
+    with pytest.raises(TreeError) as caught:
+        reconcile(old, cluster.core.world.forest)
+    was = old.group.parent_name
+    assert str(caught.value) == f"different parent in {kind} between snapshot ([unset]) and queued entity ({was})"

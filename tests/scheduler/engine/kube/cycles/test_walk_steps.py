@@ -8,14 +8,19 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from gangsched.config import default_config
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.settings import GroupScheduling
-from gangsched.engine.placing.pod_algorithm import heap_root
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm, heap_root
+from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.interface import PodGroupPostFilterResult
+from gangsched_framework.objects import PodStatus
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
 from gangsched_framework.testing import make_node, make_pod
+from gangsched_plugins.default_registry import default_registry
 from tests.scheduler.engine.kube.cycles.harness import (
     Cluster,
+    FilterByPod,
     ReserveByPod,
     binds,
     codes,
@@ -26,6 +31,7 @@ from tests.scheduler.engine.kube.cycles.harness import (
     pod,
     pods,
     tried,
+    victims,
 )
 
 DOUBLE = GroupScheduling(evaluation="doubleRun")
@@ -151,3 +157,90 @@ def test_a_refused_pod_keeps_the_room_of_its_nomination_while_its_victim_leaves(
 )
 def test_in_upstreams_order_a_tie_goes_to_the_root_of_the_heap(totals: list[int], chosen: int) -> None:
     assert heap_root(totals) == chosen
+
+
+def test_a_second_pass_that_alone_places_a_pod_is_a_success() -> None:
+    tree = [inner("root", 1), leaf("a", 1, "root")]
+    report = Cluster(node("n"), tree, pods("a", 1, on="n"), pods("a", 1, start=1), groups=DOUBLE).cycle()
+    assert binds(report) == {"a-1": "n"}
+
+
+def test_a_second_pass_that_places_no_pod_lets_the_tree_preempt() -> None:
+    tree = [inner("root", 1, priority=5), leaf("a", 1, "root", 5)]
+    running = [pod("a-0", "a", priority=5, on="n"), pod("low", on="n")]
+    assert victims(Cluster(node("n", cpu=2), tree, running, pod("a-1", "a", priority=5), groups=DOUBLE).cycle()) == [
+        "low"
+    ]
+
+
+def test_a_second_pass_ends_at_an_error_and_does_not_follow_a_failed_first_one() -> None:
+    broken = [("filter", FilterByPod, {"answers": {"g-1": error("broken")}})]
+    assert tried(Cluster(node("n"), leaf("g", 1), pods("g", 3), plugins=broken, groups=DOUBLE).cycle()) == [
+        "g-0",
+        "g-1",
+    ]
+    assert steps(Cluster(node("n", cpu=1), leaf("g", 2), pods("g", 3), groups=DOUBLE).cycle(), "pass") == []
+
+
+def test_a_first_pass_places_nothing_for_a_group_with_its_minimum_even_without_the_pre_check() -> None:
+    tree, choices = [inner("root", 2), leaf("a", 1, "root"), leaf("b", 1, "root")], evolve(DOUBLE, pre_check=False)
+    cluster = Cluster(node("n", cpu=2), tree, pods("a", 1, on="n"), pods("a", 1, start=1), pods("b", 1), groups=choices)
+    assert binds(cluster.cycle()) == {"b-0": "n"}
+
+
+def test_an_error_of_one_pod_is_given_to_a_pod_that_had_found_no_node() -> None:
+    broken = [("filter", FilterByPod, {"answers": {"g-1": error("broken")}})]
+    report = Cluster(node("n"), leaf("g", 1), pod("g-0", "g", cpu=9), pod("g-1", "g"), plugins=broken).cycle()
+    assert codes(report) == {"g-0": "Error", "g-1": "Error"}
+
+
+def test_a_group_that_fits_no_placement_gives_the_reason_of_the_first() -> None:
+    nodes = [node("a", cpu=1, rack="1"), node("b", cpu=2, rack="2")]
+    report = Cluster(nodes, leaf("g", 3, topology="rack"), pods("g", 3)).cycle()
+    assert "first placement status: minCount (3) cannot be satisfied: 1 scheduled" in report.root.message
+
+
+def test_hardest_first_goes_by_any_constraint_below_and_then_by_the_largest_share_of_any_pod() -> None:
+    tree = [inner("root", 1), *(leaf(name, 1, "root") for name in "abc"), inner("z", 1, "root")]
+    free = make_pod("a-0").in_group("a").obj()
+    waiting = [free, pod("b-0", "b", cpu=2), pod("c-0", "c", cpu=1), pod("c-1", "c", cpu=3), pod("t-0", "t")]
+    choices = GroupScheduling(child_order="hardest")
+    cluster = Cluster(node("n", cpu=8, rack="1"), tree, leaf("t", 1, "z", topology="rack"), waiting, groups=choices)
+    assert tried(cluster.cycle()) == ["t-0", "c-0", "c-1", "b-0", "a-0"]
+
+
+@pytest.mark.parametrize(
+    ("nodes", "percentage", "wanted"),
+    [(99, 10, 99), (150, 10, 100), (1000, 99, 990), (1000, 100, 1000), (1000, 1, 100), (1000, 0, 420), (9000, 0, 450)],
+)
+def test_how_many_feasible_nodes_end_the_search(nodes: int, percentage: int, wanted: int) -> None:
+    """At 0, the percentage is 50 less one for each 125 nodes, and at least 5."""
+    config = default_config()
+    profile = evolve(config.profiles[0], percentage_of_nodes_to_score=percentage)
+    (framework,) = Scheduler([profile], default_registry(), feature_gates=config.gates).frameworks.values()
+    assert PodAlgorithm(None, None).wanted(framework, nodes) == wanted
+
+
+class RefusingReserve(ReserveByPod):
+    def reserve(self, state: object, pod: Any, node_name: str) -> Status | None:
+        return self.answers.get(pod.name)
+
+
+@pytest.mark.parametrize("of", ["", "g"], ids=["a pod", "a gang"])
+def test_a_pod_that_reserve_refuses_gives_back_its_room_and_its_nomination(of: str) -> None:
+    nominated = evolve(pod("p", of), status=PodStatus(nominated_node_name="n"))
+    plugins = [("reserve", RefusingReserve, {"answers": {"p": unschedulable("no")}})]
+    cluster = Cluster(node("n", cpu=1), [leaf("g", 1), pod("q", "g")] if of else [], nominated, plugins=plugins)
+    assert binds(cluster.cycle()) == ({"q": "n"} if of else {})
+    assert (cluster.nominated(), cluster.used_cpu()) == ({}, {"n": 1000 if of else 0})
+
+
+class RefusingPreBind(ReserveByPod):
+    def pre_bind(self, state: object, pod: object, node_name: str) -> Status | None:
+        return error("no")
+
+
+def test_a_failed_pre_bind_frees_the_node() -> None:
+    plugins = [("preBind", RefusingPreBind, {})]
+    cluster = Cluster(node("n"), pod("p"), plugins=plugins)
+    assert (codes(cluster.cycle()), cluster.used_cpu()) == ({"p": "Error"}, {"n": 0})
