@@ -11,8 +11,10 @@ from gangsched.config import default_config
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.default import Host
+from gangsched_framework.testing import make_pod
 from gangsched_plugins.default_registry import default_registry
 from tests.scheduler.engine.kube.cycles.harness import leaf, node, pod
+from tests.scheduler.why import manifests as short
 
 END = 60 * SECOND
 
@@ -80,3 +82,14 @@ def test_an_unchanged_tree_sleeps() -> None:
     bound, retries = play(lambda core: None, idle=True)
     assert not bound
     assert retries > 10
+
+
+@pytest.mark.parametrize("idle", [False, True])
+def test_a_succeeded_member_that_completes_the_minimum_starts_a_waiting_gang_at_its_next_retry(idle: bool) -> None:
+    joined = {"annotations": {"scheduling.k8s.io/group-name": "g"}}
+    group = short.obj(short.VOLCANO, "PodGroup", "g", spec={"minMember": 2})
+    engine = short.loaded(short.node("n"), group, *(short.pod(name, meta=joined) for name in "pq"), idle=idle)
+    engine.run_until(100 * SECOND)
+    engine.apply(make_pod("done").in_group("g").phase("Succeeded").obj())
+    engine.run_until(111 * SECOND)
+    assert engine.bindings == {"default/p": "n"}

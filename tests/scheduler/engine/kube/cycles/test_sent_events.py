@@ -1,0 +1,81 @@
+"""The cluster event that each change sends to the hints of a parked pod."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
+from gangsched_framework.objects import Condition, Pod, PodStatus, Queue
+from gangsched_framework.status import Status, unresolvable
+from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod
+
+RESOURCES = Resource.ASSIGNED_POD, Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP, Resource.QUEUE, Resource.NODE
+
+
+class Hearing:
+    """Refuses the pod ``parked``, and notes each event that is offered to it in ``args["heard"]``."""
+
+    name = "Hearing"
+
+    def __init__(self, args: Mapping[str, Any], handle: object) -> None:
+        self._note = args["heard"]
+
+    def filter(self, state: object, pod: Pod, node: object) -> Status | None:
+        return unresolvable("no") if pod.name == "parked" else None
+
+    def events_to_register(self) -> list[ClusterEventWithHint]:
+        actions = Action.ADD, Action.UPDATE, Action.DELETE
+        events = (ClusterEvent(resource, action) for resource in RESOURCES for action in actions)
+        return [ClusterEventWithHint(event, partial(self._hint, event.label.split("/")[-2:])) for event in events]
+
+    def _hint(self, label: list[str], *_: object) -> Hint:
+        self._note(" ".join(label))
+        return Hint.SKIP
+
+
+def gated(name: str, scheduler: str = "default-scheduler", nominated: str = "n") -> Pod:
+    made = evolve(pod(name, priority=5), scheduler_name=scheduler, scheduling_gates=("wait",))
+    return evolve(made, status=PodStatus(nominated_node_name=nominated))
+
+
+SHOWN = Condition("Shown", "True")
+CHANGES: dict[str, tuple[Callable[[Cluster], object], list[str]]] = {
+    "a group comes": (lambda c: c.add(leaf("new")), ["PodGroup Add"]),
+    "a composite comes": (lambda c: c.add(inner("new")), ["CompositePodGroup Add"]),
+    "a group changes": (lambda c: c.change("g", minimum=2), ["PodGroup Update"]),
+    "a composite changes": (lambda c: c.change("top", minimum=2), ["CompositePodGroup Update"]),
+    "a group is created anew": (lambda c: c.change("g", uid="another"), ["PodGroup Add"]),
+    "a group gets a condition": (lambda c: c.core.update_group_status(leaf("g").key, SHOWN), ["PodGroup Update"]),
+    "a queue comes": (lambda c: c.add(Queue(name="new")), ["Queue Add"]),
+    "a queue changes": (lambda c: c.add(Queue(name="q")), ["Queue Update"]),
+    "a queue goes": (lambda c: c.core.delete(Queue(name="q")), ["Queue Delete"]),
+    "a node goes": (lambda c: c.delete("spare"), ["Node Delete"]),
+    "a bound pod comes": (lambda c: c.add(pod("new", on="n")), ["AssignedPod Add"]),
+    "a bound pod changes": (lambda c: c.change("bound", labels={"a": "b"}), ["AssignedPod Update"]),
+    "a bound pod goes": (lambda c: c.delete("bound"), ["AssignedPod Delete"]),
+    "a pod is bound": (lambda c: (c.add(pod("new")), c.cycle()), ["AssignedPod Add"]),
+    "a nominated pod goes": (lambda c: c.delete("own"), ["AssignedPod Delete"]),
+    "a pod without a nomination goes": (lambda c: c.delete("plain"), []),
+    "a nominated pod of another scheduler goes": (lambda c: c.delete("theirs"), []),
+    "a pod loses its nomination": (lambda c: c.change("own", status=PodStatus()), ["AssignedPod Delete"]),
+    "a pod gets a nomination": (lambda c: c.change("plain", status=PodStatus(nominated_node_name="n")), []),
+}
+
+
+@pytest.mark.parametrize(("change", "events"), CHANGES.values(), ids=CHANGES)
+def test_a_change_sends_its_event(change: Callable[[Cluster], object], events: list[str]) -> None:
+    heard: list[str] = []
+    own = gated("own"), gated("plain", nominated="")
+    objects = node("n"), node("spare"), leaf("g", 1), inner("top", 1), Queue(name="q"), pod("bound", on="n")
+    cluster = Cluster(
+        objects, own, gated("theirs", "other"), pod("parked"), plugins=[("filter", Hearing, {"heard": heard.append})]
+    )
+    cluster.cycle()
+    heard.clear()
+    change(cluster)
+    assert heard == events
