@@ -222,6 +222,13 @@ def test_a_summary_of_an_earlier_release_gets_the_metrics_that_it_lacks_from_the
     assert [row[name] for name in ("wait_mean", "queued_max", "cpu_utilisation", "evictions")] == [30, 30, None, 0]
 
 
+def test_times_are_cut_to_milliseconds_and_other_figures_have_six_decimals():
+    jobs = [job(name, 0, wait, wait + 30, duration=30) for name, wait in dict(a=0, b=1, c=1).items()]
+    result = Comparison([run("run", *jobs, node_seconds=1200)], by="queue")
+    assert (result.by[0]["wait_mean"], result.by[0]["slowdown_mean"]) == (0.666, 1.022222)
+    assert result.table[0]["node_hours"] == 0.333333
+
+
 def test_the_statistics_of_a_row_are_those_of_its_own_jobs():
     jobs = [job(f"j{wait}", 0, wait, wait + 20) for wait in range(1, 101)]
     others = [job("runs", 0, 0, queue="b"), job("waits", 0, None, queue="b", queued=300)]

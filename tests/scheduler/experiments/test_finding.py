@@ -248,6 +248,7 @@ def test_a_loss_on_too_few_days_holds_for_this_one_run():
         ("kueue+queues=q/a.yaml kueue+queues=q/b.yaml", "a.yaml b.yaml"),
         ("kueue+queues=main/a.yaml kueue+queues=pr/b.yaml", "main/a.yaml pr/b.yaml"),
         ("nodes=1xa.com/gpu=8 nodes=1xa.com/gpu=4", "1xa.com/gpu=8 1xa.com/gpu=4"),
+        ("nodes=d/a=1.csv nodes=d/b.csv", "d/a=1.csv d/b.csv"),
         ("kueue+queues= kueue+queues=b.yaml", None),
         ("kueue+queues=a.yaml kueue", None),
         ("fifo+nodes=1x8gpu sjf+nodes=2x8gpu", None),

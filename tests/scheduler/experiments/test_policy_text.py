@@ -98,6 +98,14 @@ def test_a_fixed_cluster_keeps_a_common_boot_time_only_to_warn_that_no_pool_uses
     assert [each.boot for each in named_policies(policies, ReplayOptions(boot="1m", **common)).values()] == boots
 
 
+def test_a_later_file_lacks_the_local_queues_that_an_earlier_one_has():
+    def placed(name):
+        return kueue.kueue("LocalQueue", name, clusterQueue="lab") | {"metadata": {"name": name, "namespace": "team"}}
+
+    runs = [ReplayOptions(policy="kueue", queues=[*map(placed, names)]) for names in ("ab", "ac")]
+    assert [run.removed_objects for run in with_removed_objects(runs)] == [(), ("LocalQueue/team/b",)]
+
+
 @pytest.mark.parametrize(
     "policy, in_kueue, removed",
     [("kueue", None, True), (None, True, True), (None, False, False), ("fifo", None, False)],

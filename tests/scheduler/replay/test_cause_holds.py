@@ -379,10 +379,16 @@ def test_a_topology_constraint_that_no_plugin_enforces_is_no_domain(causes):
     assert causes(*objects, config=head | {"profiles": [{"plugins": off}]}) == {"other": END}
 
 
-def test_a_gang_that_runs_in_a_rack_needs_room_in_that_rack(causes):
+@pytest.mark.parametrize("cpu, cause", [("4", "topology"), ("3", "other")])
+def test_a_gang_that_runs_in_a_rack_needs_room_in_that_rack(causes, cpu, cause):
     nodes = [in_rack("a", "r1"), add(10, in_rack("b", "r2"))]
-    lost = [delete(40, "Pod", "g-1"), add(40, pod("g-2", "4", "g"))]
-    assert causes(*nodes, *gang(2, 1, 1, **RACK), *lost, retry="backoff") == {"topology": 60}
+    lost = [delete(40, "Pod", "g-1"), add(40, pod("g-2", cpu, "g", **GATED))]
+    assert causes(*nodes, *gang(2, 1, 1, **RACK), *lost) == {cause: 60}
+
+
+def test_a_group_needs_its_rack_beside_one_that_needs_none(causes):
+    groups = [*gang(2, 3, 3, parent="top", **RACK), *gang(1, 1, name="h", parent="top")]
+    assert causes(in_rack("a", "r1"), in_rack("b", "r2"), composite("top", 2), *groups) == {"topology": END}
 
 
 @pytest.mark.parametrize(
@@ -414,6 +420,43 @@ def test_under_volcano_a_domain_is_a_hypernode_up_to_the_tier_that_the_job_allow
     job["spec"]["tasks"][0]["template"] = {"spec": racks.POD | GATED}
     config = conf("allocate", "predicates network-topology-aware")
     assert causes(*racks.racks(a=2, b=2, c=2), job, policy="volcano", config=config) == {cause: END}
+
+
+# --- idle GPUs, and the causes over time ------------------------------------------------------------------------------
+
+
+def wanting(gpus, name, **spec):
+    manifest = pod(name, **GATED, **spec)
+    manifest["spec"]["containers"][0]["resources"]["limits"] = {kueue.GPU: gpus}
+    return manifest
+
+
+def test_a_job_that_may_use_any_node_is_blamed_for_no_more_gpus_than_it_wants(replayed):
+    """Of 8 free GPUs, one job wants 1 in rack a, and another wants 4 anywhere."""
+    nodes = [changed(node(name, **{kueue.GPU: gpus}), {"rack": name}) for name, gpus in dict(a="5", b="3").items()]
+    run = replayed(*nodes, wanting(1, "selective", nodeSelector={"rack": "a"}), wanting(4, "anywhere"))
+    assert run.summary["causes"]["other"]["idle_gpu_seconds"] == 5 * END
+
+
+def test_the_pods_of_a_workload_in_a_topology_each_want_their_own_gpus(replayed):
+    pair = kueue.asking(kueue.job("pair", "lab", 2, 3), required_topology=kueue.RACK)
+    split = replayed(*HALL, *kueue.queue("lab", 8), pair, policy="kueue").summary["causes"]
+    assert split["topology"]["idle_gpu_seconds"] == 6 * END
+    assert list(split) == ["capacity", "fragmentation", "topology", "queue", "order", "other"]
+
+
+def test_the_causes_over_time_are_whole_seconds_from_the_first_wait_to_the_last(replayed):
+    first = [add(10.5, wanting(2, "a")), delete(12, "Pod", "a")]
+    second = [add(13, wanting(9, "b")), delete(14.3333, "Pod", "b")]
+    run = replayed(node("n", **{kueue.GPU: "4"}), *first, *second)
+    assert str([tuple(row.values()) for row in run.causes]) == str(
+        [
+            (10, 11, "other", 0.5, 1),
+            (11, 12, "other", 1, 2),
+            (13, 14, "capacity", 1, 4),
+            (14, 15, "capacity", 0.333, 1.333),
+        ]
+    )
 
 
 # --- the causes of one job --------------------------------------------------------------------------------------------
