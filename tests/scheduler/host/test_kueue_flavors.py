@@ -47,6 +47,12 @@ def test_a_resource_with_an_excluded_prefix_needs_no_quota(prefixes, bound):
     assert after(engine, with_pods(job("j", "x"), {"cpu": 1})) == bound
 
 
+def test_a_resource_that_only_an_init_container_requests_needs_quota_too():
+    setup = [{"name": "setup", "image": "setup", "resources": {"requests": {"cpu": 1}}}]
+    engine = cluster(queue("x", 1), with_pods(job("j", "x"), initContainers=setup))
+    assert reasons(engine) == {"j": "ClusterQueue x has no quota for cpu, which the job requests"}
+
+
 def test_the_pod_sets_in_one_flavor_add_up():
     engine = cluster(queue("x", 5))
     assert after(engine, pytorch(template(2), template(1), workers=2), job("two", "x", 2), job("one", "x")) == {
@@ -143,6 +149,13 @@ def test_a_job_gets_the_largest_size_that_fits_down_to_its_minimum(quota):
 @pytest.mark.parametrize("minimum", ["many", "-1", "9" * 5000], ids=["a word", "negative", "endless"])
 def test_a_minimum_that_is_no_count_allows_no_partial_admission(minimum):
     assert after(cluster(queue("x", 2)), job("j", "x", 3, minimum=minimum)) == {}
+
+
+def test_only_a_batch_job_is_admitted_in_part():
+    manifest = pytorch(template(), template(), workers=3)
+    del manifest["spec"]["pytorchReplicaSpecs"]["Master"]
+    manifest["metadata"]["annotations"]["kueue.x-k8s.io/job-min-parallelism"] = "1"
+    assert after(cluster(queue("x", 2)), manifest) == {}
 
 
 def test_a_job_evicts_for_its_full_size_before_it_shrinks():

@@ -402,3 +402,10 @@ def test_a_pod_outside_kueue_takes_exactly_its_requests_and_one_pod():
     engine = hall({})
     places(engine, small, in_rack("first", 1, 1))
     assert len(places(engine, plain_pod("x", "b-r1-1", 3), in_rack("j", 8, 1, minimum=1))["j"]) == 3
+
+
+def test_a_pin_is_added_to_the_pods_own_selector_on_a_node_that_has_every_level():
+    engine, unracked = hall({"b-r1-1": 8}), host("b-r0-1")
+    del unracked["metadata"]["labels"][RACK]
+    engine.apply(unracked, with_pods(job("j", "q"), nodeSelector={BLOCK: "b"}))
+    assert engine.cluster.pods["default/j-00000"].spec.node_selector == {BLOCK: "b", "pool": "a", HOST: "b-r1-1"}

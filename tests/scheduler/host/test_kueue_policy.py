@@ -10,7 +10,7 @@ from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.options import HostOptions, KueueOptions
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.testing import make_node
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.dump_manifests import condition, dumped
 from tests.kueue_manifests import (
     BLOCK,
@@ -31,7 +31,7 @@ from tests.kueue_manifests import (
 )
 from tests.scheduler.host.engines import cluster, engine_with, reasons
 from tests.scheduler.host.test_kueue_kinds import unlabelled
-from tests.scheduler.host.test_queues_in_views import local
+from tests.scheduler.host.test_queues_in_views import local, within
 
 
 def volcano_queue(name, **spec):
@@ -158,6 +158,34 @@ def test_with_given_queues_only_the_default_one_may_go_without_a_manifest():
         "lost": "the input has no Queue typo, only closed, default",
         "held": "Queue closed is not open",
     }
+
+
+@pytest.mark.parametrize(("minimum", "quota", "admitted"), [(2, 3, 3), (2, 1, 0), (1, 1, 1), (None, 3, 0)])
+def test_a_gang_without_kueues_label_may_be_admitted_with_its_minimum(minimum, quota, admitted):
+    group = make_pod_group("g").min_count(minimum) if minimum else make_pod_group("g")
+    pods = (make_pod(f"p{n}").requests(**{GPU: 1}).in_group("g").obj() for n in range(4))
+    engine = cluster(queue("default", quota), policy="kueue")
+    engine.apply(group.obj(), *pods)
+    assert len(engine.core.world.pods) == admitted
+
+
+ASSUMED = "the input has no LocalQueue, so each job is assumed to reach the ClusterQueue of its queue's name; "
+SERVES_ALL = "LocalQueue x has no namespace, so it is assumed to serve every namespace; in a cluster it serves one"
+
+
+@pytest.mark.parametrize(
+    ("queues", "options", "warnings"),
+    [
+        (queue("x", 1)[:1], {}, [f"{ASSUMED}a cluster needs LocalQueues"]),
+        (queue("x", 1), {}, [SERVES_ALL]),
+        (queue("x", 1), {"ignores_namespaces": True}, []),
+        ([], {"invents_queues": "for any name"}, []),
+    ],
+    ids=["no LocalQueue", "no namespace", "a table", "shares by weight"],
+)
+def test_a_job_is_told_if_it_gets_another_queue_than_a_cluster_would_give_it(queues, options, warnings):
+    engine = with_options(flavor(), *queues, within("ml", job("j", "x")), assumes_local_queues=True, **options)
+    assert (after(engine), engine.warnings) == ({"j": 1}, warnings)
 
 
 def test_no_queue_is_invented_for_a_file_that_has_lost_its_own():

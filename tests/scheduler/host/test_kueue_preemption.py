@@ -202,3 +202,21 @@ def test_a_head_that_may_reclaim_keeps_no_place_from_other_queues():
     engine = hall({"b-r1-1": 4, "b-r1-2": 4}, queueingStrategy="StrictFIFO", preemption={"reclaimWithinCohort": "Any"})
     places(engine, *queue("z", 100), in_rack("running", 1))
     assert list(places(engine, in_rack("large", 2, priority=2), in_rack("small", 1, to="z"))) == ["running", "small"]
+
+
+def test_jobs_that_were_passed_over_are_judged_again_in_the_order_of_their_priority():
+    engine = cluster(priority_class(5), priority_class(9), queue("x", 3), work("x-holder", 3))
+    for each in (work("x-low", 2), work("x-middle", 3, 5), work("x-high", 2, 9)):
+        engine.apply(each)
+    engine.finish("x-holder")
+    assert list(after(engine)) == ["x-high"]
+
+
+def test_a_job_that_would_borrow_one_of_its_resources_reclaims_nothing():
+    queues = with_cpus(x=(1, 0), z=(0, 0), lender=(0, 1))[1:]
+    assert victims(queues, [work("z", 1)], work("x", 1, cpu=1)) == []
+
+
+def test_a_queue_that_borrows_one_of_the_lacking_resources_may_lose_a_job():
+    queues = with_cpus(x=(1, 1), y=(1, 0), z=(0, 0))[1:]
+    assert victims(queues, [work("z", 1), work("y", 1, cpu=1)], work("x", 1, cpu=1)) == ["y"]

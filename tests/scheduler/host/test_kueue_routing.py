@@ -243,3 +243,22 @@ def test_the_class_of_the_master_outranks_that_of_the_workers():
     master, worker = (with_spec(template(), priorityClassName=name) for name in ("low", "high"))
     engine = cluster(HIGH, low, queue("x", 2, **PREEMPTS), job("old", "x", 2))
     assert after(engine, pytorch(master, worker)) == {"old": 2}
+
+
+@pytest.mark.parametrize(
+    ("classes", "before", "now", "first"), [([], 9, None, "other"), ([DEFAULT_CLASS], None, 9, "edited")]
+)
+def test_a_priority_label_may_be_removed_or_replace_the_default_class(classes, before, now, first):
+    engine = cluster(queue("x", 1), *classes, priority_class(6), priority_class(9), job("holder", "x"))
+    engine.apply(job("other", "x", priority=6), job("edited", "x", priority=before))
+    engine.apply(job("edited", "x", priority=now))
+    engine.finish("holder")
+    assert after(engine) == {first: 1}
+
+
+def test_a_total_count_without_a_group_name_holds_no_pod():
+    alone = group_pod("p", 2)
+    del alone["metadata"]["labels"]["kueue.x-k8s.io/pod-group-name"]
+    engine = cluster(queue("x", 1), alone)
+    engine.run_ready()
+    assert engine.bindings == {"default/p": "n"}
