@@ -138,4 +138,4 @@ CASES = {
 
 @pytest.mark.parametrize(("jobs", "nodes", "options", "caveats"), CASES.values(), ids=CASES)
 def test_a_caveat_is_given_just_when_it_applies(jobs, nodes, options, caveats):
-    assert noted(jobs, nodes=nodes, **options).summary.get("warnings", []) == caveats
+    assert noted(jobs, nodes=nodes, full_engine=True, **options).summary.get("warnings", []) == caveats

@@ -329,3 +329,13 @@ def test_a_comparison_finds_a_node_of_the_trace_without_a_price_before_any_repla
     trace = write(tmp_path / "t.jsonl", [add(0, pod("a")), add(5, node("late"))])
     with pytest.raises(GangschedError, match="the node late has no price; add --price cpu=AMOUNT"):
         compare(trace, policies=["fifo", "fifo+price=A=1"], processes=1, quiet=True, on_start=pytest.fail)
+
+
+def test_the_callers_configuration_overrides_the_traces_and_its_errors_are_not_blamed_on_the_trace(tmp_path):
+    config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    header = {"config": config | {"profiles": [{"schedulerName": "other"}]}}
+    events = [add(0, node("n1")), add(0, pod("a"))]
+    assert [replayed(tmp_path, events, header, config=each).jobs[0]["wait"] for each in (None, config)] == [None, 0]
+    with pytest.raises(GangschedError, match="Misspelt") as caught:
+        replayed(tmp_path, events, feature_gates="Misspelt=true")
+    assert "t.jsonl" not in str(caught.value)

@@ -116,7 +116,7 @@ def test_the_json_and_the_table_of_queues_have_the_same_figures(eventful):
 
 
 def test_only_the_figures_that_a_summary_has_are_defined(eventful):
-    plain = noted([row("a")], nodes="1x8gpu", policy="fifo").summary
+    plain = noted([row("a")], nodes="1x8gpu", policy="fifo", full_engine=True).summary
     optional = {"recorded", "failures", "cost_per_day", "preemption", "queues", "jain_share", "jain_waiting"}
     assert eventful.summary["definitions"].keys() - plain["definitions"].keys() == optional
     assert eventful.summary.keys() - plain.keys() == optional | {"cost_period_seconds", "warnings"}
@@ -147,7 +147,7 @@ def test_a_replay_in_which_nothing_runs_has_dashes(tmp_path):
     ],
 )
 def test_the_text_shows_the_resources_that_the_jobs_use(job, nodes, lines, held):
-    replay = noted([row("a") | job], nodes=nodes, policy="fifo", queues=[])
+    replay = noted([row("a") | job], nodes=nodes, policy="fifo", full_engine=True, queues=[])
     assert [line for line in words(block(replay, "virtual time")) if "utilisation" in line] == lines
     assert words(block(replay, "QUEUE"))[1:] == ([f"default 1 0s 0s 0s 0s 0s - {held} {held}"] if held else [])
 
@@ -224,7 +224,7 @@ def behind_a_job_of(seconds, recorded):
     ],
 )
 def test_a_gap_gets_a_percentage_only_if_that_says_something(replayed_wait, recorded, text):
-    replay = noted(behind_a_job_of(replayed_wait, recorded), nodes="1x8gpu", policy="fifo")
+    replay = noted(behind_a_job_of(replayed_wait, recorded), nodes="1x8gpu", policy="fifo", full_engine=True)
     assert replay.summary["recorded"]["match"] == f"The replay's mean wait is {text}."
     assert block(replay, "QUEUE") == []
 
@@ -232,13 +232,15 @@ def test_a_gap_gets_a_percentage_only_if_that_says_something(replayed_wait, reco
 @pytest.mark.parametrize(("waits", "shown"), [([0, 0], []), ([0, 5], [1, 0]), (range(11), range(10, 0, -1))])
 def test_the_ten_queues_that_are_furthest_off_are_shown_unless_all_are_as_recorded(waits, shown):
     jobs = [row("a", gpus=1, wait=wait, queue=f"q{n}") for n, wait in enumerate(waits)]
-    replay = noted(jobs, nodes="2x8gpu", policy="fifo")
+    replay = noted(jobs, nodes="2x8gpu", policy="fifo", full_engine=True)
     assert [line.split()[0] for line in block(replay, "QUEUE")[1:]] == [f"q{n}" for n in shown]
     assert ("furthest off" in replay.summary["recorded"]["match"]) == bool(shown)
 
 
 def test_a_replay_that_places_no_recorded_job_says_so():
-    match = noted([row("a", gpus=16, wait=5)], nodes="1x8gpu", policy="fifo").summary["recorded"]["match"]
+    match = noted([row("a", gpus=16, wait=5)], nodes="1x8gpu", policy="fifo", full_engine=True).summary["recorded"][
+        "match"
+    ]
     assert match == "No job that really started was placed in the replay."
 
 

@@ -206,7 +206,9 @@ def test_a_job_starts_with_the_last_of_its_first_pods_and_finishes_if_all_that_r
 
 def test_a_jobs_row_adds_up_its_pods_and_counts_its_recorded_wait_from_its_arrival(tmp_path):
     events = [*ran(10, owned("a-0", gpus=2), 30, wait=1), *ran(14, owned("a-1"), 20, wait=3)]
-    (job,) = columns(recorded(tmp_path, events).jobs, "name pods minimum gpus duration wait recorded_wait workload")
+    replay = recorded(tmp_path, [*events, *ran(0, pod("alone"))])
+    assert str(replay).splitlines()[1].split() == ["jobs", "2", "2", "2"]
+    _, job = columns(replay.jobs, "name pods minimum gpus duration wait recorded_wait workload")
     assert job == ("a", 2, 2, 3, 30, 4, 7, "job/a")
 
 

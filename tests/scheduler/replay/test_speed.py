@@ -275,3 +275,8 @@ def test_a_recording_without_node_names_is_doubted_only_if_the_clusters_own_node
 def test_a_note_says_how_a_model_or_a_column_is_understood(nodes, options, notes):
     found = noted([job("a", 10)], nodes=nodes, **options).notes
     assert [line for line in found if ("--speed" in line or "--price" in line) and "at speed 1" not in line] == notes
+
+
+def test_among_rows_with_as_many_matches_one_that_names_the_model_wins():
+    speeds = [("model", "app", "speed"), ("", "bert", 4), ("A100", "", 2)]
+    assert times(play([job("a", 100, app="bert")], MIXED[:1], speed=speeds)) == {"a": 50}

@@ -80,8 +80,10 @@ def test_the_spans_of_a_tree_are_merged_and_leave_out_groups_that_never_started(
         (None, [(None, None, 5), (None, None, None)], [(0, 99)]),
         (3, [(3, None, 3), (8, None, None)], [(0, 3), (3, 8)]),
         (3, [(3, None, 8), (None, None, 8)], [(0, 3)]),
+        (3, [(3, None, 8), (8, None, None)], [(0, 3)]),
+        (3, [(3, None, 8), (3, None, 9), (20, None, None), (30, None, None)], [(0, 3), (9, 20)]),
     ],
-    ids=["one pod still waits", "evicted as it starts", "deleted as it is evicted"],
+    ids=["one pod still waits", "evicted as it starts", "deleted as it is evicted", "back at once", "one to spare"],
 )
 def test_the_spans_of_a_job_whose_pods_leave_early(placed, pods, spans):
     assert spans_from_pods(0, placed, 1, [PodTimes(*each) for each in pods], 99) == spans
