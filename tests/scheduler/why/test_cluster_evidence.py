@@ -302,6 +302,12 @@ def test_a_stuck_rollout_names_the_oldest_replica_set_that_stays(replicas, pods,
     assert [line for line in details if "rollout" in line] == expected
 
 
+def test_a_rollout_whose_pods_all_run_is_not_stuck():
+    deployment = dumped(app("Deployment", "d", replicas=1), replicas=2)
+    pods = replica("a", "2", LATE), replica("b", "1", EARLY)
+    assert forked(node("n"), deployment, *map(replica_set, "12"), *pods).why("deploy/d").details == ()
+
+
 # --- other schedulers -------------------------------------------------------------------------------------------------
 
 ABSENT = "its scheduler, kai, does not exist in the cluster or is not modelled."
@@ -346,6 +352,12 @@ def test_a_group_of_volcano_whose_pods_go_to_kube_scheduler_is_pointed_out(sched
         " read that group. Set schedulerName: volcano in its pod templates."
     )
     assert [line for line in answer.details if "Volcano's, but" in line] == [text] * is_bypassed
+
+
+def test_a_group_of_kubernetes_is_not_called_volcanos():
+    native = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 1}}})
+    answer = only(node("n"), dumped(native), pending(schedulingGroup={"podGroupName": "g"}))
+    assert answer.details == (f"Likely reasons: {USUAL}.",)
 
 
 # --- gangs of labels --------------------------------------------------------------------------------------------------

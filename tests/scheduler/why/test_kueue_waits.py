@@ -132,6 +132,13 @@ def test_the_workload_says_why_its_job_is_held(objects, summary, details):
     assert (found.summary, list(found.details)) == (summary, details)
 
 
+def test_a_gated_pod_of_a_workload_names_its_queue_by_its_own_label():
+    meta = {**owned_by("apps/v1", "ReplicaSet", "web"), "labels": {"kueue.x-k8s.io/queue-name": "x"}}
+    spec = template()["spec"] | {"schedulingGates": [{"name": "kueue.x-k8s.io/admission"}]}
+    (found,) = forked(node(), dumped(obj("v1", "Pod", "p", meta, spec=spec))).why()
+    assert list(found.details) == NO_QUEUE
+
+
 def test_conditions_that_explain_come_first_and_say_nothing_twice():
     inactive = dumped(X[0], conditions=[condition("Active", "False", "Can't admit")])
     conditions = (

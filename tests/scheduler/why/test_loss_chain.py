@@ -240,6 +240,13 @@ def test_the_lowest_limit_among_the_jobs_of_a_job_set_is_raised():
     assert found.prevention[1:] == ("A backoffLimit of 1 would have allowed another try.",)
 
 
+@pytest.mark.parametrize(
+    ("most", "status", "rule"), [(1, {"retryCount": 1}, "maxRetry"), (0, {"retryCount": 1}, ""), (1, {}, "")]
+)
+def test_a_max_retry_is_spent_only_if_it_is_set_and_the_status_reaches_it(most, status, rule):
+    assert happened(dumped(vcjob("train", maxRetry=most), state={"phase": "Failed"}, **status)).rule == rule
+
+
 def test_a_job_that_was_aborted_without_a_loss_has_lost_nothing():
     assert happened(dumped(vcjob("train"), state={"phase": "Aborted"})) is None
 

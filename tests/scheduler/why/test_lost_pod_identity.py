@@ -16,8 +16,9 @@ from tests.scheduler.why.loss_records import (
     member,
     of_job,
     train,
+    undated,
 )
-from tests.scheduler.why.manifests import dumped, obj, owned_by, pod, template, vcjob
+from tests.scheduler.why.manifests import dumped, node, obj, owned_by, pod, template, vcjob
 
 JOBSET = "jobset.x-k8s.io/v1alpha2"
 
@@ -94,6 +95,11 @@ def test_the_loss_of_an_earlier_pod_of_the_same_name_counts(present, causes):
     earlier = event("Preempted", PREEMPTED["message"], "10:00:00", uid="earlier")
     found = happened(dumped(train(backoffLimit=6), active=1), member("train-bbbbb"), present, earlier)
     assert [loss.cause for loss in found.losses] == causes
+
+
+def test_an_event_without_a_uid_or_a_time_is_not_given_to_a_pod_that_was_placed():
+    found = happened(failed(), FIRST, dumped(node("a")), undated(MARKED))
+    assert [(loss.cause, loss.node) for loss in found.losses] == [("taint", "")]
 
 
 def test_a_pod_that_has_succeeded_was_not_lost():

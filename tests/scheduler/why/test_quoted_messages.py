@@ -120,6 +120,12 @@ def test_three_reports_are_quoted_and_a_pod_that_did_fit_comes_last():
     assert len(answer.reported) == 3
 
 
+def test_the_message_of_a_pod_that_did_fit_is_no_refusal():
+    fitting = refused("p", message="it can possibly be assigned to n")
+    fitting["status"]["conditions"][0]["reason"] = "Schedulable"
+    assert loaded(node("n"), running(), fitting).why()[0].reported == ()
+
+
 def test_a_message_that_is_part_of_another_is_not_quoted():
     said = event_of("Job", "train", "FailedCreate", "no room")
     (answer,) = loaded(node("n"), running(), refused("p", OF_TRAIN, "there is no room for it"), said).why()
