@@ -5,7 +5,7 @@ import pytest
 from tests.pool_manifests import member, pool
 from tests.scheduler.why.manifests import GPU, dumped, node, obj, pod
 from tests.scheduler.why.readings import gang, loaded, only_answer
-from tests.scheduler.why.situations import REFUSED, plain, running, waiting
+from tests.scheduler.why.situations import REFUSED, pending, plain, running, waiting
 
 
 def at(clock):
@@ -83,3 +83,17 @@ def test_the_autoscaler_is_said_not_to_see_a_waiting_workload_without_pods():
     done = dumped(plain(), conditions=[{"type": "Complete", "status": "True"}])
     engine = loaded(node("n"), running(), scale_up("x"), dumped(plain("s", suspend=True, template={})), done)
     assert (engine.why("s").autoscaler.state, engine.why("j").autoscaler) == ("unseen", None)
+
+
+@pytest.mark.parametrize(("own", "state"), [(pod("p"), "running"), (pending("p"), "waiting")])
+def test_a_pool_outranks_the_evidence_that_no_node_comes(own, state):
+    answer = loaded(node("n", 0), pool(), running(gpus=0), scale_up("x"), own).why("p")
+    assert (answer.state, answer.autoscaler.text) == (
+        state,
+        "It waits until a pool has added and booted 1 node for it.",
+    )
+
+
+def test_nodes_on_their_way_outrank_a_pool():
+    answer = only_answer(*FULL_POOL, waiting(), scale_up("p"))
+    assert (answer.cause, answer.autoscaler.state) == ("provisioning", "coming")

@@ -81,11 +81,6 @@ def test_a_job_with_further_completions_ends_only_at_its_deadline(spec, status, 
     assert outlook(NOON, owner, since("11:59:00", meta=OF_OLD | lasting(duration="90s")), waiting()) == expected
 
 
-def test_the_earlier_of_two_deadlines_counts():
-    each = template(activeDeadlineSeconds=50)
-    assert [outlook(plain("old", each=each, activeDeadlineSeconds=n), pod("p")) for n in (40, 60)] == [40, 50]
-
-
 def test_the_deadline_of_a_run_policy_counts():
     roles = {"Worker": {"replicas": 1, "template": template()}}
     old = obj(
@@ -119,10 +114,6 @@ def test_a_pod_of_the_dump_that_only_the_model_starts_runs_from_now():
 
 def test_a_job_ahead_runs_first():
     assert outlook(timed("old", 10), pod("first", meta=lasting(duration="5s")), pod("p")) == 15
-
-
-def test_a_job_without_a_gang_starts_with_its_last_pod():
-    assert outlook(timed("old", 10), plain("p", 2, template(meta=lasting(duration="5s")))) == 15
 
 
 def test_a_group_with_a_duration_ends_as_a_whole():

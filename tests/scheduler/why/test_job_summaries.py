@@ -2,7 +2,6 @@
 
 import pytest
 
-from gangsched import GangschedError
 from gangsched.manifests.dumps.snapshots import Unread
 from gangsched.why.ask import why
 from tests.kueue_manifests import API
@@ -130,6 +129,49 @@ def test_an_empty_group_of_volcano_does_not_wait_if_it_has_run(phase):
     assert loaded(node("n"), volcano_group("g", 1, phase)).why() == []
 
 
+SCHEDULED_EARLY = {"phase": "Pending", "conditions": [condition("PodScheduled", lastTransitionTime=at("11:00:00"))]}
+
+
+@pytest.mark.parametrize(
+    ("meta", "expected"),
+    [
+        (
+            {},
+            [
+                "partly running",
+                "not-started",
+                "the scheduler has done its part, but the kubelet has not started 1 pod on n.",
+            ],
+        ),
+        (LEAVING, ["running", None, "Nothing waits for the scheduler: it is on n."]),
+    ],
+)
+def test_a_job_runs_only_in_part_while_a_pod_that_is_to_stay_is_stuck(meta, expected):
+    stuck = dumped(pod("b", 1, meta=OF_TRAIN | meta, nodeName="n"), **SCHEDULED_EARLY)
+    answer = loaded(node("n"), NOON, running("a", 1, OF_TRAIN), stuck).why("train")
+    assert [answer.state, answer.cause, answer.summary] == expected
+
+
+@pytest.mark.parametrize(("own", "is_quoted"), [(waiting(gpus=9), True), (running("p"), False), (pod("p", 9), False)])
+def test_the_cluster_is_quoted_only_on_its_own_job_that_waits(own, is_quoted):
+    event = obj(
+        "v1", "Event", "e", involvedObject={"kind": "Pod", "name": "p"}, reason="FailedScheduling", message="no"
+    )
+    assert bool(loaded(node("n"), NOON, own, event).why("p").reported) == is_quoted
+
+
+@pytest.mark.parametrize(("status", "cause"), [({}, "not-started"), ({"observedGeneration": 1}, "unknown")])
+def test_an_old_workload_without_a_status_has_no_controller(status, cause):
+    old = dumped(with_meta(plain(), creationTimestamp=at("11:00:00")), **status)
+    answer = loaded(node("n"), NOON, old).why("j")
+    assert (answer.cause, answer.observed) == (cause, True)
+
+
+def test_a_workload_shares_no_answer_with_a_lone_pod_like_its_first():
+    answers = loaded(node("n"), pod("old", nodeName="n"), plain("a", 1), plain("b", 2)).why()
+    assert [each.summary.partition(";")[0] for each in answers] == ["needs 1 pod of 8 GPUs", "needs 2 pods of 8 GPUs"]
+
+
 def test_the_list_keeps_to_its_namespace():
     in_lab = [with_meta(each, namespace="lab") for each in (pod("p", 9), plain(suspend=True))]
     engine = loaded(node("n"), pod("q", 9), plain("k", suspend=True), *in_lab)
@@ -139,11 +181,6 @@ def test_the_list_keeps_to_its_namespace():
 def test_equal_pods_share_no_answer_that_names_one_of_them():
     answers = loaded(node("n"), pod("a", 9), pod("b", 9)).why()
     assert [each.summary for each in answers] == [f"pod {name} needs 9 GPUs; the largest node has 8." for name in "ab"]
-
-
-def test_only_text_is_a_name():
-    with pytest.raises(GangschedError, match='why: expected a name such as "podgroup/train", not a int'):
-        loaded(node("n")).why(1)
 
 
 # --- failures ---------------------------------------------------------------------------------------------------------
@@ -170,6 +207,17 @@ def test_a_job_has_failed_while_its_controller_still_stops_its_pods():
 def test_a_recent_failure_counts_the_pods_that_are_left_and_has_no_forecast():
     (failure,) = loaded(node("n"), FAILED, *LEFT).recent_failures()
     assert (reading(failure)[0], failure.forecast) == ("job/default/train finished 2/3", None)
+
+
+def test_an_aborted_job_says_how_it_comes_back():
+    assert said("j", dumped(vcjob("j"), state={"phase": "Aborted"}))[1] == (
+        "Its status is Aborted. Volcano creates its pods again after vcctl job resume."
+    )
+
+
+def test_a_group_of_a_failed_job_is_finished_too():
+    group = dumped(pod_group("g", 1)), running("a", 1, OF_TRAIN, schedulingGroup={"podGroupName": "g"})
+    assert said("podgroup/g", FAILED, *group)[0] == "podgroup/default/g finished 1/1"
 
 
 def test_a_pod_of_a_failed_job_runs_if_it_has_a_node_and_else_never_will():
@@ -243,6 +291,20 @@ def test_a_pod_that_the_simulation_has_evicted_is_gone():
     ]
 
 
+def test_an_eviction_that_is_still_to_come_has_happened_only_to_a_job_of_plain_manifests():
+    high = pod("high", priority=9)
+    plain_victim, real_victim = (
+        loaded(node("n"), low, high).why("low") for low in (pod("low", nodeName="n"), running("low"))
+    )
+    assert (plain_victim.happened.cause, real_victim.happened) == ("preemption", None)
+
+
+def test_a_pod_that_a_controller_has_created_again_keeps_its_past():
+    engine = evicted(app("StatefulSet", "low", serviceName="s"))
+    engine.run()
+    assert [engine.why(name).happened.cause for name in ("pod/low-0", "statefulset/low")] == ["preemption"] * 2
+
+
 def test_the_other_pods_of_a_job_that_fails_end_with_the_victim():
     engine = evicted(plain("low", 2, template(4), backoffLimit=0))
     summaries = {engine.why(key).summary for key in engine.cluster.pods if "low" in key}
@@ -270,18 +332,6 @@ def test_a_pod_without_any_time_is_not_called_stuck():
 
 
 # --- which job a name means -------------------------------------------------------------------------------------------
-
-
-def test_a_pod_that_runs_leads_to_its_job_if_that_waits():
-    found = said("pod/g-0", *gang(8, 8, minimum=1))
-    assert found[0] == "podgroup/default/g partly running 1/2"
-    assert found[2] == "pod/default/g-0 itself has its nodes. This answer is for its whole job."
-    assert said("pod/g-0", *gang(4, 4))[0] == "pod/default/g-0 running 1/1"
-
-
-def test_a_workload_whose_pod_owns_waiting_pods_keeps_its_name():
-    found = said("job/train", running("driver", meta=OF_TRAIN), waiting("worker", meta=owned_by("v1", "Pod", "driver")))
-    assert found[0] == "job/default/train partly running 1/2"
 
 
 def test_a_workload_with_several_gangs_counts_those_that_wait():

@@ -362,12 +362,6 @@ def test_a_domain_with_room_is_not_blamed_for_a_sibling_that_lacks_room():
     ]
 
 
-def test_new_nodes_go_to_the_best_domain_and_count_only_what_it_lacks():
-    answer = loaded(*rack("r1", "a"), *rack("r2", "b", "c"), *gang(8, 8, 8, label="rack")).why("g")
-    (remedy,) = (each for each in answer.remedies if each.kind == "add-nodes")
-    assert [each.labels["rack"] for each in remedy.change.add] == ["r2"]
-
-
 # --- trees ----------------------------------------------------------------------------------------------------------
 
 

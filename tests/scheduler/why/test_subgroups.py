@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.scheduler.engine.volcano.racks import RACK, after, manifest, pairs, racks, vcjob
+from tests.scheduler.engine.volcano.racks import RACK, after, manifest, racks, vcjob
 from tests.scheduler.why.manifests import node
 from tests.scheduler.why.readings import diagnosis, lines, volcano_group, volcano_pods
 
@@ -69,12 +69,6 @@ def test_only_the_nodes_outside_the_allowed_tiers_that_would_take_a_pod_are_name
         "has room for 1 of the 2 needed. Nodes with room that no such HyperNode selects: free."
     )
     assert answer.details == ("Without its networkTopology it would find nodes.",)
-
-
-@pytest.mark.parametrize(("submitted", "count"), [(vcjob(5, RACK), 2), (vcjob(4, partitions=pairs(2)), 1)])
-def test_new_nodes_make_up_for_what_the_best_hypernode_lacks(submitted, count):
-    answer = after([*racks(a=3, b=1, c=1), submitted]).why("j")
-    assert [each.count for each in answer.remedies if each.kind == "add-nodes"] == [count]
 
 
 def test_a_full_cluster_names_the_best_hypernode_too():

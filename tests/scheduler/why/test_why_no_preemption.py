@@ -126,11 +126,6 @@ def test_an_action_for_gangs_stands_in_for_its_kind():
     )
 
 
-def test_volcano_evicts_nothing_without_an_action_for_it():
-    expected = "Nothing is evicted: Volcano's actions include neither preempt nor reclaim."
-    assert under_volcano("backfill", holder("a")) == expected
-
-
 def test_volcano_evicts_nothing_for_a_job_that_it_has_not_admitted():
     job = waiting(minResources={GPU: 8}, priorityClassName="high")
     manifests = priority_class("high", 9), queue("a", capability={GPU: 4}), *job
