@@ -2,7 +2,10 @@
 
 import gc
 import os
+import sys
 from collections import defaultdict
+from functools import cache
+from importlib.metadata import entry_points
 
 import pytest
 from attrs import evolve
@@ -10,6 +13,7 @@ from hypothesis import settings
 
 from gangsched.replay import run
 from gangsched.replay.notes import Notes
+from gangsched_framework import registry
 
 # A busy machine is no failure: what costs too much is counted in steps or processor time, never by the clock.
 settings.register_profile("quick", deadline=None, max_examples=20, derandomize=True)
@@ -53,6 +57,22 @@ def width_of_a_pipe():
     """Tests and pages show tables at this width, whatever terminal runs them. Importing readline sets 80."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("COLUMNS", "120")
+        yield
+
+
+@cache
+def _installed(group, path):
+    return entry_points(group=group)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def installed_plugins_are_looked_up_once():
+    """Each engine would read the metadata of all installed packages, which takes longer than many a test.
+
+    A test that installs a plugin also extends ``sys.path``, and so gets a new look.
+    """
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(registry, "entry_points", lambda group: _installed(group, tuple(sys.path)))
         yield
 
 
