@@ -14,7 +14,6 @@ from gangsched.manifests import read_files
 from tests.kueue_manifests import (
     GPU,
     after,
-    cluster,
     configuration,
     flavor,
     job,
@@ -25,6 +24,7 @@ from tests.kueue_manifests import (
     queued,
     template,
 )
+from tests.scheduler.host.engines import cluster
 
 SECOND = 10**9
 RECLAIMS = {"cohortName": "c", "preemption": {"reclaimWithinCohort": "Any"}}

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.kueue_manifests import after, cluster, flavor, job, kueue, node, priority_class, queue
+from tests.kueue_manifests import after, flavor, job, kueue, node, priority_class, queue
+from tests.scheduler.host.engines import cluster
 
 CLASSES = [priority_class(value) for value in (1, 5, 6, 9)]
 

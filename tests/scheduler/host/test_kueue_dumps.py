@@ -425,3 +425,18 @@ def test_a_workload_and_a_queue_may_come_in_one_later_read():
     engine = cluster(queue("x", 1))
     engine.apply(queue("x", 10), holding())
     assert free(engine) == 6
+
+
+def test_a_waiting_workload_without_a_minimum_is_admitted_whole_or_not_at_all():
+    engine = cluster(queue("x", 4), pending_job("a", 5)[1], holding())
+    engine.delete("workload/w")
+    assert free(engine) == 4
+
+
+def test_an_eviction_leaves_the_rest_of_a_dumped_pods_selector():
+    owner, workload, running = admitted_job("a", 1)
+    running["spec"]["nodeSelector"]["zone"] = "z"
+    engine = cluster(queue("x", 1), owner, workload, running)
+    after(engine, flavor("b"), queue("x", {"b": 1}, stopPolicy="HoldAndDrain"))
+    after(engine, queue("x", {"b": 1}))
+    assert engine.cluster.pods["default/a-0"].spec.node_selector == {"zone": "z", "pool": "b"}

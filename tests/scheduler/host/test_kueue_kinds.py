@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, job, kueue, node, queue, queued, template
+from tests.kueue_manifests import GPU, after, configuration, flavor, job, kueue, node, queue, queued, template
+from tests.scheduler.host.engines import cluster
 
 MINUTE = 60 * 10**9
 DEFAULT_QUEUE = kueue("LocalQueue", "default", clusterQueue="x")

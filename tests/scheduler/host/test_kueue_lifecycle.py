@@ -254,3 +254,20 @@ def test_two_replacements_take_the_quota_of_two_deleted_pods():
     assert after(engine, job("a", "x", 2)) == {"a": 2}
     engine.finish(min(engine.bindings))
     assert after(engine) == {"a": 1, "b": 1}
+
+
+def test_a_partial_admission_runs_no_more_pods_at_a_time_as_they_succeed():
+    engine = cluster(queue("x", 2), job("a", "x", 4, minimum=1))
+    after(engine)
+    engine.finish("pod/a-00000")
+    assert after(engine) == {"a": 2}
+
+
+def test_an_eviction_ends_the_claim_of_a_deleted_pod_to_its_quota():
+    engine = cluster(queue("x", 3), job("a", "x", 3))
+    after(engine)
+    engine.delete("pod/a-00000")
+    after(engine, queue("x", 3, stopPolicy="HoldAndDrain"))
+    after(engine, queue("x", 2), job("b", "x"))
+    engine.finish("pod/a-00001")
+    assert after(engine) == {"a": 1, "b": 1}

@@ -261,3 +261,19 @@ def test_a_drain_ends_although_its_pool_is_deleted():
     engine = draining(pool())
     engine.delete("pool/gpu")
     assert changes(engine) == {305: "-n1"}
+
+
+def test_a_node_with_one_gpu_is_judged_by_it_and_one_without_by_its_cpu():
+    single, plain = pool(gpus=1), pool("cpu", gpus=0)
+    nodes = member("n1", single), member("n2", plain)
+    engine = beside_spares(
+        single, plain, *nodes, owned("a", gpus=0, cpu=30), owned("b", "n2", gpus=0, cpu=30), spares=2
+    )
+    assert changes(engine) == GOES
+
+
+def test_a_pod_that_repels_its_like_is_not_kept_from_moving_by_itself():
+    term = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "a"}}}
+    apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    template, spare = (pool(name, labels={"pool": name, "zone": "z"}) for name in ("gpu", "fixed"))
+    assert changes(beside_spares(template, member("n1", template), owned("a", affinity=apart), like=spare)) == GOES
