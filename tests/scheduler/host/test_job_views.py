@@ -12,7 +12,7 @@ from gangsched_framework.objects import QUEUE_NAME
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
 from tests import kueue_manifests as kueue
 from tests.scheduler.host.running import at, ran
-from tests.scheduler.why.manifests import GPU, loaded, node, pod, quota
+from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, quota
 
 
 def jobs(engine):
@@ -92,3 +92,29 @@ def test_kueue_does_not_act_beside_real_controllers():
     engine = Engine()
     engine.host.controllers.enabled = False
     assert kueue.after(engine, kueue.node(), kueue.flavor(), *kueue.queue("q", 0), kueue.job("j", "q")) == {"j": 1}
+
+
+def test_a_gangs_pods_are_bound_in_the_order_of_their_names():
+    engine, asked = loaded(node("a")), []
+    engine.host.bind_call = lambda bind: asked.append(bind.pod)
+    engine.apply(make_pod_group("g").min_count(2).obj(), make_pod("z").in_group("g").obj())
+    engine.advance(1)
+    engine.apply(make_pod("a").in_group("g").obj())
+    engine.run()
+    assert asked == list(engine.fork().bindings) == ["default/a", "default/z"]
+
+
+@pytest.mark.parametrize(
+    ("scheduler", "wanted"),
+    [
+        ("default-scheduler", ("compositepodgroup/default/top", "default", 5)),
+        ("volcano", ("podgroup/default/g", "red", 0)),
+    ],
+)
+def test_a_pods_job_is_its_tree_in_a_kube_profile_and_its_own_group_under_volcano(scheduler, wanted):
+    engine = loaded(config=conf())
+    member = make_pod("p").in_group("g").priority(7).annotation(QUEUE_NAME, "red").scheduler(scheduler).obj()
+    top = evolve(make_composite_pod_group("top").obj(), priority=5)
+    engine.apply(top, evolve(make_pod_group("g").obj(), parent_name="top"), member)
+    index = engine.lifecycle.jobs
+    assert (index.name_of(member), index.queue_of(member), index.priority_of(member)) == wanted
