@@ -17,6 +17,7 @@ from gangsched.host.workloads import Workloads
 from gangsched.manifests.dumps.facts import OF_DUMPED, stands_for_dumped
 from gangsched.manifests.workloads.daemon_set import is_daemon
 from gangsched.manifests.workloads.lost_pods import RETRIES, Reaction
+from gangsched_framework.durations import DURATION
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 from gangsched_framework.saved_state import State
@@ -173,13 +174,21 @@ class Victims:
     def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
         """The outcome if victims are not replaced.
 
-        A job below its minimum ends, or it would hold its nodes for ever.
+        A job that runs as a whole ends below its minimum, or it would hold its nodes for ever. In any other job that
+        fails, the remaining pods run on.
         """
-        forest = self._jobs.core.world.forest
-        root = None if timed_root is None else forest.group(timed_root)
-        if root is None or has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key))):
-            return Outcome(lost=[victim], ends_job=victim.group_key is None and victim.workload is None)
-        return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[root.key])
+        forest, root_key = self._jobs.core.world.forest, timed_root or self._jobs.root_of(victim)
+        root = None if root_key is None else forest.group(root_key)
+        is_short = root is not None and not has_minimum(
+            root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key))
+        )
+        if timed_root is None:
+            is_alone = victim.group_key is None and victim.workload is None
+            leaves_work_undone = DURATION in victim.annotations
+            return Outcome(lost=[victim], ends_job=is_short or is_alone or leaves_work_undone)
+        if not is_short:
+            return Outcome(lost=[victim])
+        return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[timed_root])
 
     def _failure(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
         pods, had_failed = self._pods_of(victim, key), key in self.effects.failed

@@ -14,6 +14,7 @@ from attrs import define, field, frozen
 
 from gangsched.host.controller import GateQueue
 from gangsched.host.needs import NEEDS, meets_needs, needs_of
+from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
 from gangsched.traces.timeline import Recorded
 from gangsched_framework.durations import DURATION
@@ -183,6 +184,7 @@ class Ledger:
     failed_jobs: int = field(default=0, kw_only=True)
     _before_outages: Integrals = Integrals()
     _trees_named: Counter[EntityKey] = field(factory=Counter)
+    _failed: set[str | GangRecord | PodRecord] = field(init=False, factory=set)
 
     # --- time -------------------------------------------------------------------------------------------------------
 
@@ -356,9 +358,12 @@ class Ledger:
             gang.lost += 1
 
     def job_failed(self, keys: Iterable[str]) -> None:
-        """Record that a job has failed. ``keys`` are its last pods."""
-        self.failed_jobs += 1
-        for record in map(self.pods.__getitem__, keys):
+        """Record that a job has failed. ``keys`` are its last pods. It counts once, even if it loses more pods."""
+        records = [self.pods[key] for key in keys]
+        if (job := _job_of(records[0])) not in self._failed:
+            self._failed.add(job)
+            self.failed_jobs += 1
+        for record in records:
             record.failed = True
             if record.gang is not None:
                 record.gang.failed = self.now
@@ -455,6 +460,12 @@ def _shrunk_group(obj: PodGroup, annotations: Mapping[str, str]) -> PodGroup:
     object.__setattr__(small, "uid", "")
     object.__setattr__(small, "annotations", annotations)
     return small
+
+
+def _job_of(record: PodRecord) -> str | GangRecord | PodRecord:
+    """A value that the pods of one job share."""
+    gang = record.gang
+    return record.pod.annotations.get(WHOLE_JOB) or (gang and gang.root) or gang or record
 
 
 @lru_cache(maxsize=4096)

@@ -1,0 +1,50 @@
+"""With ``--evicted lost``, a job that can never finish has failed, so no goal is met by losing it."""
+
+import pytest
+
+from gangsched import compare, replay_trace
+from tests.scheduler.replay.traces import add, composite, group, node, pod, write
+from tests.scheduler.why.manifests import owned_by
+
+
+def members(name, *durations):
+    return [pod(f"{name}-{at}", "1", name, duration) for at, duration in enumerate(durations)]
+
+
+def replica(duration):
+    written = pod("replica", duration=duration)
+    return written | {"metadata": written["metadata"] | owned_by("apps/v1", "ReplicaSet", "web")}
+
+
+def trace_with_preemptor(tmp_path, objects, cpus):
+    """At 4 s, a pod of a higher priority takes ``cpus`` of the node's four."""
+    high = pod("high", str(cpus), duration="5s", priority=9)
+    return write(tmp_path / "t.jsonl", [add(0, node("n")), *(add(0, each) for each in objects), add(4, high)])
+
+
+TREE = [composite("t", 2), group("a", 1, "t"), group("b", 1, "t"), *members("a", "90s"), *members("b", "90s")]
+CASES = {
+    "the last running pod of a gang": ([group("g", 2), *members("g", "1s", "90s")], 4, 1),
+    "both pods of a gang": ([group("g", 2), *members("g", "90s", "90s")], 4, 1),
+    "both groups of a tree": (TREE, 4, 1),
+    "a pod each of two gangs": ([group("a", 1), group("b", 1), *members("a", "90s"), *members("b", "90s")], 4, 2),
+    "a pod beyond the minimum, with work of its own": ([group("g", 1), *members("g", "90s", "90s")], 3, 1),
+    "a pod beyond the minimum, of a service": ([group("g", 1), *members("g", "", "")], 3, 0),
+    "a pod of a service's minimum": ([group("g", 2), *members("g", "", "")], 3, 1),
+    "a workload's pod with work of its own": ([replica("90s")], 4, 1),
+    "a replica of a service": ([replica("")], 4, 0),
+}
+
+
+@pytest.mark.parametrize("objects, cpus, failed", CASES.values(), ids=CASES)
+def test_how_many_jobs_fail_if_they_lose(tmp_path, objects, cpus, failed):
+    replay = replay_trace(trace_with_preemptor(tmp_path, objects, cpus), evicted="lost", quiet=True)
+    assert replay.summary["preemption"]["victims"] > 0
+    assert replay.summary["failed"] == failed
+
+
+def test_a_lost_gang_meets_no_goal(tmp_path):
+    trace = trace_with_preemptor(tmp_path, [group("g", 2), *members("g", "90s", "90s")], 4)
+    result = compare(trace, policies=["kube", "kube+evicted=lost"], require="queued_max<=1h", quiet=True)
+    (verdict,) = result.goals
+    assert (verdict["met"], verdict["stopped"]) == (False, 1)
