@@ -22,7 +22,7 @@ from gangsched.traces.annotations import JOB_NAME, source_of
 from gangsched.traces.timeline import Recorded
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.job_rules import queue_of
-from gangsched_framework.objects import QUEUE_NAME
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME
 
 _QueueNames = Mapping[GateQueue | None, str]
 
@@ -139,13 +139,16 @@ def _stuck(result: ReplayResult) -> Iterator[Stuck]:
 
 def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
     group, of_gate = gang.group, names.get(gang.gate_queue) or shown_queue(gang.first_pod, gang.queue)
+    queue = of_gate or gang.queue or queue_of(group)
+    # Without a queue in groups.csv, a reader takes that of the first pod, or else the default.
+    is_named = any(QUEUE_NAME in each.annotations for each in (group, gang.first_pod or group))
     return JobRecord(
         kind="gang",
         key=group.key.full_name,
         name=group.annotations.get(JOB_NAME, "") if gang.name == group.name else gang.name,
         row=gang.row,
-        queue=of_gate or gang.queue or queue_of(group),
-        own_queue=of_gate or group.annotations.get(QUEUE_NAME),
+        queue=queue,
+        own_queue=queue if of_gate or is_named or queue != DEFAULT_QUEUE else None,
         priority=group.effective_priority if gang.priority is None else gang.priority,
         pods=gang.pods,
         minimum=gang.minimum,

@@ -33,9 +33,9 @@ class JobRecord:
 
     The pods of one Workload in a history count as a ``gang`` too, even if they have no PodGroup.
 
-    ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is its LocalQueue under Kueue, or
-    else the queue that the group itself names. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a
-    cell for each of ``Records.extra_columns``. ``why`` is the reason for never being placed.
+    ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is its ``queue``, or None if
+    nothing names one. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a cell for each of
+    ``Records.extra_columns``. ``why`` is the reason for never being placed.
     """
 
     kind: Literal["gang", "pod", "orphan"]
