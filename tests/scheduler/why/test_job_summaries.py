@@ -204,6 +204,12 @@ def test_a_job_has_failed_while_its_controller_still_stops_its_pods():
     ]
 
 
+def test_a_job_that_is_failing_gets_no_new_pods():
+    failing = dumped(plain("train"), conditions=[condition("FailureTarget", message="too often")])
+    engine = loaded(node("n"), failing, running("dns", 0))
+    assert (list(engine.cluster.jobs), engine.why("train").pods) == (["pod/default/dns"], 0)
+
+
 def test_a_recent_failure_counts_the_pods_that_are_left_and_has_no_forecast():
     (failure,) = loaded(node("n"), FAILED, *LEFT).recent_failures()
     assert (reading(failure)[0], failure.forecast) == ("job/default/train finished 2/3", None)

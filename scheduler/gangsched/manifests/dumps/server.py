@@ -30,9 +30,10 @@ def is_from_server(manifest: Raw) -> bool:
 
 
 def wants_pods(manifest: Raw) -> bool:
-    """False for a workload that has finished, is being deleted or is scaled to zero."""
+    """False for a workload that has finished, is failing, is being deleted or is scaled to zero."""
     deleted = dig(manifest, "metadata", "deletionTimestamp")
-    return dig(manifest, "spec", "replicas") != 0 and not deleted and not final_status(manifest)[0]
+    has_ended = final_status(manifest)[0] or failure_of(manifest)
+    return dig(manifest, "spec", "replicas") != 0 and not deleted and not has_ended
 
 
 def final_status(manifest: Raw) -> tuple[str, str]:
