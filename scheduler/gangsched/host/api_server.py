@@ -21,6 +21,7 @@ from gangsched.host.clock import Progress
 from gangsched.host.completions import Completions
 from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.default import Host
+from gangsched.host.eviction_effects import holder_of
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, KueueOptions
@@ -408,6 +409,8 @@ class ApiServer:
             obj = sharing_equal_parts(known, obj)
             if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences
                 obj = evolve(obj, workload=known.workload, owner=known.owner)
+        elif isinstance(obj, Pod) and obj.workload is None and self.eviction_effects.removals:
+            self.eviction_effects.removals.pop(holder_of(obj), None)  # a lost pod of this name was another pod
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
         if isinstance(obj, Pool):

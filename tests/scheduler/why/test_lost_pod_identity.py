@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine
 from tests.scheduler.why.loss_records import (
     LOST,
     MARKED,
@@ -198,3 +199,14 @@ def test_a_job_set_that_runs_on_is_judged_without_its_jobs():
 def test_without_its_workload_a_pod_with_a_fixed_name_is_known_only_by_its_replacement(lost, is_its):
     earlier = event("Preempted", PREEMPTED["message"], name=lost, uid="earlier")
     assert (happened(member("train-0"), member("train-bbbbb"), earlier) is not None) == is_its
+
+
+def test_a_new_pod_does_not_inherit_the_eviction_of_a_pod_with_its_name():
+    engine = Engine()
+    engine.apply(node("n"), pod("low"))
+    engine.run()
+    engine.apply(pod("high", priority=9))
+    engine.run()
+    assert [loss.cause for loss in engine.why("pod/low").happened.losses] == ["preemption"]
+    engine.apply(pod("low"))
+    assert engine.why("pod/low").happened is None

@@ -106,8 +106,6 @@ def _in_model(case: Case) -> Happened | None:
     if case.workload.startswith("Pod/") or _names_a_pod(case):
         pod = case.name.partition("/")[2]
         holder = next((key for key, pods in removals.items() if pod in pods), "")
-        # A user may have created a new pod under the name of a lost one.
-        is_new = bool(case.pods) and not case.pods[0].workload and pod not in cluster.engine.evicted
-        return None if is_new else happened_in_model(cluster, holder, pod)
+        return happened_in_model(cluster, holder, pod)
     holders = dict.fromkeys(map(holder_of, case.pods)) or _subjects(case)
     return next(filter(None, (happened_in_model(cluster, key) for key in holders)), None)
