@@ -9,6 +9,7 @@ from tests.scheduler.why.manifests import (
     conf,
     dumped,
     job,
+    loaded,
     node,
     obj,
     owned_by,
@@ -154,3 +155,17 @@ def test_a_gang_waits_for_the_jobs_of_one_domain():
     held = pod("a", 8, nodeName="a1"), pod("b", 4, nodeName="b1"), pod("c", 4, nodeName="b1")
     pods = (pod(name, schedulingGroup={"podGroupName": "j"}) for name in "xy")
     assert offer("wait-for-jobs", *nodes, *held, group, *pods) == waits_for("b", "c")
+
+
+@pytest.mark.parametrize(
+    ("cluster", "mine", "awaited"),
+    [
+        ([*on("m", a=3, b=3, c=2), *on("n", d=2, e=2, f=2, g=2)], job("j", 3, template(2)), "ab"),
+        ([*on("m", a=7, b=1), *on("n", c=4, d=3, e=1), *on("o", f=4, g=4)], job("j", 2, template(7)), "afg"),
+    ],
+)
+def test_a_large_cluster_computes_the_jobs_to_end_and_only_confirms_them(monkeypatch, cluster, mine, awaited):
+    monkeypatch.setattr("gangsched.why.remedies.effort.SMALL_CLUSTER", 0)
+    answer = loaded(*cluster, mine).why("j")
+    assert [each.text for each in answer.remedies if each.kind == "wait-for-jobs"] == waits_for(*awaited)
+    assert answer.trials <= 6
