@@ -325,6 +325,12 @@ SPREAD = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule
             "required topology spread",
             {"topologySpreadConstraints": None},
         ),
+        (
+            {"topologySpreadConstraints": [SPREAD, SPREAD | {"whenUnsatisfiable": "ScheduleAnyway"}]},
+            "remove-spread",
+            "required and preferred topology spread",
+            {"topologySpreadConstraints": None},
+        ),
     ],
 )
 def test_only_the_rule_in_the_way_is_removed(spec, kind, rule, patch):

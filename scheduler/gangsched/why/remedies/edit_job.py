@@ -305,10 +305,14 @@ def _without_rule(rule: Exclusion, spec: PodSpec) -> SpecEdit:
 
 
 def relax_pod_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    spreads = (each for pod in prover.goal.pending for each in pod.spec.topology_spread_constraints)
+    # The edit removes the whole list of constraints.
+    has_preferred_spread = any(each.when_unsatisfiable == "ScheduleAnyway" for each in spreads)
     for rule in ("pod anti-affinity", "pod affinity", "topology spread"):
         if rule in map(RULES.get, finding.attempt.reasons):
             kind = "remove-spread" if rule == "topology spread" else "remove-affinity"
-            yield _with_specs(prover, kind, f"remove the required {rule}", partial(_without_pod_rule, rule))
+            which = "required and preferred" if kind == "remove-spread" and has_preferred_spread else "required"
+            yield _with_specs(prover, kind, f"remove the {which} {rule}", partial(_without_pod_rule, rule))
 
 
 def _without_pod_rule(rule: str, spec: PodSpec) -> SpecEdit:
