@@ -2,8 +2,7 @@
 
 from gangsched.manifests.dumps.snapshots import Unread, snapshot_item
 from gangsched.manifests.workloads.built_in import BUILT_IN
-from tests.scheduler.why.forks import forked
-from tests.scheduler.why.manifests import dumped, job, node, obj, owned_by, pod
+from tests.scheduler.why.manifests import dumped, job, loaded, node, obj, owned_by, pod
 
 LOST = "train-x7k2p"
 CORDON = "node.kubernetes.io/unschedulable"
@@ -62,7 +61,7 @@ UNREACHABLE = dumped(node("m", taints=[{"key": "node.kubernetes.io/unreachable",
 
 
 def cluster(*manifests):
-    return forked(dumped(node("n")), URGENT, *manifests)
+    return loaded(dumped(node("n")), URGENT, *manifests)
 
 
 def snapshot(*unread, time=None):

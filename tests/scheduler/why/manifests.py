@@ -57,6 +57,14 @@ def owned_by(api, kind, name):
     return {"ownerReferences": [{"apiVersion": api, "kind": kind, "name": name, "uid": name, "controller": True}]}
 
 
+def spread(key, when="DoNotSchedule"):
+    return {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": when, "labelSelector": {"matchLabels": {"app": "x"}}}
+
+
+def with_meta(manifest, **meta):
+    return manifest | {"metadata": manifest["metadata"] | meta}
+
+
 def dumped(manifest, **status):
     meta = {**manifest["metadata"], "uid": manifest["metadata"]["name"], "resourceVersion": "1"}
     return {**manifest, "metadata": meta, **({"status": status} if status else {})}
@@ -71,12 +79,15 @@ def as_list(manifests):
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests})
 
 
+def read(engine, *manifests):
+    return read_files([], decoder=engine.decoder, first=[Source("in.json", as_list(manifests), is_json=True)])
+
+
 def loaded(*manifests, config=None, **options):
     """An engine that has read the manifests as one file."""
     engine = Engine(config, **options)
     with engine.api_server.applying() as batch:
-        source = Source("in.json", as_list(manifests), is_json=True)
-        batch.add(read_files([], decoder=engine.decoder, first=[source]).objects)
+        batch.add(read(engine, *manifests).objects)
     return engine
 
 

@@ -1,36 +1,10 @@
-"""For tables of small cases: cheap engines, groups to ask about, and the list of waiting jobs, which has no search."""
-
-import json
-from functools import cache
+"""For tables of small cases: groups to ask about, and the list of waiting jobs, which has no search."""
 
 from gangsched import Engine
-from gangsched.manifests import read_files
 from gangsched.manifests.dumps.snapshots import snapshot_item
-from gangsched.manifests.reading.sources import Source
-from tests.scheduler.why.manifests import VOLCANO, as_list, obj, pod
+from tests.scheduler.why.manifests import VOLCANO, loaded, obj, pod
 
 GROUPS = "scheduling.k8s.io/v1beta1"
-
-
-@cache
-def _empty(config):
-    return Engine(json.loads(config))
-
-
-def empty(config=None):
-    """A fork costs a third of a new engine."""
-    return _empty(json.dumps(config)).fork()
-
-
-def read(engine, *manifests):
-    return read_files([], decoder=engine.decoder, first=[Source("in.json", as_list(manifests), is_json=True)])
-
-
-def loaded(*manifests, config=None):
-    engine = empty(config)
-    with engine.api_server.applying() as batch:
-        batch.add(read(engine, *manifests).objects)
-    return engine
 
 
 def lines(answer):
@@ -102,7 +76,12 @@ def offering(manifest, amounts):
     return manifest
 
 
+def at(clock):
+    """A time on the day of ``snapshot``."""
+    return f"2026-03-01T{clock}Z"
+
+
 def snapshot(*objects, unread=()):
     """The objects as ``gangsched dump`` writes them at noon, with the resources that it could not list."""
-    kinds = [each.kind for each in _empty("null").decoder.context.kinds]
-    return [snapshot_item("2026-03-01T12:00:00Z", kinds, objects, unread), *objects]
+    kinds = [each.kind for each in Engine().decoder.context.kinds]
+    return [snapshot_item(at("12:00:00"), kinds, objects, unread), *objects]

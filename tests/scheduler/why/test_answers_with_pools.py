@@ -3,13 +3,9 @@
 import pytest
 
 from tests.pool_manifests import member, pool
-from tests.scheduler.why.manifests import GPU, dumped, node, obj, pod
-from tests.scheduler.why.readings import gang, loaded, only_answer
+from tests.scheduler.why.manifests import GPU, dumped, loaded, node, obj, pod
+from tests.scheduler.why.readings import at, gang, only_answer
 from tests.scheduler.why.situations import REFUSED, pending, plain, running, waiting
-
-
-def at(clock):
-    return f"2026-03-01T{clock}Z"
 
 
 def in_dump(manifests):

@@ -22,15 +22,14 @@ from tests.scheduler.why.autoscaler_records import (
     triggered,
     waiting,
 )
-from tests.scheduler.why.forks import forked
-from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, node, obj, owned_by, pod, queue, vcjob
+from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, loaded, node, obj, owned_by, pod, queue, vcjob
 
 SYSTEM = [node("system", 0), NOW]
 NODE_POOL = "karpenter.sh/nodepool"
 
 
 def verdict(objects):
-    (answer,) = forked(*objects).why()
+    (answer,) = loaded(*objects).why()
     return answer.autoscaler and (answer.autoscaler.state, answer.autoscaler.pool, answer.autoscaler.text)
 
 
@@ -431,5 +430,5 @@ def test_a_simulated_pool_says_why_it_adds_no_node(objects, expected):
 
 
 def test_a_job_counts_only_the_new_nodes_that_a_pool_has_added_for_it():
-    engine = forked(pool_manifests.pool(), pool_manifests.member("gpu-1"), pool_manifests.job("a", 3))
+    engine = loaded(pool_manifests.pool(), pool_manifests.member("gpu-1"), pool_manifests.job("a", 3))
     assert engine.why("a").autoscaler.text == "It waits until a pool has added and booted 2 nodes for it."

@@ -26,7 +26,6 @@ from tests.scheduler.why.autoscaler_records import (
     triggered,
     waiting,
 )
-from tests.scheduler.why.forks import forked
 from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, loaded, node, obj, owned_by, pod, vcjob
 
 OLD_STATUS = """Cluster-autoscaler status at 2026-03-01 10:30:00.5 +0000 UTC:
@@ -97,7 +96,7 @@ INITIALIZED = "karpenter.sh/initialized"
     ],
 )
 def test_the_state_follows_the_evidence(objects, state, pool):
-    engine = forked(*objects)
+    engine = loaded(*objects)
     answer, (listed,) = engine.why("g"), engine.why()
     found = answer.autoscaler
     assert ((found.state, found.pool) if found else (None, None)) == (state, pool)

@@ -6,11 +6,10 @@ from gangsched.manifests.dumps.snapshots import Unread
 from gangsched.why.caveats import Caveats
 from tests import claim_manifests as claims
 from tests.pool_manifests import pool
-from tests.scheduler.why.manifests import conf, dumped, job, node, obj, owned_by, pod, queue, template, vcjob
+from tests.scheduler.why.manifests import conf, dumped, job, loaded, node, obj, owned_by, pod, queue, template, vcjob
 from tests.scheduler.why.readings import (
     asking,
     gang,
-    loaded,
     members,
     pod_group,
     profile,

@@ -3,7 +3,6 @@
 import pytest
 
 from gangsched.why.evidence.obstacles import obstacles_of_pending
-from tests.scheduler.why.forks import forked
 from tests.scheduler.why.loss_records import snapshot
 from tests.scheduler.why.manifests import (
     GPU,
@@ -38,7 +37,7 @@ DNS = running("dns", 0, {"namespace": "kube-system"})
 
 
 def only(*objects):
-    (answer,) = forked(*objects).why()
+    (answer,) = loaded(*objects).why()
     return answer
 
 
@@ -129,7 +128,7 @@ LEFT_OUT = {
 
 @table(("objects", "cause"), LEFT_OUT)
 def test_a_group_or_queue_counts_as_left_out_only_if_volcano_has_used_it(objects, cause):
-    answer = forked(node("n"), *objects).why("pod/p")
+    answer = loaded(node("n"), *objects).why("pod/p")
     assert (answer.cause, answer.summary.endswith("is not in the input, so the model cannot judge it.")) == (
         cause,
         cause == "unknown",
@@ -205,7 +204,7 @@ UNCREATED_PODS = {
 
 @table(("objects", "summary"), UNCREATED_PODS)
 def test_the_controller_is_blamed_only_for_pods_that_are_due(objects, summary):
-    engine = forked(node("n"), *objects)
+    engine = loaded(node("n"), *objects)
     (listed,) = engine.why()
     assert (listed.summary, engine.why(listed.job).summary) == (summary, summary)
 
@@ -251,7 +250,7 @@ NOW = event_of("Pod", "other", "Pulled", "") | {"lastTimestamp": LATE}
     ("deadline", "late"), [(LATE, ""), (EARLY, " The grace period has passed; check the finalizers and the node.")]
 )
 def test_pods_that_are_being_deleted_are_named(deadline, late):
-    answer = forked(node("n"), NOW, leaving("a", LATE), leaving("b", deadline), running("c", 1, OF_JOB)).why("j")
+    answer = loaded(node("n"), NOW, leaving("a", LATE), leaving("b", deadline), running("c", 1, OF_JOB)).why("j")
     assert answer.details == (f"Being deleted: a, b.{late}",)
 
 
@@ -261,7 +260,7 @@ def test_pods_that_are_being_deleted_are_named(deadline, late):
 def test_a_bound_pod_that_is_pending_has_not_started(phase, details):
     bound = starting(LATE)
     bound["status"]["phase"] = phase
-    assert forked(node("a"), bound).why("p").details == details
+    assert loaded(node("a"), bound).why("p").details == details
 
 
 @pytest.mark.parametrize(
@@ -269,7 +268,7 @@ def test_a_bound_pod_that_is_pending_has_not_started(phase, details):
 )
 def test_a_figure_that_counts_pods_which_only_the_model_has_bound_says_so(first, is_noted):
     note = "The figures count pods of pod/default/first that only the model has bound."
-    assert (note in forked(node("n"), first, refused("p")).why("p").details) == is_noted
+    assert (note in loaded(node("n"), first, refused("p")).why("p").details) == is_noted
 
 
 @pytest.mark.parametrize(("cpus", "more", "is_noted"), [(3, [], True), (1, [], False), (3, [snapshot()], False)])
@@ -305,7 +304,7 @@ def test_a_stuck_rollout_names_the_oldest_replica_set_that_stays(replicas, pods,
 def test_a_rollout_whose_pods_all_run_is_not_stuck():
     deployment = dumped(app("Deployment", "d", replicas=1), replicas=2)
     pods = replica("a", "2", LATE), replica("b", "1", EARLY)
-    assert forked(node("n"), deployment, *map(replica_set, "12"), *pods).why("deploy/d").details == ()
+    assert loaded(node("n"), deployment, *map(replica_set, "12"), *pods).why("deploy/d").details == ()
 
 
 # --- other schedulers -------------------------------------------------------------------------------------------------
@@ -331,7 +330,7 @@ UNREADY = [{"type": "Prepared", "status": "False", "message": "not yet"}]
 )
 def test_a_scheduler_that_is_not_modelled_is_known_by_its_pod_or_its_reports(objects, sign):
     own = [] if objects[0]["metadata"]["name"] == "j" else [pending(schedulerName="kai")]
-    answers = {each.job: each.summary for each in forked(node("n"), *own, *objects).why()}
+    answers = {each.job: each.summary for each in loaded(node("n"), *own, *objects).why()}
     assert answers["pod/default/j"] == (f"its scheduler, kai, is not modelled; {sign}." if sign else ABSENT)
 
 
@@ -388,7 +387,7 @@ def too_few(minimum):
 )
 def test_a_gang_that_only_labels_declare_is_compared_with_its_minimum(minimum, gpus, other, lines):
     pods = pod("a", meta=labelled(minimum)), other("b", meta=labelled(minimum))
-    details = forked(node("n", gpus), *pods).why("pod/a").details
+    details = loaded(node("n", gpus), *pods).why("pod/a").details
     assert [line for line in details if MINIMUM in line] == lines
 
 
@@ -409,19 +408,19 @@ KUEUE = "kueue.x-k8s.io/pod-group"
     ],
 )
 def test_kueue_needs_all_pods_of_a_group_and_other_schedulers_need_room_for_them(marks, line):
-    details = forked(node("n"), *(pod(f"p{n}", meta=meta) for n, meta in enumerate(marks))).why("pod/p0").details
+    details = loaded(node("n"), *(pod(f"p{n}", meta=meta) for n, meta in enumerate(marks))).why("pod/p0").details
     assert [each for each in details if MINIMUM in each or KUEUE in each] == [line] * bool(line)
 
 
 @pytest.mark.parametrize(("size", "is_over"), [(1, False), (2, True)])
 def test_a_template_with_a_node_name_is_compared_with_that_node(size, is_over):
     text = f"Its nodeName skips the scheduler, and n lacks {GPU}, so the kubelet fails pods."
-    assert forked(node("n"), plain(size=size, each=template(nodeName="n"))).why("j").details == (text,) * is_over
+    assert loaded(node("n"), plain(size=size, each=template(nodeName="n"))).why("j").details == (text,) * is_over
 
 
 @pytest.mark.parametrize(("namespace", "is_told"), [(None, True), ("default", True), ("other", False)])
 def test_jobs_with_one_obstacle_share_a_caveat(namespace, is_told):
-    engine = forked(node("n"), *(pod(name, meta=labelled("3")) for name in "ab"))
+    engine = loaded(node("n"), *(pod(name, meta=labelled("3")) for name in "ab"))
     caveat = f"a cluster would keep pod/default/a, pod/default/b waiting. {too_few(3)}"
     assert obstacles_of_pending(engine, namespace) == [caveat] * is_told
 
@@ -430,14 +429,14 @@ def test_jobs_with_one_obstacle_share_a_caveat(namespace, is_told):
 def test_a_stalled_job_is_named_only_if_it_holds_devices_on_a_node_that_suits_the_pod(on, gpus, is_named):
     driver = dumped(pod("a", gpus, meta={"labels": {"spark-role": "driver"}}, nodeName=on), phase="Running")
     executor = refused("a-exec", owned_by("v1", "Pod", "a"))
-    answer = forked(node("n"), node("small", 1), running(gpus=1), driver, executor, refused("p")).why("pod/p")
+    answer = loaded(node("n"), node("small", 1), running(gpus=1), driver, executor, refused("p")).why("pod/p")
     assert any(line.endswith("may be a deadlock: pod/default/a.") for line in answer.details) == is_named
 
 
 def test_a_stalled_job_is_named_to_others_that_need_its_cpus_and_not_to_itself():
     driver = dumped(pod("a", 0, 30, {"labels": {"spark-role": "driver"}}, nodeName="n"), phase="Running")
     executor = refused("a-exec", owned_by("v1", "Pod", "a"), gpus=0, cpu=4)
-    engine = forked(node("n"), driver, executor, refused("p", gpus=0, cpu=4))
+    engine = loaded(node("n"), driver, executor, refused("p", gpus=0, cpu=4))
     assert [any("deadlock" in line for line in engine.why(name).details) for name in ("pod/p", "pod/a")] == [
         True,
         False,
@@ -451,7 +450,7 @@ def test_a_dependent_task_is_no_deadlock_without_the_gang_plugin():
     )
     config = {"actions": "allocate", "tiers": [{"plugins": [{"name": "predicates"}]}]}
     assert loaded(node("n"), manifest, config=config).why("j").details == ()
-    assert forked(node("n"), manifest).why("j").details == (
+    assert loaded(node("n"), manifest).why("j").details == (
         "Its gang never forms: with spec.tasks[].dependsOn, late is created only after the other pods run, and they"
         " wait for it. Remove that field, or leave that role out of the minimum.",
     )

@@ -4,8 +4,8 @@ import pytest
 
 from gangsched.why.waiting import Waiting
 from tests.scheduler.engine.volcano import racks
-from tests.scheduler.why.manifests import GPU, conf, node, pod, queue
-from tests.scheduler.why.readings import composite, gang, loaded, members, volcano_group, volcano_pods
+from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, queue
+from tests.scheduler.why.readings import composite, gang, members, volcano_group, volcano_pods
 from tests.scheduler.why.situations import HOST, MOUNT, apart
 
 VOLCANO = {"schedulerName": "volcano"}

@@ -6,8 +6,8 @@ from gangsched.why import forecast as forecasting
 from gangsched.why.remedies.proof import settled
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.objects import QUEUE_NAME
-from tests.scheduler.why.manifests import conf, dumped, job, node, obj, owned_by, pod, queue, quota, template
-from tests.scheduler.why.readings import gang, loaded, profile, volcano_group, volcano_pods
+from tests.scheduler.why.manifests import conf, dumped, job, loaded, node, obj, owned_by, pod, queue, quota, template
+from tests.scheduler.why.readings import at, gang, profile, volcano_group, volcano_pods
 from tests.scheduler.why.situations import kinds, plain, waiting
 
 NO_END = "no running job has a known end"
@@ -37,10 +37,6 @@ def outlook(*manifests):
 
 def since(clock, name="old", gpus=8, meta=None, **spec):
     return dumped(pod(name, gpus, meta=meta, nodeName="n", **spec), phase="Running", startTime=at(clock))
-
-
-def at(clock):
-    return f"2026-03-01T{clock}Z"
 
 
 NOON = since("12:00:00", "clock", 0)

@@ -2,10 +2,11 @@
 
 import pytest
 
+from gangsched import Engine
 from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.objects import QUEUE_NAME
-from tests.scheduler.why.manifests import GPU, conf, dumped, node, obj, pod, queue
-from tests.scheduler.why.readings import empty, members, pod_group, profile, read, volcano_group, volcano_pods
+from tests.scheduler.why.manifests import GPU, conf, dumped, node, obj, pod, queue, read
+from tests.scheduler.why.readings import members, pod_group, profile, volcano_group, volcano_pods
 from tests.scheduler.why.situations import OF_TRAIN, pending, plain, running
 
 NO_SHARING = "is not heeded, as profile default-scheduler has no fair sharing; enable Proportion at queueSort"
@@ -13,7 +14,7 @@ AS_VOLCANO = profile(schedulerName="volcano")
 
 
 def warnings(check, *manifests, config=None):
-    engine = empty(config)
+    engine = Engine(config)
     return list(check(engine, read(engine, *manifests).objects))
 
 
@@ -40,7 +41,7 @@ PODS = running(meta=OF_TRAIN), pending(), dumped(pod("done"), phase="Failed")
     ],
 )
 def test_the_summary_of_a_dump_counts_each_pod_once(more, text):
-    assert dump_summary(read(empty(), node("n"), *PODS, *more)) == f"read nodes: 1, {text}"
+    assert dump_summary(read(Engine(), node("n"), *PODS, *more)) == f"read nodes: 1, {text}"
 
 
 @pytest.mark.parametrize(

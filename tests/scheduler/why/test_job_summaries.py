@@ -5,12 +5,12 @@ import pytest
 from gangsched.manifests.dumps.snapshots import Unread
 from gangsched.why.ask import why
 from tests.kueue_manifests import API
-from tests.scheduler.why.manifests import dumped, job, node, obj, owned_by, pod, template, vcjob
+from tests.scheduler.why.manifests import dumped, job, loaded, node, obj, owned_by, pod, template, vcjob, with_meta
 from tests.scheduler.why.readings import (
+    at,
     composite,
     gang,
     lines,
-    loaded,
     members,
     only_answer,
     pod_group,
@@ -22,16 +22,8 @@ from tests.scheduler.why.situations import JOBSET, MOUNT, OF_TRAIN, QUEUED, app,
 pytestmark = pytest.mark.filterwarnings("ignore::gangsched_framework.errors.GangschedWarning")
 
 
-def at(clock):
-    return f"2026-03-01T{clock}Z"
-
-
 def condition(kind, status="True", **more):
     return {"type": kind, "status": status, **more}
-
-
-def with_meta(manifest, **meta):
-    return manifest | {"metadata": manifest["metadata"] | meta}
 
 
 def reading(answer):

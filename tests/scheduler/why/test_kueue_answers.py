@@ -5,8 +5,8 @@ import pytest
 from gangsched import GangschedError
 from gangsched.manifests.dumps.snapshots import Unread
 from tests.kueue_manifests import API, RACK, asking, flavor, host, job, node, placing_flavor, queue, topology
-from tests.scheduler.why.manifests import dumped, obj, owned_by
-from tests.scheduler.why.readings import loaded, only_answer, snapshot
+from tests.scheduler.why.manifests import dumped, loaded, obj, owned_by
+from tests.scheduler.why.readings import only_answer, snapshot
 
 
 def held(is_reserved=False):

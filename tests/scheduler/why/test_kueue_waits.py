@@ -18,9 +18,8 @@ from tests.kueue_manifests import (
     template,
     topology,
 )
-from tests.scheduler.why.forks import forked
 from tests.scheduler.why.loss_records import snapshot
-from tests.scheduler.why.manifests import dumped, obj, owned_by
+from tests.scheduler.why.manifests import dumped, loaded, obj, owned_by
 
 BLOCKED = "waiting for all admitted workloads to be in PodsReady condition"
 OF_JOB = "batch/v1", "Job"
@@ -50,7 +49,7 @@ def held(*conditions, gpus=4, pods=1, **more):
 
 
 def answer(*objects, name="job/default/j", nodes=None):
-    engine = forked(*(nodes or [node(), flavor()]), *objects)
+    engine = loaded(*(nodes or [node(), flavor()]), *objects)
     return next((each for each in engine.why() if each.job == name), None)
 
 
@@ -135,7 +134,7 @@ def test_the_workload_says_why_its_job_is_held(objects, summary, details):
 def test_a_gated_pod_of_a_workload_names_its_queue_by_its_own_label():
     meta = {**owned_by("apps/v1", "ReplicaSet", "web"), "labels": {"kueue.x-k8s.io/queue-name": "x"}}
     spec = template()["spec"] | {"schedulingGates": [{"name": "kueue.x-k8s.io/admission"}]}
-    (found,) = forked(node(), dumped(obj("v1", "Pod", "p", meta, spec=spec))).why()
+    (found,) = loaded(node(), dumped(obj("v1", "Pod", "p", meta, spec=spec))).why()
     assert list(found.details) == NO_QUEUE
 
 
@@ -164,7 +163,7 @@ def test_nodes_are_blamed_once_the_job_has_used_up_its_timeouts(reason, cause):
 
 @pytest.mark.parametrize(("state", "is_listed"), [(PENDING, True), (ADMITTED, False), (condition("Finished"), False)])
 def test_a_workload_without_its_job_waits_unless_it_is_admitted_or_finished(state, is_listed):
-    assert len(forked(node(), workload("j", state, owner=("x/v1", "AppWrapper"))).why()) == is_listed
+    assert len(loaded(node(), workload("j", state, owner=("x/v1", "AppWrapper"))).why()) == is_listed
 
 
 @pytest.mark.parametrize(
@@ -179,7 +178,7 @@ def test_pods_that_run_are_compared_with_their_workload(conditions, details):
     running = dumped(
         obj("v1", "Pod", "p", owned_by(*OF_JOB, "j"), spec=template()["spec"] | {"nodeName": "n"}), phase="Running"
     )
-    assert forked(node(), running, workload("j", *conditions)).why("j").details == details
+    assert loaded(node(), running, workload("j", *conditions)).why("j").details == details
 
 
 @pytest.mark.parametrize(
@@ -191,7 +190,7 @@ def test_pods_that_run_are_compared_with_their_workload(conditions, details):
     ],
 )
 def test_a_workload_without_its_job_lists_what_is_not_modelled_of_its_queue(queues, caveats):
-    (found,) = forked(node(), *([flavor()] if queues else []), *queues, workload("j", PENDING)).why()
+    (found,) = loaded(node(), *([flavor()] if queues else []), *queues, workload("j", PENDING)).why()
     assert list(found.not_modelled) == caveats
 
 
@@ -210,7 +209,7 @@ def test_a_quota_that_is_too_small_is_named_beside_another_cause(quota, obstacle
 def test_no_remedy_removes_the_selector_of_a_flavor(own, is_offered):
     manifest = job("j", "x")
     manifest["spec"]["template"]["spec"]["nodeSelector"] = own
-    answer = forked(node(pool="a" if own else "b"), flavor(), *X, manifest).why("j")
+    answer = loaded(node(pool="a" if own else "b"), flavor(), *X, manifest).why("j")
     assert (answer.cause, "remove-selector" in [each.kind for each in answer.remedies]) == ("constraint", is_offered)
 
 
@@ -331,7 +330,7 @@ def test_a_holder_counts_as_gone_only_if_the_input_would_show_it(owner, more, ha
 
 def test_only_a_strict_queue_makes_a_job_wait_behind_another():
     first = dumped(job("first", "x", gpus=8, suspend=True)), workload("first", PENDING, spec={"priority": 9})
-    engine = forked(node(), flavor(), *member("x", 4), *member("y", 4), *HEAD, *first, *held())
+    engine = loaded(node(), flavor(), *member("x", 4), *member("y", 4), *HEAD, *first, *held())
     found = engine.why("j")
     assert found.summary == "Kueue keeps it suspended in queue x, and has written no reason."
     assert found.forecast.text() == "It is number 2 of 2 in queue x."
@@ -365,7 +364,7 @@ ONE_OF_TWO = f"it requires one {RACK}, and the best one, b/r1, has room for 1 of
     ],
 )
 def test_the_nodes_of_the_flavor_that_a_topology_cannot_use_are_counted(others, ruled_out):
-    (found,) = forked(host("b-r1-1"), *others, topology(), placing_flavor(), *queue("x", 99), in_rack(2)).why()
+    (found,) = loaded(host("b-r1-1"), *others, topology(), placing_flavor(), *queue("x", 99), in_rack(2)).why()
     assert found.summary == f"Kueue holds it: {ONE_OF_TWO}{ruled_out}."
 
 
@@ -376,13 +375,13 @@ def test_without_nodes_a_lack_of_quota_is_still_named():
 
 def test_a_topology_without_hosts_checks_no_taint():
     nodes = host("b-r1-1"), host("b-r2-1", taints=[{"key": "team", "effect": "NoSchedule"}])
-    (found,) = forked(*nodes, topology([BLOCK, RACK]), placing_flavor(), *queue("x", 99), in_rack(2)).why()
+    (found,) = loaded(*nodes, topology([BLOCK, RACK]), placing_flavor(), *queue("x", 99), in_rack(2)).why()
     assert found.summary == f"Kueue holds it: {ONE_OF_TWO}."
 
 
 def test_the_room_is_counted_in_the_slices_that_the_job_asks_for():
     sliced = in_rack(2, slice_required_topology=HOST, slice_size=2)
-    (found,) = forked(host("b-r1-1"), host("b-r1-2"), topology(), placing_flavor(), *queue("x", 99), sliced).why()
+    (found,) = loaded(host("b-r1-1"), host("b-r1-2"), topology(), placing_flavor(), *queue("x", 99), sliced).why()
     assert f"has room for 0 of 2 pods in slices of 2 within one {HOST}, even if" in found.summary
 
 

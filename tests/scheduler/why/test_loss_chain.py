@@ -23,7 +23,18 @@ from tests.scheduler.why.loss_records import (
     train,
     undated,
 )
-from tests.scheduler.why.manifests import dumped, loaded, node, obj, owned_by, pod, priority_class, template, vcjob
+from tests.scheduler.why.manifests import (
+    dumped,
+    loaded,
+    node,
+    obj,
+    owned_by,
+    pod,
+    priority_class,
+    template,
+    vcjob,
+    with_meta,
+)
 from tests.scheduler.why.situations import app
 
 RUNNING = dumped(train(backoffLimit=6), active=1)
@@ -37,7 +48,7 @@ def preempted(clock, name=LOST):
 
 
 def created(manifest, clock):
-    return {**manifest, "metadata": {**manifest["metadata"], "creationTimestamp": at(clock)}}
+    return with_meta(manifest, creationTimestamp=at(clock))
 
 
 def causes(found):

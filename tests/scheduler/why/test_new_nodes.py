@@ -3,8 +3,7 @@
 import pytest
 
 from tests.scheduler.why.autoscaler_records import NOW, at
-from tests.scheduler.why.forks import forked
-from tests.scheduler.why.manifests import GPU, dumped, node, obj, pod
+from tests.scheduler.why.manifests import GPU, dumped, loaded, node, obj, pod
 
 FPGA, TYPE = "example.com/fpga", "node.kubernetes.io/instance-type"
 LABELLED = {"accelerator": "h100"}
@@ -47,12 +46,12 @@ CASES = {
 
 @pytest.mark.parametrize(("objects", "is_awaited"), CASES.values(), ids=CASES)
 def test_a_new_node_is_awaited_only_if_it_seems_to_have_the_device_and_suits_the_pod(objects, is_awaited):
-    (answer,) = forked(node("system", 0), NOW, *objects).why()
+    (answer,) = loaded(node("system", 0), NOW, *objects).why()
     assert (answer.cause == "provisioning") == is_awaited
 
 
 def test_the_answer_gives_the_age_of_the_newest_node():
-    (answer,) = forked(NOW, joined(name="a", minute=20), joined(name="b"), EIGHT).why()
+    (answer,) = loaded(NOW, joined(name="a", minute=20), joined(name="b"), EIGHT).why()
     assert answer.summary == (
         f"pod p needs 8 GPUs; node a, b joined 2m ago, and lists no {GPU} yet. If that lasts, check its device plugin."
     )

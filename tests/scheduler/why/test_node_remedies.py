@@ -4,7 +4,7 @@ import pytest
 
 from tests import pool_manifests
 from tests.scheduler.engine.volcano import racks
-from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, node, obj, owned_by, pod, template
+from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, node, obj, owned_by, pod, spread, template
 from tests.scheduler.why.offers import offer, patches, remedy, texts
 from tests.scheduler.why.situations import HOST, apart, running_on, waiting
 
@@ -76,10 +76,6 @@ def test_pods_that_keep_apart_get_a_domain_each(key, size, where):
     ]
     mine = job("j", size, template(1, meta=OF_APP, affinity=affinity))
     assert offer("add-nodes", node("a", labels={ZONE: "a"}), mine) == [f"add {where}"]
-
-
-def spread(key, when="DoNotSchedule"):
-    return {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": when, "labelSelector": {"matchLabels": {"app": "x"}}}
 
 
 @pytest.mark.parametrize(("size", "zones"), [(2, ["b"]), (3, ["b", "c"])])

@@ -3,8 +3,8 @@
 import pytest
 
 from gangsched_framework.objects import QUEUE_NAME
-from tests.scheduler.why.manifests import GPU, conf, node, pod, queue
-from tests.scheduler.why.readings import asking, lines, loaded, offering, profile, volcano_group, volcano_pods
+from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, queue
+from tests.scheduler.why.readings import asking, lines, offering, profile, volcano_group, volcano_pods
 
 PROPORTION = conf(second="predicates proportion")
 CAPACITY = conf(second="predicates capacity")

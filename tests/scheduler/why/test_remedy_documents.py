@@ -8,8 +8,8 @@ from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.daemons import daemons_for
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from tests import claim_manifests as claims
-from tests.scheduler.why.manifests import GPU, node, obj, owned_by, pod, template
-from tests.scheduler.why.readings import loaded, offering
+from tests.scheduler.why.manifests import GPU, loaded, node, obj, owned_by, pod, template
+from tests.scheduler.why.readings import offering
 from tests.scheduler.why.situations import HOST, REQUIRED
 
 

@@ -4,8 +4,8 @@ import pytest
 
 from gangsched.why.model import Change, Remedy
 from gangsched.why.search import after_preemption
-from tests.scheduler.why.manifests import conf, dumped, job, node, obj, owned_by, pod, template
-from tests.scheduler.why.readings import loaded, volcano_group, volcano_pods
+from tests.scheduler.why.manifests import conf, dumped, job, loaded, node, obj, owned_by, pod, template
+from tests.scheduler.why.readings import volcano_group, volcano_pods
 from tests.scheduler.why.situations import CLASSES, OF_TRAIN, plain, running_on, waiting
 
 GATED = {"schedulingGates": [{"name": "hold"}]}

@@ -24,7 +24,7 @@ from tests.scheduler.why.loss_records import (
     train,
     undated,
 )
-from tests.scheduler.why.manifests import dumped, node, pod, priority_class
+from tests.scheduler.why.manifests import dumped, node, pod, priority_class, with_meta
 
 POD = f"pod/{LOST}"
 LOW = "The node was low on resource: memory."
@@ -48,7 +48,7 @@ def crashed(*statuses, **status):
 
 
 def deleting(manifest):
-    return {**manifest, "metadata": {**manifest["metadata"], "deletionTimestamp": at("10:50:30")}}
+    return with_meta(manifest, deletionTimestamp=at("10:50:30"))
 
 
 def with_memory_limit(manifest):

@@ -3,8 +3,8 @@
 import pytest
 
 from tests import claim_manifests as claims
-from tests.scheduler.why.manifests import GPU, conf, dumped, job, node, obj, pod, queue, template, vcjob
-from tests.scheduler.why.readings import asking, diagnosis, gang, loaded, offering, only_answer, profile
+from tests.scheduler.why.manifests import GPU, conf, dumped, job, loaded, node, obj, pod, queue, template, vcjob
+from tests.scheduler.why.readings import asking, diagnosis, gang, offering, only_answer, profile
 from tests.scheduler.why.situations import HOST, REQUIRED
 
 DB = {"labelSelector": {"matchLabels": {"app": "db"}}}

@@ -2,14 +2,13 @@
 
 import pytest
 
-from tests.scheduler.why.manifests import GPU, node, owned_by, pod
+from tests.scheduler.why.manifests import GPU, loaded, node, owned_by, pod, spread
 from tests.scheduler.why.readings import (
     asking,
     composite,
     diagnosis,
     gang,
     lines,
-    loaded,
     members,
     offering,
     only_answer,
@@ -225,10 +224,6 @@ def test_a_rule_is_no_reason_if_the_profile_lacks_its_plugin():
     assert diagnosis(node("a", taints=RESERVED), *gang(8, 8), config=lax) == [
         "capacity: needs 2 pods of 8 GPUs; 1 fits. The cluster has 8 of 8 GPUs free, 8 too few."
     ]
-
-
-def spread(key, when):
-    return {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": when, "labelSelector": {"matchLabels": {"app": "x"}}}
 
 
 def anti_affinity(**term):

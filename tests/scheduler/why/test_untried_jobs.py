@@ -2,13 +2,12 @@
 
 import pytest
 
-from tests.scheduler.why.manifests import GPU, conf, dumped, job, node, obj, pod, queue, quota, template
+from tests.scheduler.why.manifests import GPU, conf, dumped, job, loaded, node, obj, pod, queue, quota, template
 from tests.scheduler.why.readings import (
     composite,
     diagnosis,
     gang,
     lines,
-    loaded,
     members,
     only_answer,
     pod_group,

@@ -3,8 +3,8 @@
 import pytest
 
 from gangsched_framework.objects import QUEUE_NAME
-from tests.scheduler.why.manifests import GPU, conf, node, pod, priority_class, queue
-from tests.scheduler.why.readings import gang, loaded, profile, volcano_group, volcano_pods
+from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, priority_class, queue
+from tests.scheduler.why.readings import gang, profile, volcano_group, volcano_pods
 
 FAIR = profile(plugins={"queueSort": {"enabled": [{"name": "DRF"}, {"name": "Proportion"}]}})
 LEAVING = {"deletionTimestamp": "2026-03-01T10:00:00Z"}
