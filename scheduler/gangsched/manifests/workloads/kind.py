@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.dumps.facts import dig
@@ -13,9 +13,6 @@ from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch,
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
 from gangsched_framework.registry import KindPlugin
-
-if TYPE_CHECKING:
-    from gangsched.manifests.reading.context import Context
 
 NewTemplate = Literal["is for new pods", "rolls out", "restarts the job", "is refused"]
 KueueQuota = Literal["none", "whole", "per job", "per pod", "pod by pod"]
@@ -252,8 +249,13 @@ class WorkloadKind(KindPlugin):
         """Where the manifest has fields of a pod spec: each object, and the name of its field that holds them."""
         return ((template, "spec") for template in templates_in(manifest["spec"]))
 
-    def add_tolerations(self, manifest: Manifest, added: Sequence[tuple[Pod, Raw]], context: Context) -> None:
-        """Give each pod its toleration. Those that the manifest has stay as they are written."""
+    def add_tolerations(
+        self, manifest: Manifest, added: Sequence[tuple[Pod, Raw]], runtimes: Mapping[str, Raw]
+    ) -> None:
+        """Give each pod its toleration. Those that the manifest has stay as they are written.
+
+        ``runtimes`` are the training runtimes of the input, which hold a TrainJob's templates.
+        """
         for holder, field in self.pod_specs(manifest):
             for _, each in added:
                 if each not in (present := holder[field].get("tolerations") or ()):

@@ -120,7 +120,7 @@ def _with_patches(
             edit_templates(kind, edited, patch["spec"])
             kind.edit_beside_templates(edited, of_specs)
             if added := [(obj, new) for obj, each in of_specs for new in added_tolerations(obj, each)]:
-                kind.add_tolerations(edited, added, given.engine.decoder.context)
+                kind.add_tolerations(edited, added, given.engine.decoder.context.training_runtimes)
     return edited
 
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import count
 
 from gangsched.documents.errors import invalid
-from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.editing import Manifest, PodPatch
 from gangsched.manifests.workloads.job_set import JobSet
@@ -47,13 +46,15 @@ class TrainJob(WorkloadKind):
         if refused := {name for _, patch in patches for name in patch} - _PATCHABLE:
             raise invalid(f"a TrainJob cannot override {min(refused)}", "spec")
 
-    def add_tolerations(self, manifest: Manifest, added: Sequence[tuple[Pod, Raw]], context: Context) -> None:
+    def add_tolerations(
+        self, manifest: Manifest, added: Sequence[tuple[Pod, Raw]], runtimes: Mapping[str, Raw]
+    ) -> None:
         """Add them as overrides of its runtime's template. Their field depends on the Trainer version.
 
         An override replaces the whole list, so it repeats the written one. A pod's spec would not do for that: it does
         not keep ``tolerationSeconds``, and it has what admission has added.
         """
-        spec, written = manifest["spec"], written_tolerations(context, manifest)
+        spec, written = manifest["spec"], written_tolerations(runtimes, manifest)
         field = next(
             (name for name in ("podSpecOverrides", "podTemplateOverrides") if spec.get(name)), "runtimePatches"
         )

@@ -33,7 +33,7 @@ def read_training_runtime(context: Context, manifest: Raw, meta: Metadata) -> No
 def expand_train_job(workload: Workload) -> list[ClusterObject]:
     """The pods of the runtime's JobSet. Its ``scheduling`` or its ``podGroupPolicy`` puts them in groups."""
     spec, meta = workload.spec, workload.meta
-    kind, name, runtime = _runtime(workload.context, meta.namespace, spec)
+    kind, name, runtime = _runtime(workload.context.training_runtimes, meta.namespace, spec)
     if runtime is None:
         reason = f"{printable(kind)} {printable(name)} is not in the input; add it with -f"
         workload.context.skip_workload(workload.manifest, reason)
@@ -69,22 +69,22 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     return (as_gang if any(value is not None for value in policy.values()) else assume_gang)(workload, pods, gang)
 
 
-def written_tolerations(context: Context, manifest: Raw) -> dict[str, list[Raw]]:
+def written_tolerations(runtimes: Mapping[str, Raw], manifest: Raw) -> dict[str, list[Raw]]:
     """The tolerations of each replicated job, as its runtime and the TrainJob write them. Empty without the runtime."""
     spec = manifest["spec"]
-    _, _, runtime = _runtime(context, text_at(manifest, "metadata", "namespace") or "default", spec)
+    _, _, runtime = _runtime(runtimes, text_at(manifest, "metadata", "namespace") or "default", spec)
     jobs = () if runtime is None else items_at(_with_runtime_patches(runtime, spec), "spec", "replicatedJobs")
     pods = ((job, _with_overrides(dig(job, "template", "spec", "template") or {}, spec, job)) for job in jobs)
     return {text_at(job, "name"): list(items_at(pod, "spec", "tolerations")) for job, pod in pods}
 
 
-def _runtime(context: Context, namespace: str, spec: Raw) -> tuple[str, str, Raw | None]:
+def _runtime(runtimes: Mapping[str, Raw], namespace: str, spec: Raw) -> tuple[str, str, Raw | None]:
     """The kind, the name and the spec of the TrainJob's runtime. The spec is None if the input lacks it."""
     reference = spec.get("runtimeRef") or {}
     kind, name = reference.get("kind") or "ClusterTrainingRuntime", reference.get("name")
     if not name:
         raise invalid("found nothing, but expected the name of a runtime", "spec", "runtimeRef", "name")
-    return kind, name, context.training_runtimes.get(f"{namespace if kind == 'TrainingRuntime' else ''}/{name}")
+    return kind, name, runtimes.get(f"{namespace if kind == 'TrainingRuntime' else ''}/{name}")
 
 
 def _with_runtime_patches(runtime: Raw, spec: Raw) -> Raw:
