@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 from gangsched.host.daemon_sets import pinned
 from gangsched.host.eviction_effects import EvictionEffects, Removal, holder_of
 from gangsched.host.jobs import JobIndex
+from gangsched.host.needs import meets_needs
 from gangsched.host.options import Returning
 from gangsched.host.owners import owner_chain, top_owner_key
 from gangsched.host.reactions import Reactions
@@ -179,8 +180,9 @@ class Victims:
         """
         forest, root_key = self._jobs.core.world.forest, timed_root or self._jobs.root_of(victim)
         root = None if root_key is None else forest.group(root_key)
-        is_short = root is not None and not has_minimum(
-            root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key))
+        is_short = root is not None and not (
+            has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key)))
+            and meets_needs(root, forest.pods(root.key).values())
         )
         if timed_root is None:
             is_alone = victim.group_key is None and victim.workload is None

@@ -3,8 +3,8 @@
 import pytest
 
 from gangsched import compare, replay_trace
-from tests.scheduler.replay.traces import add, composite, group, node, pod, write
-from tests.scheduler.why.manifests import owned_by
+from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
+from tests.scheduler.why.manifests import job, owned_by, template
 
 
 def members(name, *durations):
@@ -22,6 +22,7 @@ def trace_with_preemptor(tmp_path, objects, cpus):
     return write(tmp_path / "t.jsonl", [add(0, node("n")), *(add(0, each) for each in objects), add(4, high)])
 
 
+JOB = job("j", 2, template(0, meta={"annotations": {"gangsched.dev/duration": "90s"}}), scheduling=None)
 TREE = [composite("t", 2), group("a", 1, "t"), group("b", 1, "t"), *members("a", "90s"), *members("b", "90s")]
 CASES = {
     "the last running pod of a gang": ([group("g", 2), *members("g", "1s", "90s")], 4, 1),
@@ -32,6 +33,7 @@ CASES = {
     "a pod beyond the minimum, of a service": ([group("g", 1), *members("g", "", "")], 3, 0),
     "a pod of a service's minimum": ([group("g", 2), *members("g", "", "")], 3, 1),
     "a workload's pod with work of its own": ([replica("90s")], 4, 1),
+    "both pods of a Job without a gang": ([JOB], 4, 1),
     "a replica of a service": ([replica("")], 4, 0),
 }
 
@@ -41,6 +43,20 @@ def test_how_many_jobs_fail_if_they_lose(tmp_path, objects, cpus, failed):
     replay = replay_trace(trace_with_preemptor(tmp_path, objects, cpus), evicted="lost", quiet=True)
     assert replay.summary["preemption"]["victims"] > 0
     assert replay.summary["failed"] == failed
+
+
+def test_a_job_that_is_submitted_again_fails_again(tmp_path):
+    first, second = (pod(name, "4", duration="5s", priority=9) for name in ("first", "second"))
+    events = [add(0, node("n")), add(0, JOB), add(4, first), delete(20, "Job", "j"), add(30, JOB), add(34, second)]
+    assert replay_trace(write(tmp_path / "t.jsonl", events), evicted="lost", quiet=True).summary["failed"] == 2
+
+
+@pytest.mark.parametrize("minimum, failed", [(2, 0), (3, 1)])
+def test_a_job_of_a_table_fails_below_its_minimum_even_without_a_gang(tmp_path, minimum, failed):
+    table = tmp_path / "jobs.csv"
+    table.write_text(f"submit,duration,gpus,pods,minimum,priority\n0,90,4,4,{minimum},0\n4,5,2,1,1,9\n")
+    replay = replay_trace(table, nodes="1x4gpu", gangs="none", evicted="lost", quiet=True)
+    assert (replay.summary["failed"], replay.summary["gangs"]["finished"]) == (failed, 2 - failed)
 
 
 def test_a_lost_gang_meets_no_goal(tmp_path):

@@ -7,15 +7,17 @@ the engine.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping
 from functools import lru_cache
 
 from attrs import define, field, frozen
 
 from gangsched.host.controller import GateQueue
 from gangsched.host.needs import NEEDS, meets_needs, needs_of
+from gangsched.host.owners import top_owner_key
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
+from gangsched.traces.owners import submission_of
 from gangsched.traces.timeline import Recorded
 from gangsched_framework.durations import DURATION
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
@@ -184,7 +186,8 @@ class Ledger:
     failed_jobs: int = field(default=0, kw_only=True)
     _before_outages: Integrals = Integrals()
     _trees_named: Counter[EntityKey] = field(factory=Counter)
-    _failed: set[str | GangRecord | PodRecord] = field(init=False, factory=set)
+    _failed: set[Hashable] = field(init=False, factory=set)
+    _workloads: dict[str, object] = field(init=False, factory=dict)  # a name that is used again gets another object
 
     # --- time -------------------------------------------------------------------------------------------------------
 
@@ -357,10 +360,26 @@ class Ledger:
         if gang := self.gang_of(record.pod):
             gang.lost += 1
 
+    def workload_applied(self, key: str) -> None:
+        self._workloads.setdefault(key, object())
+
+    def workload_deleted(self, key: str) -> None:
+        self._workloads.pop(key, None)
+
+    def _job_of(self, record: PodRecord) -> Hashable:
+        """A value that the pods of one job share. A workload's name alone would not do, since it may be used again."""
+        pod, gang = record.pod, record.gang
+        if job := pod.annotations.get(WHOLE_JOB):
+            return job
+        key, submission = top_owner_key(pod), submission_of(pod)
+        if key in self._workloads or (key and submission):
+            return key, submission or self._workloads[key]
+        return (gang and gang.root) or gang or record
+
     def job_failed(self, keys: Iterable[str]) -> None:
         """Record that a job has failed. ``keys`` are its last pods. It counts once, even if it loses more pods."""
         records = [self.pods[key] for key in keys]
-        if (job := _job_of(records[0])) not in self._failed:
+        if (job := self._job_of(records[0])) not in self._failed:
             self._failed.add(job)
             self.failed_jobs += 1
         for record in records:
@@ -460,12 +479,6 @@ def _shrunk_group(obj: PodGroup, annotations: Mapping[str, str]) -> PodGroup:
     object.__setattr__(small, "uid", "")
     object.__setattr__(small, "annotations", annotations)
     return small
-
-
-def _job_of(record: PodRecord) -> str | GangRecord | PodRecord:
-    """A value that the pods of one job share."""
-    gang = record.gang
-    return record.pod.annotations.get(WHOLE_JOB) or (gang and gang.root) or gang or record
 
 
 @lru_cache(maxsize=4096)

@@ -71,6 +71,12 @@ class Listener(Observer):
         elif isinstance(obj, Pod) and (record := self._ledger.pods.get(obj.key)) is not None and record.bound is None:
             self.note_gate_queue(record)
 
+    def workload_applied(self, key: str) -> None:
+        self._ledger.workload_applied(key)
+
+    def workload_deleted(self, key: str) -> None:
+        self._ledger.workload_deleted(key)
+
     # --- what becomes of pods -----------------------------------------------------------------------------------------
 
     def replaced(self, old: Pod, new: Pod) -> None:
