@@ -313,6 +313,8 @@ SMALL_QUEUE = {
         ([volcano_job(2)], None, "volcano-enqueue"),
         ([member("n1"), member("n2"), volcano_job(4)], NO_ENQUEUE, "volcano-gang"),
         ([volcano_job(5)], NO_ENQUEUE, "at-maximum"),
+        ([pool(max=2), member("n1"), member("n2"), volcano_job(3)], NO_ENQUEUE, "at-maximum"),
+        ([pool(max=3), member("n1"), member("n2"), volcano_job(3)], NO_ENQUEUE, "volcano-gang"),
         ([SMALL_QUEUE, volcano_job(3, queue="small", minAvailable=1)], NO_ENQUEUE, "refused-room"),
         ([volcano_job(4)], NO_ENQUEUE, None),
         ([job("a", 5)], None, None),
@@ -325,6 +327,16 @@ def test_a_deadlock_is_named(objects, config, kind):
     assert ("Deadlock with a pool" in answer.text()) == bool(kind)
     engine.run()
     assert list(stuck(engine)) == ([kind] if kind else [])
+
+
+@pytest.mark.parametrize("is_forked", [False, True])
+def test_no_pod_stays_marked_schedulable_on_a_deleted_node(is_forked):
+    engine = settled(member("n1"), member("n2"), volcano_job(3), config=NO_ENQUEUE)
+    engine.delete("node/n2")
+    engine = engine.fork() if is_forked else engine
+    engine.run()
+    reasons = [pod.condition("PodScheduled").reason for pod in engine.cluster.pods.values()]
+    assert reasons == ["Schedulable", "Unschedulable", "Unschedulable"]
 
 
 KEPT = member("n1", annotations={"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"})

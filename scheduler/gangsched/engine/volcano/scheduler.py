@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from gangsched.engine.cluster.handle import EngineHandle
+from gangsched.engine.model.conditions import POD_SCHEDULED
 from gangsched.engine.model.decisions import SetGroupPhase
 from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched.engine.model.settings import SECOND
@@ -28,6 +29,7 @@ from gangsched_framework.objects import (
     ClusterObject,
     EntityKey,
     HyperNode,
+    Node,
     Pod,
     PodDisruptionBudget,
     PodGroup,
@@ -40,7 +42,7 @@ from gangsched_framework.saved_state import State
 from gangsched_framework.volcano import Diagnosis, JobInfo, Session
 from gangsched_framework.volcano.budgets import counts_for
 from gangsched_framework.volcano.infos import ALLOCATED, INQUEUE, PENDING, PIPELINED, RUNNING
-from gangsched_framework.volcano.job_status import UNSCHEDULABLE, next_phase
+from gangsched_framework.volcano.job_status import SCHEDULABLE, UNSCHEDULABLE, next_phase
 from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
 
 _ACTIONS = {
@@ -70,6 +72,7 @@ class VolcanoScheduler:
         self._cache = SessionCache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
         self._changed = self._cache.job_keys()  # the jobs whose status the next session writes
         self._queues_changed = False
+        self._has_lost_node = False
         self._due: int | None = None  # when the next session is due because of a change
         self._deadline: int | None = None  # when the next session is due because of a plugin's deadline
         self._earliest = 0
@@ -93,6 +96,8 @@ class VolcanoScheduler:
             else:
                 self._cache.drop()
             self._queues_changed = True
+        elif deleted and isinstance(obj, Node):
+            self._has_lost_node = True
 
     def _observe_pod(self, pod: Pod, deleted: bool) -> None:
         known, finished = self._world.pods.get(pod.key), self.records.finished
@@ -123,6 +128,15 @@ class VolcanoScheduler:
 
     def _touch(self, key: EntityKey) -> None:
         self._changed[key] = self._cache.stale[key] = None
+
+    def _outdated_jobs(self) -> set[EntityKey]:
+        """The jobs with a pod that may be marked Schedulable on a deleted node, which hides it from an autoscaler."""
+        if not self._has_lost_node:
+            return set()
+        waiting = (pod for pod in self._world.pods.values() if not pod.node_name and pod.scheduler_name == VOLCANO)
+        return {
+            job_key(pod) for pod in waiting if (mark := pod.condition(POD_SCHEDULED)) and mark.reason == SCHEDULABLE
+        }
 
     def _wake(self) -> None:
         if self._due is None:
@@ -162,6 +176,10 @@ class VolcanoScheduler:
         handle.snapshot.refresh()
         if handle.oracle:
             self._cache.drop()
+        if self._has_lost_node:
+            for key in sorted(self._outdated_jobs()):
+                self._touch(key)
+            self._has_lost_node = False
         cluster = self._cache.refresh()
         cluster.disruptions = self.records.disruptions
         if self._queues_changed:
@@ -341,7 +359,7 @@ class VolcanoScheduler:
             "phases": dict(self.records.phases),
             "disruptions": dict(self.records.disruptions),
             "binding": dict(self.binding),
-            "changed": sorted(self._changed),
+            "changed": sorted(self._changed.keys() | self._outdated_jobs()),
             "queues_changed": self._queues_changed,
             "warnings": {subject: dict(jobs) for subject, jobs in self.warnings.items()},
             "times": (self._due, self._deadline, self._earliest),
