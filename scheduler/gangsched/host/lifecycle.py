@@ -25,7 +25,7 @@ from gangsched.host.loops import Loops
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.owners import belongs_to_node
-from gangsched.host.victims import Outcome, Victims
+from gangsched.host.victims import Outcome, Victims, has_controller
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched.manifests.reading.own_annotations import time_to_stop_of
@@ -371,7 +371,7 @@ class Lifecycle:
     def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
         """Suspend a job that has lost its admission.
 
-        Its running pods are evicted, and its waiting pods are replaced.
+        Its running pods are evicted, and its waiting pods are replaced. A bare pod is lost, even if it only waits.
         """
         running = [pod for pod in pods if pod.node_name and pod.key not in self.victims]
         waiting = [pod for pod in pods if not pod.node_name]
@@ -384,11 +384,21 @@ class Lifecycle:
             self._host.is_carrying_out = False
         self._replace_victims()
         waiting = [pod for pod in waiting if self.admission.pod(pod.key) is not None]  # the rest ended with their job
+        for pod in filter(self._is_lost_by_suspension, waiting):
+            self.victims.add(pod, by, is_suspended=True)
+            self._host.evicted[pod.key] = by
+            self._carry_out(self.victims.outcome_of(pod, None))
+        waiting = [pod for pod in waiting if self.admission.pod(pod.key) is not None]
         self._carry_out(Outcome(replaced=waiting))
         if waiting and not running:
             self.loops.evicted(waiting[0].key, self.jobs.name_of(waiting[0]), by)
         for observer in self.observers if running else ():
             observer.suspended(running)
+
+    def _is_lost_by_suspension(self, waiting: Pod) -> bool:
+        """Kueue cannot gate a pod again, so it deletes each that it has let in. Only a controller replaces it."""
+        exists = waiting.key not in self.admission.held
+        return exists and self.victims.returning == "controlled" and not has_controller(waiting)
 
     def stop(self, pods: Sequence[Pod]) -> None:
         """Replace pods on behalf of their own controller. That is no eviction, and uses none of the job's retries."""

@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine
 from gangsched.host.kueue.topology.dumped import leaves_of, request_of
 from gangsched.manifests.kueue.topology import TopologyRequest
 from tests.dump_manifests import condition
@@ -118,13 +119,16 @@ def test_a_taint_that_the_flavor_tolerates_is_no_failure():
     assert places(engine, host("b-r1-2", taints=TAINTS)) == {"j": R1}
 
 
-def test_a_pod_that_was_admitted_alone_is_not_moved():
+@pytest.mark.parametrize(("admit", "where"), [(places, "on b-r1-1"), (Engine.apply, "before it had a node")])
+def test_a_pod_that_was_admitted_alone_is_not_moved(admit, where):
     engine = hall()
     pod = {"apiVersion": "v1", "kind": "Pod", **template(4)}
     pod["metadata"] |= {"name": "p", "labels": {"kueue.x-k8s.io/queue-name": "q"}}
-    places(engine, pod)
+    admit(engine, pod)
     engine.delete("node/b-r1-1")
     assert (places(engine), victims(engine)) == ({}, {"p": "node/b-r1-1"})
+    (loss,) = engine.why("pod/p").happened.losses
+    assert loss.text == f"Kueue evicted pod/p {where}, because node/b-r1-1 has failed."
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,8 @@ def _worded(cluster: Cluster, pod: str, removal: Removal) -> tuple[LossCause, st
     by, node = cluster.titles.get(removal.by, removal.by), removal.node
     if removal.is_suspended:
         motive = {"localqueue": f"by a rule of {by}", "node": f"because {by} has failed"}.get(by.partition("/")[0])
-        return "kueue", f"Kueue evicted {pod} on {node}, {motive or f'for {by}'}.", "an eviction by Kueue"
+        where = f"on {node}" if node else "before it had a node"
+        return "kueue", f"Kueue evicted {pod} {where}, {motive or f'for {by}'}.", "an eviction by Kueue"
     if not by:
         return "lost-node", f"Node {node} failed, and {pod} with it.", f"the loss of node {node}"
     if by.startswith("node/"):
