@@ -109,7 +109,9 @@ def _one_job(given: Cluster, text: str, namespace: str | None, on_cause: _OnCaus
         if answer := _named_without_pods(given, text, namespace):
             return answer
         if (workload := owners_of_workload(given, text, namespace)) is None:
-            raise
+            if (parent := given.jobs.find_parent(text, namespace)) is None:
+                raise
+            return _for_whole_job(given, *parent, on_cause)
         name, owners = workload
         jobs = [job for job in given.jobs.by_name.values() if not job.names().isdisjoint(owners)]
         if len(owners) == 1 or not jobs:
