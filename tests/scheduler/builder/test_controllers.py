@@ -5,7 +5,7 @@ import pytest
 from gangsched.builder.actions import answer
 from tests import kueue_manifests as kueue
 from tests.scheduler.builder.scenarios import ask, imported, picture, result
-from tests.scheduler.host.test_lifecycle import HIGH, LOGS, URGENT, app
+from tests.scheduler.host.running import HIGH, LOGS, URGENT, app
 from tests.scheduler.why.manifests import as_list, job, node, pod, vcjob
 
 

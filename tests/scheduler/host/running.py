@@ -16,6 +16,9 @@ def app(kind, name, each=None, **spec):
     return obj("apps/v1", kind, name, spec={"selector": {"matchLabels": {"app": name}}, "template": each, **spec})
 
 
+LOGS = app("DaemonSet", "logs", template(0, cpu=2))
+
+
 def lasting(seconds):
     """The metadata of work that takes this long."""
     return {"annotations": {DURATION: f"{seconds}s"}}

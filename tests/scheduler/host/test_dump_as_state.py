@@ -4,8 +4,7 @@ import pytest
 
 from gangsched import Engine, GangschedError
 from tests.dump_manifests import admitted_job, at, condition, dumped, pending_job, pod
-from tests.kueue_manifests import after, job, node, priority_class, queue, queued, template
-from tests.scheduler.host.engines import cluster
+from tests.kueue_manifests import after, cluster, job, node, priority_class, queue, queued, template
 
 SECOND = 10**9
 MINUTE = 60 * SECOND

@@ -14,6 +14,7 @@ from gangsched.manifests import read_files
 from tests.kueue_manifests import (
     GPU,
     after,
+    cluster,
     configuration,
     flavor,
     job,
@@ -24,10 +25,9 @@ from tests.kueue_manifests import (
     queued,
     template,
 )
-from tests.scheduler.host.engines import cluster
+from tests.scheduler.host.kueue_objects import RECLAIMS
 
 SECOND = 10**9
-RECLAIMS = {"cohortName": "c", "preemption": {"reclaimWithinCohort": "Any"}}
 IN_A, IN_B = ({"name": name, "resources": [{"name": GPU, "nominalQuota": 1}]} for name in "ab")
 EXAMPLE = Path(__file__).parents[3] / "examples" / "kueue"
 

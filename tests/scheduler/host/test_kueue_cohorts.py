@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.kueue_manifests import after, flavor, job, kueue, node, priority_class, queue
-from tests.scheduler.host.engines import cluster
+from tests.kueue_manifests import after, cluster, flavor, job, kueue, node, priority_class, queue
+from tests.scheduler.host.engines import flavor_of
 
 CLASSES = [priority_class(value) for value in (1, 5, 6, 9)]
 
@@ -41,13 +41,6 @@ def two_flavors(quotas, fungibility, *others):
     preemption = {"withinClusterQueue": "LowerPriority"}
     own = queue("x", quotas, cohortName="c", preemption=preemption, flavorFungibility=fungibility)
     return cluster(node("m", pool="b"), flavor("b"), *CLASSES, own, *others)
-
-
-def flavor_of(name, engine):
-    (pool,) = {
-        engine.cluster.nodes[on].node.labels["pool"] for key, on in engine.bindings.items() if f"/{name}-" in key
-    }
-    return pool
 
 
 @pytest.mark.parametrize(("fungibility", "chosen"), [({}, "a"), ({"whenCanBorrow": "TryNextFlavor"}, "b")])

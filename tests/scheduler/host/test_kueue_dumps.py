@@ -6,6 +6,7 @@ from tests.dump_manifests import admitted_job, at, condition, dumped, pending_jo
 from tests.kueue_manifests import (
     GPU,
     after,
+    cluster,
     configuration,
     flavor,
     job,
@@ -15,8 +16,8 @@ from tests.kueue_manifests import (
     queue,
     template,
 )
-from tests.scheduler.host.engines import cluster, engine_with
-from tests.scheduler.host.test_kueue_kinds import HIGH, PREEMPTS
+from tests.scheduler.host.engines import engine_with
+from tests.scheduler.host.kueue_objects import HIGH, PREEMPTS, with_spec
 
 MINUTE = 60 * 10**9
 NOW = dumped({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "now"}}, at(10))
@@ -54,10 +55,6 @@ def reporting(total, field="flavorsReservation", **status):
         dumped(cluster_queue, **{field: [{"name": "a", "resources": [{"name": GPU, "total": total}]}]}, **status),
         local,
     ]
-
-
-def with_spec(manifest, **fields):
-    return {**manifest, "spec": {**manifest["spec"], **fields}}
 
 
 def queued_pod(name, **fields):

@@ -23,9 +23,18 @@ from tests.kueue_manifests import (
     topology,
 )
 from tests.scheduler.host.engines import engine_with, reasons
-from tests.scheduler.host.test_kueue_kinds import pytorch
-from tests.scheduler.host.test_kueue_placement import layered, spread
-from tests.scheduler.host.test_kueue_topology import TWO_RACKS, dumped, hall, in_rack, job_set, objects, running_job
+from tests.scheduler.host.kueue_objects import pytorch
+from tests.scheduler.host.kueue_racks import (
+    TWO_RACKS,
+    dumped,
+    hall,
+    in_rack,
+    job_set,
+    layered,
+    objects,
+    running_job,
+    spread,
+)
 
 R1, R2 = ["b-r1-1", "b-r1-2"], ["b-r2-1", "b-r2-2"]
 TAINTS = [{"key": "broken", "effect": "NoSchedule"}]

@@ -2,28 +2,23 @@
 
 import pytest
 
-from tests.kueue_manifests import GPU, after, configuration, flavor, job, kueue, node, priority_class, queue
-from tests.scheduler.host.engines import cluster, engine_with, reasons
-from tests.scheduler.host.test_kueue_cohorts import flavor_of
-from tests.scheduler.host.test_kueue_kinds import pytorch, template
+from tests.kueue_manifests import (
+    GPU,
+    after,
+    cluster,
+    configuration,
+    flavor,
+    job,
+    kueue,
+    node,
+    priority_class,
+    queue,
+    template,
+)
+from tests.scheduler.host.engines import engine_with, flavor_of, reasons
+from tests.scheduler.host.kueue_objects import covering, pytorch, with_pods
 
 PREEMPTS = {"withinClusterQueue": "LowerPriority"}
-
-
-def with_pods(manifest, limits=None, **spec):
-    pod = manifest["spec"]["template"]["spec"]
-    pod["containers"][0]["resources"]["limits"] |= limits or {}
-    pod |= spec
-    return manifest
-
-
-def covering(name, flavors, **spec):
-    """A queue with one group of resources. ``flavors`` has the quota of each resource in each flavor."""
-    listed = [
-        {"name": each, "resources": [{"name": resource, "nominalQuota": n} for resource, n in quotas.items()]}
-        for each, quotas in flavors.items()
-    ]
-    return queue(name, 0, resourceGroups=[{"flavors": listed}], **spec)
 
 
 def two_pools(*objects):

@@ -2,39 +2,15 @@
 
 import pytest
 
-from tests.kueue_manifests import GPU, after, configuration, flavor, job, kueue, node, queue, queued, template
-from tests.scheduler.host.engines import cluster
+from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, job, node, queue, queued, template
+from tests.scheduler.host.kueue_objects import DEFAULT_QUEUE, HIGH, PREEMPTS, group_pod, pytorch, unlabelled, with_spec
 
 MINUTE = 60 * 10**9
-DEFAULT_QUEUE = kueue("LocalQueue", "default", clusterQueue="x")
-PREEMPTS = {"preemption": {"withinClusterQueue": "LowerPriority"}}
-HIGH = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
-
-
-def unlabelled(manifest, **metadata):
-    return {**manifest, "metadata": {"name": manifest["metadata"]["name"], **metadata}}
-
-
-def pytorch(master, worker, workers=1, **spec):
-    """The workers come first, as they may in a map."""
-    roles = {"Worker": {"replicas": workers, "template": worker}, "Master": {"template": master}}
-    return queued("kubeflow.org/v1", "PyTorchJob", "t", "x", pytorchReplicaSpecs=roles, **spec)
-
-
-def with_spec(pod, **fields):
-    return {**pod, "spec": {**pod["spec"], **fields}}
 
 
 def leader_worker_set(**templates):
     spec = {"leaderWorkerTemplate": {"size": 2, "workerTemplate": template(2), **templates}}
     return queued("leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet", "l", "x", **spec)
-
-
-def group_pod(name, total=2, **spec):
-    pod = queued("v1", "Pod", name, "x", **template()["spec"], **spec)
-    pod["metadata"]["labels"]["kueue.x-k8s.io/pod-group-name"] = "g"
-    pod["metadata"]["annotations"]["kueue.x-k8s.io/pod-group-total-count"] = str(total)
-    return pod
 
 
 def two_flavors(a, b):

@@ -3,12 +3,12 @@
 import pytest
 
 from gangsched import Engine
+from gangsched_framework.durations import SECOND
 from tests.dump_manifests import pending_job
-from tests.kueue_manifests import after, configuration, job, node, priority_class, queue, queued, template
-from tests.scheduler.host.engines import cluster, reasons
-from tests.scheduler.host.test_kueue import RECLAIMS, SECOND
-from tests.scheduler.host.test_kueue_kinds import HIGH, PREEMPTS, group_pod, pytorch
-from tests.scheduler.host.test_pools import bare_pod
+from tests.kueue_manifests import after, cluster, configuration, job, node, priority_class, queue, queued, template
+from tests.scheduler.host.engines import reasons
+from tests.scheduler.host.kueue_objects import HIGH, PREEMPTS, RECLAIMS, group_pod, pytorch
+from tests.scheduler.host.pool_runs import bare_pod
 
 
 def waiting_for_pods(*objects, quota=8, strategy=None, **fields):

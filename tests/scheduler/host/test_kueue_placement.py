@@ -1,7 +1,5 @@
 """Where a leader and slices go in a Topology, and what the answer says if they have no place."""
 
-import json
-
 import pytest
 
 from gangsched import Engine
@@ -22,8 +20,8 @@ from tests.kueue_manifests import (
     topology,
 )
 from tests.scheduler.host.engines import reasons
-from tests.scheduler.host.test_kueue_flavors import covering, with_pods
-from tests.scheduler.host.test_kueue_topology import PREEMPTS, hall, in_rack, job_set, plain_pod
+from tests.scheduler.host.kueue_objects import PREEMPTS, covering, with_pods
+from tests.scheduler.host.kueue_racks import hall, in_rack, job_set, layered, plain_pod, spread
 
 REQUIRES = f"it requires one {RACK}, and the best one,"
 NEVER = "even if all other jobs end"
@@ -32,19 +30,6 @@ NEVER = "even if all other jobs end"
 def with_leader(leader_gpus, workers, gpus=1, **request):
     head, rest = (asking(template(each), group_name="g", **request) for each in (leader_gpus, gpus))
     return job_set("j", head=(1, head), rest=(workers, rest))
-
-
-def layered(pods, *layers, **request):
-    constraints = json.dumps([{"topology": level, "size": size} for level, size in layers])
-    return asking(job("j", "q", pods), slice_required_topology_constraints=constraints, **request)
-
-
-def spread(engine, *objects):
-    """The node of the pod called head, and the number of the other pods on each node."""
-    places(engine, *objects)
-    others = [node for key, node in engine.bindings.items() if "-head-" not in key]
-    leader = next((node for key, node in engine.bindings.items() if "-head-" in key), None)
-    return leader, {node: others.count(node) for node in others}
 
 
 # --- a leader and its workers -----------------------------------------------------------------------------------------

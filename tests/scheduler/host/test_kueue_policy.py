@@ -19,6 +19,7 @@ from tests.kueue_manifests import (
     RACK,
     after,
     asking,
+    cluster,
     flavor,
     host,
     job,
@@ -29,9 +30,8 @@ from tests.kueue_manifests import (
     queue,
     topology,
 )
-from tests.scheduler.host.engines import cluster, engine_with, reasons
-from tests.scheduler.host.test_kueue_kinds import unlabelled
-from tests.scheduler.host.test_queues_in_views import local, within
+from tests.scheduler.host.engines import engine_with, reasons
+from tests.scheduler.host.kueue_objects import local, unlabelled, within
 
 
 def volcano_queue(name, **spec):

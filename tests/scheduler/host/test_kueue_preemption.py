@@ -2,10 +2,9 @@
 
 import pytest
 
-from tests.kueue_manifests import GPU, after, configuration, job, kueue, places, priority_class, queue
-from tests.scheduler.host.engines import cluster
-from tests.scheduler.host.test_kueue_flavors import covering, with_pods
-from tests.scheduler.host.test_kueue_topology import hall, in_rack
+from tests.kueue_manifests import GPU, after, cluster, configuration, job, kueue, places, priority_class, queue
+from tests.scheduler.host.kueue_objects import covering, with_pods
+from tests.scheduler.host.kueue_racks import hall, in_rack
 
 FINAL, INITIAL = "LessThanOrEqualToFinalShare", "LessThanInitialShare"
 FAIR = configuration(fairSharing={})

@@ -3,19 +3,31 @@
 import pytest
 
 from tests.dump_manifests import dumped, pod
-from tests.kueue_manifests import API, after, configuration, flavor, job, kueue, node, priority_class, queue
-from tests.scheduler.host.engines import cluster, reasons
-from tests.scheduler.host.test_kueue_kinds import (
+from tests.kueue_manifests import (
+    API,
+    after,
+    cluster,
+    configuration,
+    flavor,
+    job,
+    kueue,
+    node,
+    priority_class,
+    queue,
+    template,
+)
+from tests.scheduler.host.engines import reasons
+from tests.scheduler.host.kueue_objects import (
     DEFAULT_QUEUE,
     HIGH,
     PREEMPTS,
     group_pod,
+    local,
     pytorch,
-    template,
     unlabelled,
     with_spec,
+    within,
 )
-from tests.scheduler.host.test_queues_in_views import local, within
 
 NAME = "kubernetes.io/metadata.name"
 QUEUE_NAME = "kueue.x-k8s.io/queue-name"

@@ -13,7 +13,6 @@ from gangsched_framework.quantity import UNIT
 from tests.kueue_manifests import (
     API,
     BLOCK,
-    GPU,
     HOST,
     RACK,
     asking,
@@ -24,44 +23,23 @@ from tests.kueue_manifests import (
     kueue,
     places,
     placing_flavor,
-    priority_class,
     queue,
-    queued,
     template,
     topology,
 )
 from tests.scheduler.cli.command import gangsched_json
-from tests.scheduler.host.engines import engine_with
-
-TWO_RACKS = {"b-r1-1": 4, "b-r1-2": 4, "b-r2-1": 4, "b-r2-2": 4}
-PREEMPTS = {"preemption": {"withinClusterQueue": "LowerPriority"}}
-
-
-def objects(nodes=TWO_RACKS, levels=(BLOCK, RACK, HOST), **spec):
-    hosts = [host(name, gpus) for name, gpus in nodes.items()]
-    return [*hosts, topology(levels), placing_flavor(), *queue("q", 100, **spec), *map(priority_class, (1, 2))]
-
-
-def hall(*arguments, **keywords):
-    return engine_with(objects(*arguments, **keywords))
-
-
-def in_rack(name, pods, gpus=4, to="q", **options):
-    return asking(job(name, to, pods, gpus, **options), required_topology=RACK)
-
-
-def job_set(name, **roles):
-    jobs = [
-        {"name": role, "template": {"spec": {"parallelism": pods, "completions": pods, "template": pod}}}
-        for role, (pods, pod) in roles.items()
-    ]
-    return queued("jobset.x-k8s.io/v1alpha2", "JobSet", name, "q", replicatedJobs=jobs)
-
-
-def plain_pod(name, node, gpus):
-    spec = {**template(gpus)["spec"], "nodeName": node}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
-
+from tests.scheduler.host.kueue_objects import PREEMPTS
+from tests.scheduler.host.kueue_racks import (
+    PACKED,
+    TWO_RACKS,
+    dumped,
+    hall,
+    in_rack,
+    job_set,
+    objects,
+    plain_pod,
+    running_job,
+)
 
 # --- placement --------------------------------------------------------------------------------------------------------
 
@@ -230,47 +208,7 @@ def test_a_broken_slice_is_mended_in_its_rack():
 # --- dumps ------------------------------------------------------------------------------------------------------------
 
 
-def dumped(manifest, **metadata):
-    name = manifest["metadata"]["name"]
-    server = {"uid": f"uid-{name}", "resourceVersion": "1", "creationTimestamp": "2026-01-01T00:00:00Z"}
-    return {**manifest, "metadata": {**manifest["metadata"], **server, **metadata}}
-
-
-PACKED = {
-    "slices": [
-        {
-            "domainCount": 2,
-            "podCounts": {"universal": 1},
-            "valuesPerLevel": [{"individual": {"prefix": "b-r1-", "roots": ["1", "2"]}}],
-        }
-    ]
-}
 LISTED = {"domains": [{"values": [name], "count": 1} for name in ("b-r1-1", "b-r1-2")]}
-
-
-def running_job(assignment=PACKED):
-    """The Workload, the Job and the pods of a job that runs in rack r1."""
-    owner = [{"apiVersion": "batch/v1", "kind": "Job", "name": "old", "uid": "uid-old", "controller": True}]
-    manifest = in_rack("old", 2)
-    pod = manifest["spec"]["template"]
-    pod_set = {"name": "main", "count": 2, "template": pod, "topologyRequest": {"required": RACK}}
-    workload = dumped(kueue("Workload", "job-old", queueName="q", priority=1, podSets=[pod_set]), ownerReferences=owner)
-    given = {"name": "main", "count": 2, "flavors": {GPU: "a"}, "topologyAssignment": {"levels": [HOST], **assignment}}
-    workload["status"] = {"admission": {"clusterQueue": "q", "podSetAssignments": [given]}}
-    pods = [
-        dumped(
-            {
-                "apiVersion": "v1",
-                "kind": "Pod",
-                "metadata": {**pod["metadata"], "name": f"old-{name}"},
-                "spec": {**pod["spec"], "nodeName": name, "nodeSelector": {"pool": "a", HOST: name}},
-                "status": {"phase": "Running"},
-            },
-            ownerReferences=owner,
-        )
-        for name in ("b-r1-1", "b-r1-2")
-    ]
-    return [workload, dumped(manifest), *pods]
 
 
 @pytest.mark.parametrize("assignment", [PACKED, LISTED])

@@ -11,7 +11,7 @@ from gangsched.host.loops import EVICTIONS_IN_A_LOOP
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME
 from gangsched_framework.testing import make_pod, make_pod_group, make_pods
-from tests.scheduler.host.running import HIGH, URGENT, app, created, places, ran, then
+from tests.scheduler.host.running import HIGH, LOGS, URGENT, app, created, places, ran, then
 from tests.scheduler.replay.traces import add, write
 from tests.scheduler.why.manifests import (
     VOLCANO,
@@ -230,8 +230,6 @@ def test_deleting_the_pending_pod_frees_the_rollout_even_if_cycles_run_before_th
 
 
 # --- DaemonSets -------------------------------------------------------------------------------------------------------
-
-LOGS = app("DaemonSet", "logs", template(0, cpu=2))
 
 
 def test_a_daemon_set_takes_its_room_before_other_work_on_the_nodes_that_it_matches():

@@ -7,25 +7,21 @@ from gangsched_framework.gpus import GPU_MILLI
 from tests.kueue_manifests import GPU, HOST
 from tests.pool_manifests import job, member, pool
 from tests.scheduler.host.engines import engine_with
-from tests.scheduler.host.test_pools import APART, at, bare_pod, changes, counts, settled
+from tests.scheduler.host.pool_runs import (
+    APART,
+    FIXED,
+    UNSCHEDULABLE,
+    at,
+    bare_pod,
+    changes,
+    counts,
+    offering,
+    requesting,
+    settled,
+    with_container,
+)
 
-FIXED = pool("fixed")
-UNSCHEDULABLE = {"conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]}
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-
-
-def offering(manifest, **amounts):
-    manifest["spec"]["template"]["status"]["allocatable"] |= amounts
-    return manifest
-
-
-def with_container(manifest, **fields):
-    manifest["spec"]["template"]["spec"]["containers"][0] |= fields
-    return manifest
-
-
-def requesting(name, pods=1, **amounts):
-    return with_container(job(name, pods), resources={"limits": amounts})
 
 
 def added(*objects):

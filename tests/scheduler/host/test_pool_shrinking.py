@@ -8,8 +8,18 @@ from gangsched_framework.gpus import GPU_MILLI
 from tests.kueue_manifests import GPU
 from tests.pool_manifests import job, member, pool
 from tests.scheduler.host.engines import engine_with
-from tests.scheduler.host.test_pool_growth import FIXED, UNSCHEDULABLE, offering, requesting
-from tests.scheduler.host.test_pools import APART, SAFE, at, bare_pod, changes, counts
+from tests.scheduler.host.pool_runs import (
+    APART,
+    FIXED,
+    SAFE,
+    UNSCHEDULABLE,
+    at,
+    bare_pod,
+    changes,
+    counts,
+    offering,
+    requesting,
+)
 
 CANDIDATE = {"key": "DeletionCandidateOfClusterAutoscaler", "effect": "PreferNoSchedule"}
 GOES = {110: "-n1"}

@@ -7,7 +7,7 @@ from tests.dump_manifests import admitted_job
 from tests.kueue_manifests import GPU, configuration, flavor, job, kueue, node, priority_class, queue, queued, template
 from tests.pool_manifests import member, pool
 from tests.scheduler.host.engines import engine_with
-from tests.scheduler.host.test_pools import at, atomic, changes, counts, settled, stuck
+from tests.scheduler.host.pool_runs import at, atomic, changes, counts, settled, stuck
 
 ATOMIC = "best-effort-atomic-scale-up.autoscaling.x-k8s.io"
 IN_FLAVOR = pool(labels={"pool": "a"})

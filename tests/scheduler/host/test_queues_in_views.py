@@ -6,18 +6,11 @@ import pytest
 
 from gangsched import compare, replay_trace
 from gangsched.experiments.run import read_run
-from tests.kueue_manifests import cluster, flavor, job, kueue, node, queue
+from tests.kueue_manifests import cluster, flavor, job, node, queue
 from tests.scheduler.cli.command import gangsched_json
+from tests.scheduler.host.kueue_objects import local, within
 
 GANG = {"completionMode": "Indexed", "scheduling": {"schedulingPolicy": {"gang": {}}}}
-
-
-def within(namespace, manifest):
-    return {**manifest, "metadata": {**manifest["metadata"], "namespace": namespace}}
-
-
-def local(name, cluster_queue, namespace="default"):
-    return within(namespace, kueue("LocalQueue", name, clusterQueue=cluster_queue))
 
 
 QUEUES = [queue("main", 2)[0], queue("spare", 2)[0], local("lab", "main"), local("web", "spare")]

@@ -5,7 +5,7 @@ import yaml
 
 from tests.kueue_manifests import RACK, asking, host, job, kueue, places, queue, template
 from tests.scheduler.cli.command import gangsched_json
-from tests.scheduler.host.test_kueue_topology import TWO_RACKS, dumped, hall, in_rack, job_set, objects, plain_pod
+from tests.scheduler.host.kueue_racks import TWO_RACKS, dumped, hall, in_rack, job_set, objects, plain_pod
 from tests.scheduler.why.manifests import loaded
 
 PREFERRED = "kueue.x-k8s.io/podset-preferred-topology"
