@@ -71,8 +71,8 @@ FILES = {
     "a list of nodes": ("a/n.json", ONE_OR_TWO, dict(policies={"p": {"nodes": ["a/n.json", "1x8gpu"]}}), [100, 0]),
     "a folder of nodes": ("a/b/n.json", ONE_OR_TWO, dict(nodes="a/b"), [200, 100]),
     "a file that is named like a shape": ("3x8gpu", ONE_OR_TWO, {}, [200, 100]),
-    "a pool": ("pool.json", SMALL_OR_LARGE, dict(nodes=None, pool=["pool.json"]), None),
-    "a configuration": ("c.json", [config(150), config(250)], dict(nodes="2x8gpu", config=["c.json"]), None),
+    "a pool": ("pool.json", SMALL_OR_LARGE, dict(nodes=None, pool=["pool.json"]), [230, 130]),
+    "a configuration": ("c.json", [config(150), config(250)], dict(nodes="2x8gpu", config=["c.json"]), [100, 100]),
     "a table of speeds": (
         "speeds.csv",
         [f"model,speed\nA,{speed}\n" for speed in (2, 4)],
@@ -89,7 +89,7 @@ def test_the_cache_follows_the_content_of_each_file(waits, name, versions, argum
     save(name, versions[1])
     changed = waits(**arguments)
     assert (first[0], again, changed[0]) == (0, (1, first[1]), 0)
-    assert expected in (None, [first[1], changed[1]])
+    assert [first[1], changed[1]] == expected
 
 
 def test_the_cache_does_not_mind_the_folder_of_a_file_or_how_a_time_is_written(waits):
@@ -104,14 +104,14 @@ def test_the_cache_does_not_mind_the_folder_of_a_file_or_how_a_time_is_written(w
         (dict(nodes="1x8gpu,model=A", speed=[dict(model="A", speed=2)]), 100),
         (dict(nodes=[dict(name="n", gpus=16)]), 100),
         (dict(failures=[dict(node="node-1", down=timedelta(0), up=timedelta(seconds=30))]), 30),
-        (dict(nodes="1x8gpu", pool="0..2x8gpu", boot="40s"), None),
+        (dict(nodes="1x8gpu", pool="0..2x8gpu", boot="40s"), 70),
     ],
     ids=["speeds", "nodes", "outages", "the shape of a pool"],
 )
 def test_rows_and_shapes_reach_the_worker_as_they_are(waits, arguments, longest):
     here = compare(THREE, **{"nodes": "3x8gpu"} | arguments, policy="fifo", quiet=True).table[0]["wait_max"]
     assert waits(**arguments) == (0, here)
-    assert longest in (None, here)
+    assert here == longest
 
 
 @pytest.mark.parametrize(
