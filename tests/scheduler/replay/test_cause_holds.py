@@ -3,7 +3,6 @@
 import pytest
 
 from gangsched import replay_trace
-from gangsched_framework import registry
 from tests import claim_manifests as claims
 from tests import kueue_manifests as kueue
 from tests.scheduler.engine.volcano import racks
@@ -13,12 +12,6 @@ from tests.scheduler.why.manifests import conf, queue
 END = 100
 RACK = {"schedulingConstraints": {"topology": [{"key": "rack"}]}}
 PORT = [{"containerPort": 80, "hostPort": 80}]
-
-
-@pytest.fixture(autouse=True)
-def no_installed_plugins(monkeypatch):
-    """Looking for them takes longer than these replays."""
-    monkeypatch.setattr(registry, "entry_points", lambda group: ())
 
 
 @pytest.fixture
