@@ -115,7 +115,7 @@ SMALL = " (small values; put in what it really needs)"
     [
         (["requests.cpu"], {}, f"requests.cpu=100m in container main{SMALL}", {"requests": {"cpu": "100m"}}),
         (["memory"], {}, f"requests.memory=128Mi in container main{SMALL}", {"requests": {"memory": "128Mi"}}),
-        (["limits.cpu"], {}, "limits.cpu=100m in container main", {"limits": {"cpu": "100m"}}),
+        (["limits.cpu"], {}, f"limits.cpu=100m in container main{SMALL}", {"limits": {"cpu": "100m"}}),
         (
             ["requests.cpu", "limits.cpu"],
             {"requests": {"cpu": "2"}},
@@ -125,7 +125,7 @@ SMALL = " (small values; put in what it really needs)"
         (
             ["limits.cpu", "limits.memory", "limits.ephemeral-storage"],
             {"requests": {"ephemeral-storage": "1"}, "limits": {"cpu": "2"}},
-            "limits.memory=128Mi in container main",
+            f"limits.memory=128Mi in container main{SMALL}",
             {"requests": {"ephemeral-storage": "1"}, "limits": {"cpu": "2", "memory": "128Mi"}},
         ),
     ],

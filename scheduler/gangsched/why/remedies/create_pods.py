@@ -38,7 +38,7 @@ def set_resources(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
         return
     pods = [prover.given.pods[pod.key] for pod in finding.left]
     required = {name for quota in cluster.rules.quotas_of(pods[0]) for name in quota.hard}
-    containers = (each for pod in pods for each in (*pod.spec.containers, *pod.spec.init_containers))
+    containers = [each for pod in pods for each in (*pod.spec.containers, *pod.spec.init_containers)]
     edits = {each.name: missing for each in containers if (missing := _missing_resources(each, required))}
     if not edits:
         return
@@ -47,10 +47,15 @@ def set_resources(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
         values = (f"{field}.{resource}={value}" for field in fields for resource, value in fields[field].items())
         steps.append(f"{', '.join(values)} in container {name}")
     text = f"set {' and '.join(steps)}"
-    if any("requests" in fields for fields in edits.values()):
+    if any(_has_placeholder(each, edits.get(each.name, {})) for each in containers):
         text += " (small values; put in what it really needs)"
     change = Change(patch=tuple((pod, {"spec": {CONTAINER_RESOURCES: edits}}) for pod in pods))
     yield prover.proved(Remedy("set-resources", text, change))
+
+
+def _has_placeholder(container: Container, fields: dict[str, dict[str, str]]) -> bool:
+    """A limit that is no copy of a request is a placeholder too, and the kubelet would enforce it."""
+    return any(name not in container.requests for values in fields.values() for name in values)
 
 
 def _missing_resources(container: Container, required: set[str]) -> dict[str, dict[str, str]]:
