@@ -187,6 +187,8 @@ class Victims:
         if timed_root is None:
             is_alone = victim.group_key is None and victim.workload is None
             leaves_work_undone = DURATION in victim.annotations
+            if leaves_work_undone:
+                self._workloads.succeeded(victim)  # or its Job would create it again, with its next completion
             return Outcome(lost=[victim], ends_job=is_short or is_alone or leaves_work_undone)
         if not is_short:
             return Outcome(lost=[victim])

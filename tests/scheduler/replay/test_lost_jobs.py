@@ -59,6 +59,14 @@ def test_a_job_of_a_table_fails_below_its_minimum_even_without_a_gang(tmp_path, 
     assert (replay.summary["failed"], replay.summary["gangs"]["finished"]) == (failed, 2 - failed)
 
 
+def test_a_job_goes_on_with_its_later_completions_but_not_with_the_lost_one(tmp_path):
+    indexed = JOB | {"spec": JOB["spec"] | {"parallelism": 1, "completions": 3, "completionMode": "Indexed"}}
+    replay = replay_trace(trace_with_preemptor(tmp_path, [indexed], 4), evicted="lost", quiet=True)
+    runs = [(each["pod"][:11], each["bound"], each["finished"]) for each in replay.pods if "high" not in each["pod"]]
+    assert runs == [("default/j-0", 0, None), ("default/j-1", 9, 99), ("default/j-2", 99, 189)]
+    assert replay.summary["failed"] == 1
+
+
 def test_a_lost_gang_meets_no_goal(tmp_path):
     trace = trace_with_preemptor(tmp_path, [group("g", 2), *members("g", "90s", "90s")], 4)
     result = compare(trace, policies=["kube", "kube+evicted=lost"], require="queued_max<=1h", quiet=True)
