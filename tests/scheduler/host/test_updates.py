@@ -4,7 +4,7 @@ import pytest
 from attrs import asdict, evolve
 
 from gangsched import Engine, InputError
-from gangsched.host.updates import merged
+from gangsched.host.updates import merged, sharing_equal_parts
 from gangsched_framework.durations import SECOND
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.scheduler.host.running import HIGH, app, at, created, evict, kept, places, ran, started, then, uids
@@ -331,3 +331,9 @@ def test_a_pods_own_manifest_is_applied_beside_its_unchanged_workload():
     engine = ran(node("a"), web())
     engine.apply(web(), pod("web-0", 1, meta={"labels": {"mine": "yes"}}))
     assert engine.cluster.pods["default/web-0"].labels == {"mine": "yes"}
+
+
+def test_an_update_shares_each_equal_part_since_the_core_compares_by_identity():
+    current = make_pod("p").label("app", "a").requests(cpu=1).obj()
+    new = evolve(current, labels=dict(current.labels))
+    assert sharing_equal_parts(current, new).labels is current.labels

@@ -134,6 +134,11 @@ def test_the_end_is_cut_where_the_user_wants(tmp_path: Path) -> None:
     assert result.ledger.integrals_at(result.end).served["cpu"] == 1000 * 5 * SECOND
 
 
+def test_a_cut_does_not_lengthen_a_replay_in_which_nothing_can_start(tmp_path: Path) -> None:
+    path = write(tmp_path / "t.jsonl", [add(0, node("n1", "1")), add(3, pod("wide", cpu="2"))])
+    assert play(path, until=500 * SECOND).end == 3 * SECOND
+
+
 def test_a_replay_ends_when_only_useless_retries_are_left(tmp_path: Path) -> None:
     events = [add(0, node("n1", "1")), add(0, group("g", 1)), add(0, pod("g-0", cpu="2", in_group="g"))]
     result = play(write(tmp_path / "t.jsonl", events))

@@ -106,6 +106,15 @@ def test_a_group_of_bare_pods_is_deleted_with_them():
     ]
 
 
+def test_a_holder_is_deleted_even_if_only_one_of_the_jobs_quotas_counts_it():
+    of_batch_jobs = quota(99, scopes=["Terminating"]) | {"metadata": {"name": "batch"}}
+    stuck, mine = pod("stuck", nodeSelector={"no": "node"}), plain(each=template(activeDeadlineSeconds=60))
+    assert offer("delete-jobs", node("n"), quota(8), of_batch_jobs, stuck, mine) == [
+        "delete pod/default/stuck (cannot start, but uses the quota)",
+        f"kubectl delete pod/stuck {HERE}",
+    ]
+
+
 def test_a_running_holder_of_the_quota_is_not_deleted():
     assert offer("delete-jobs", node("n", 16), quota(8), pod("old", nodeName="n"), plain()) == []
 

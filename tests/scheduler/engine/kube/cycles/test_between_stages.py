@@ -7,7 +7,7 @@ from attrs import evolve
 
 from gangsched.engine.kube.reconcile import TreeError, reconcile
 from gangsched.engine.model.decisions import Nominate
-from gangsched_framework.objects import PodStatus
+from gangsched_framework.objects import PodStatus, Pool
 from gangsched_framework.status import error
 from tests.scheduler.engine.kube.cycles.harness import (
     Cluster,
@@ -37,6 +37,15 @@ def test_a_node_that_comes_while_a_plain_pod_fails_is_not_lost(cpus: list[int], 
     cluster.delete("p")
     cluster.add(pod("q", cpu=4))
     assert binds(cluster.cycle()) == {"q": "late"}
+
+
+@pytest.mark.parametrize("pools", [[], [Pool("spare", template=node("new"), max=1)]], ids=["no pool", "a pool"])
+def test_a_plugins_error_leads_to_a_backoff_and_not_to_a_wait_for_a_node(pools: list[Pool]) -> None:
+    cluster = Cluster(
+        node("n"), pools, pod("p"), plugins=[("filter", FilterByPod, {"answers": {"p": error("broken")}})]
+    )
+    cluster.cycle()
+    assert cluster.where == {"p": "backoff"}
 
 
 def test_a_victim_that_goes_before_the_preemption_is_not_evicted() -> None:
