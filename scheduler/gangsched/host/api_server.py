@@ -410,7 +410,8 @@ class ApiServer:
             if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences
                 obj = evolve(obj, workload=known.workload, owner=known.owner)
         elif isinstance(obj, Pod) and obj.workload is None and self.eviction_effects.removals:
-            self.eviction_effects.removals.pop(holder_of(obj), None)  # a lost pod of this name was another pod
+            # A new pod must not inherit the eviction of an earlier pod with its name.
+            self.eviction_effects.removals.pop(holder_of(obj), None)
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
         if isinstance(obj, Pool):

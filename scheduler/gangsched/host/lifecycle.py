@@ -396,7 +396,7 @@ class Lifecycle:
             observer.suspended(running)
 
     def _is_lost_by_suspension(self, waiting: Pod) -> bool:
-        """Kueue cannot gate a pod again, so it deletes each that it has let in. Only a controller replaces it."""
+        """Kueue cannot gate a pod again, so it deletes every pod that it has ungated. Nothing replaces a bare one."""
         exists = waiting.key not in self.admission.held
         return exists and self.victims.returning == "controlled" and not has_controller(waiting)
 

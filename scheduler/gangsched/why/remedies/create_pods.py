@@ -54,7 +54,7 @@ def set_resources(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
 
 
 def _has_placeholder(container: Container, fields: dict[str, dict[str, str]]) -> bool:
-    """A limit that is no copy of a request is a placeholder too, and the kubelet would enforce it."""
+    """Whether a value comes from ``_SMALL``, and not from a request. The kubelet would enforce such a limit."""
     return any(name not in container.requests for values in fields.values() for name in values)
 
 
