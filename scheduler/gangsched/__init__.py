@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from gangsched.host.view import ClusterView, JobView, NodeView
     from gangsched.replay.options import ReplayOptions
     from gangsched.replay.run import Replay, replay_trace
+    from gangsched.whatif.result import WhatIf
     from gangsched_framework.errors import ConfigurationError, GangschedError, GangschedWarning, InputError, PluginError
 
 __version__ = "0.5.0"
@@ -67,6 +68,7 @@ __all__ = [
     "SetGroupPhase",
     "Settings",
     "Sweep",
+    "WhatIf",
     "compare",
     "default_config",
     "load_config",
@@ -88,6 +90,7 @@ _MODULES = (
     "gangsched.replay.run",
     "gangsched.experiments.comparison",
     "gangsched.experiments.sweeps",
+    "gangsched.whatif.result",
 )
 """The modules that are searched, in order, for a name in ``__all__``. Rarely needed modules come last."""
 

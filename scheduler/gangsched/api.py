@@ -40,7 +40,7 @@ from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
 from gangsched.manifests.workloads.user_kinds import full_name, require_kinds, workload_kinds
 from gangsched_framework.errors import GangschedError, GangschedWarning, is_timedelta, one_of, whole
-from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.saved_state import State
@@ -49,6 +49,7 @@ from gangsched_plugins import names
 
 # Methods import what only they need on use, to keep the start of every command short.
 if TYPE_CHECKING:
+    from gangsched.whatif.result import WhatIf
     from gangsched.why.explain import Explanation
     from gangsched.why.model import Answer
     from gangsched_framework.accounting.shares import SharesView
@@ -610,6 +611,29 @@ class Engine:
         from gangsched.why.ask import why
 
         return why(self, name, namespace)
+
+    def whatif(
+        self,
+        *,
+        add: Source | Iterable[Source] | None = None,
+        add_nodes: int | Source | Iterable[int | Source] | None = None,
+        delete: Source | Iterable[Source] | None = None,
+        drain: str | Node | Iterable[str | Node] | None = None,
+        fit: Source | Iterable[Source] | None = None,
+        fail_on: str | Iterable[str] | None = None,
+        namespace: str | None = None,
+    ) -> WhatIf:
+        """Which jobs a change would start or evict, and how many copies of ``fit`` fit after it. Changes nothing.
+
+        The keywords are the options of ``gangsched whatif``, and each takes one value or a list. Where the command
+        takes a file, they also take manifests. ``add_nodes`` may be a number. Raises GangschedError for bad input.
+        """
+        from gangsched.whatif.keywords import trial_of, whatif
+
+        changes = {"add": add, "add_nodes": add_nodes, "delete": delete, "drain": drain}
+        trial = trial_of(**changes, has_other_config=False, fit=fit, fail_on=fail_on, namespace=namespace)
+        self.core.require_closed("whatif")
+        return whatif(trial, self.fork(), self.fork())
 
     def recent_failures(self, *, namespace: str | None = None) -> list[Answer]:
         """The answer of ``why`` for each job that has failed, the latest first. Changes nothing.

@@ -2,50 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
 import click
-from attrs import asdict, evolve
+from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words
-from gangsched.cli.output import narrow_width, print_document, print_text, screen_width
-from gangsched.documents.narrow import wrapped
+from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
-from gangsched.why.caveats import Caveats
-from gangsched.why.evidence.observed import without_unread_volumes
-from gangsched.why.evidence.obstacles import obstacles_of_pending
-from gangsched.why.model import Simulator
-from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
-from gangsched.why.whatif import changes
-from gangsched.why.whatif.checks import CHECKS, checks_document, checks_text, failing_jobs, judged_jobs, verdict
-from gangsched.why.whatif.comparison import (
-    Effect,
-    compare,
-    disagreements,
-    effects_document,
-    effects_text,
-    finding,
-)
+from gangsched.whatif.trial import Trial, run_trial
+from gangsched.why.whatif.checks import CHECKS
 from gangsched.why.whatif.finished_pods import FinishedPods
-from gangsched.why.whatif.fit import fit
-from gangsched.why.whatif.markdown import comment
-from gangsched.why.whatif.stranded import stranded_jobs
-from gangsched.why.whatif.taints import untimed_tolerations
-from gangsched.why.whatif.unseen import (
-    delayed_drain,
-    deleted_pods,
-    edits_without_effect,
-    rules_of,
-    unread_changes,
-    without_repeats,
-)
-from gangsched.why.wording import with_caveats
 
 
 def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[str]:
@@ -91,76 +62,27 @@ def whatif(
     Example:
       gangsched whatif -f cluster.yaml -f job.yaml --add-nodes 2
     """
-    changing = any((add, add_nodes, delete, drain, with_config))
-    if not changing and workload is None:
-        raise click.UsageError("nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit")
     options = ClusterOptions(**given)
+    trial = Trial(
+        add=add,
+        add_nodes=add_nodes,
+        delete=delete,
+        drain=drain,
+        has_other_config=bool(with_config),
+        fit=() if workload is None else (workload,),
+        fail_on=fail_on,
+    )
+    if not trial.has_changes and not trial.fit:
+        raise click.UsageError("nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit")
     unchanged, changed, finished = _engines(options, with_config, more_pods=bool(add or workload))
-    told, skipped = len(changed.decoder.warnings), dict(changed.decoder.skipped)
-    evicted = _change(changed, finished, drain, delete, add_nodes, add, options.namespace)
-    rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending(), *finished.caveats()]
-    rules += [*unread_changes(skipped, changed.decoder.skipped), *deleted_pods(unchanged, changed, delete)]
-    rules += edits_without_effect(unchanged, changed) if add else ()
-    if Cluster(changed).lacks_volumes:
-        unchanged, changed = without_unread_volumes(unchanged), without_unread_volumes(changed)
-    rules += [*delayed_drain(unchanged, changed, evicted), *untimed_tolerations(unchanged, changed)]
-    stranded, unjudged = stranded_jobs(unchanged, changed, evicted, finished) if "stranded" in fail_on else ([], [])
-    judged, left_out = judged_jobs(unchanged, changed, fail_on)
-    rules += left_out if changing or fail_on else ()
-    effects, of_evictions = _run(unchanged, changed, evicted)
-    rules += [*of_evictions, *disagreements(unchanged), *unjudged]
-    document, copies = effects_document(effects), []
-    if workload is not None:
-        found = fit(changed, workload)
-        document["fit"] = asdict(found, filter=lambda field, _: field.name != "not_modelled")
-        rules += found.not_modelled
-        copies.append(found.text())
-    failing = failing_jobs(fail_on, effects, stranded)
-    document |= checks_document(failing, stranded)
-    warn([*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)])
-    rules, shown = list(dict.fromkeys(rules)), without_repeats(rules)
-    if output == "markdown":
-        findings = [finding(effects), *copies] if changing else copies
-        print_text(comment(verdict(failing, judged), findings, failing, effects if changing else [], stranded, shown))
-    elif output == "table":
-        parts = [effects_text(effects, screen_width()), *copies] if changing else copies
-        parts += checks_text(failing, stranded, judged, screen_width())
-        print_text(with_caveats(wrapped("\n\n".join(parts), narrow_width()), shown, screen_width()))
+    # The namespace may come from the kubeconfig, so it is known only once the input has been read.
+    result = run_trial(evolve(trial, namespace=options.namespace), unchanged, changed, finished)
+    warn(result.warnings)
+    if output in ("json", "yaml"):
+        print_document(result.document(), output)
     else:
-        print_document({**document, "notModelled": rules, "not_judged": rules.copy()}, output)
-    return 1 if any(failing.values()) else 0
-
-
-def _run(unchanged: Simulator, changed: Simulator, evicted: dict[str, str]) -> tuple[list[Effect], list[str]]:
-    """Run both engines. Returns the effects, and what is not judged about the evictions."""
-    before_run = changed.fork() if evicts_node_by_node(changed) else None
-    effects = compare(unchanged, changed, evicted)
-    victims = [key for key in changed.evicted if key not in unchanged.evicted]
-    rules = [] if before_run is None else other_victims(before_run, changed, victims)
-    rules += changed.api_server.eviction_effects.caveat_lines()
-    rules += rules_of(changed, list(filter(None, map(changed.api_server.admission.pod, victims))))
-    return effects, rules
-
-
-def _change(
-    changed: Engine,
-    finished: FinishedPods,
-    drain: Sequence[str],
-    delete: Sequence[str],
-    add_nodes: Sequence[str],
-    add: Sequence[str],
-    namespace: str | None,
-) -> dict[str, str]:
-    """Make the changes. Returns pod key -> reason for each pod that they evict."""
-    with changed.api_server.admitting_later():
-        evicted = changes.drain(changed, drain, finished)
-        for name in delete:
-            evicted |= changes.delete(changed, name, namespace, finished)
-        for nodes in add_nodes:
-            changes.add_nodes(changed, nodes)
-        if add:
-            evicted |= changes.add(changed, add, finished)
-    return evicted
+        print_text(result.markdown() if output == "markdown" else result.text(screen_width()))
+    return 0 if result.passes else 1
 
 
 def _engines(

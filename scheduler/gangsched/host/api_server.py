@@ -241,6 +241,11 @@ class ApiServer:
         """Delete a finished pod that its controller creates again. Its workload's rules decide what follows."""
         self.request(lambda: self.lifecycle.victims.add_finished(pod, by))
 
+    def forget_evictions(self) -> None:
+        """Drop the records of earlier evictions, so that they show only later ones. Used retries stay used."""
+        self._host.evicted.clear()
+        self.eviction_effects.restarted.clear()
+
     def replacement_for(self, pod: Pod) -> Pod:
         """The pending pod that its controller would create if ``pod`` were evicted. Changes nothing."""
         return self.lifecycle.victims.replacement(pod)
@@ -517,6 +522,10 @@ class ApiServer:
             if isinstance(obj, Pod):
                 self.lifecycle.victims.forget(obj.key)  # its workload no longer wants it
             self._delete(obj)
+
+    def read(self, call: str, sources: Sequence[Source]) -> list[ClusterObject]:
+        """The objects that sources of any form describe. An error about a source's type names ``call``."""
+        return [obj for _, alike in groupby(sources, form_of) for obj in self._read(call, list(alike))]
 
     def _read(self, call: str, sources: Sequence[Any], batch: Batch | None = None) -> Sequence[ClusterObject]:
         beside = (obj for obj, _ in batch.entries) if batch else ()

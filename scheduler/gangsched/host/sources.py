@@ -21,6 +21,7 @@ from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.expansion import Expansions
 from gangsched.manifests.reading.json_documents import Piece
 from gangsched.manifests.reading.sources import Source as Text
+from gangsched.manifests.reading.sources import open_sources
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.errors import GangschedError
@@ -79,6 +80,19 @@ def read_sources(
     dicts = [] if paths else [_Dicts("", "", False, list(map(plain_document, sources)))]
     queues = core.world.queues
     return read_files(paths, first=dicts, decoder=decoder, now=now, known_nodes=nodes, known_queues=queues).objects
+
+
+def texts_of(call: str, sources: Sequence[Any]) -> list[Text]:
+    """Files and dicts as texts, which can be read more than once. Raises GangschedError for any other source."""
+    texts: list[Text] = []
+    for source in sources:
+        if form_of(source) == "file":
+            texts += open_sources([os.fspath(source)])
+        elif form_of(source) == "dict":
+            texts.append(_Dicts("", "", False, [plain_document(source)]))
+        else:
+            raise GangschedError(f"{call}: found a {type(source).__name__}, but expected a file name or a manifest")
+    return texts
 
 
 @frozen

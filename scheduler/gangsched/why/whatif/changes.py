@@ -11,7 +11,7 @@ from functools import partial
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
-from gangsched.manifests import read_files
+from gangsched.host.sources import Source
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Simulator
@@ -27,14 +27,14 @@ from gangsched_framework.objects import EntityKey, Node
 _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
 
 
-def add(engine: Simulator, paths: Sequence[str], finished: FinishedPods) -> dict[str, str]:
-    """Create or update the objects in the files. An existing workload is resubmitted, which replaces its pods.
+def add(engine: Simulator, sources: Sequence[Source], finished: FinishedPods) -> dict[str, str]:
+    """Create or update the objects in the sources. An existing workload is resubmitted, which replaces its pods.
 
     Returns pod key -> reason for each pod that a node's new taint evicts.
     """
     api, old_nodes = engine.api_server, dict(Inspector(engine.core).nodes)
     with api.applying(resubmit=True) as batch:
-        objects = read_files(paths, decoder=engine.decoder, now=engine.now).objects
+        objects = api.read("--add", sources)
         batch.add([_with_status(obj, old_nodes.get(obj.name)) if isinstance(obj, Node) else obj for obj in objects])
     evicted: dict[str, str] = {}
 
@@ -59,14 +59,14 @@ def _with_status(node: Node, old: Node | None) -> Node:
     )
 
 
-def add_nodes(engine: Simulator, text: str) -> None:
+def add_nodes(engine: Simulator, text: Source) -> None:
     """Add the nodes that ``text`` describes.
 
     ``N`` adds copies of the commonest kind of node, and ``NxNODE`` adds copies of that node. ``text`` may also be
-    ``NxSHAPE`` as in ``--nodes``, or a file name.
+    ``NxSHAPE`` as in ``--nodes``, a file name, or a node.
     """
-    nodes, match = Inspector(engine.core).nodes, _COPIES.fullmatch(text)
-    if match is None or os.path.exists(text):
+    nodes, match = Inspector(engine.core).nodes, _COPIES.fullmatch(text) if isinstance(text, str) else None
+    if match is None or os.path.exists(match[0]):
         new = _described(engine, text)
         if taken := [node.name for node in new if node.name in nodes]:
             raise GangschedError(f"--add-nodes: node {taken[0]} exists already; rename it, or update it with --add")
@@ -88,9 +88,14 @@ def add_nodes(engine: Simulator, text: str) -> None:
     engine.apply(*copies, *grown, *on_nodes(daemons, copies))
 
 
-def _described(engine: Simulator, text: str) -> list[Node]:
+def _described(engine: Simulator, text: Source) -> list[Node]:
+    if not isinstance(text, str | os.PathLike):
+        objects = engine.api_server.read("--add-nodes", [text])
+        if not objects or not all(isinstance(obj, Node) for obj in objects):
+            raise GangschedError("--add-nodes takes only nodes; give other objects with --add")
+        return [obj for obj in objects if isinstance(obj, Node)]
     try:
-        return named_nodes(text, engine.decoder, engine.decoder.tell)
+        return named_nodes(os.fspath(text), engine.decoder, engine.decoder.tell)
     except GangschedError as problem:
         raise GangschedError(str(problem).replace("--nodes", "--add-nodes")) from None
 
@@ -130,12 +135,13 @@ def _drained(engine: Simulator, nodes: Sequence[Node], finished: FinishedPods, n
     return evicted
 
 
-def delete(engine: Simulator, text: str, namespace: str | None, finished: FinishedPods) -> dict[str, str]:
+def delete(engine: Simulator, text: Source, namespace: str | None, finished: FinishedPods) -> dict[str, str]:
     """Delete what ``Engine.delete`` takes. A node is drained first. Returns the evicted pods, as ``drain`` does."""
     api = engine.api_server
     deletion = api.targets.deletion_of([text], namespace)
     if not deletion.finds_any:
-        raise GangschedError(f"--delete: none of the objects in {text} is in the cluster; name one as KIND/NAME")
+        objects = f"the objects in {text}" if isinstance(text, str | os.PathLike) else "the given objects"
+        raise GangschedError(f"--delete: none of {objects} is in the cluster; name one as KIND/NAME")
     nodes = [node for obj in deletion.objects if isinstance(obj, Node) and (node := engine.core.node(obj.name))]
     evicted = _drained(engine, nodes, finished, "deletion")
     for node in nodes:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import io
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any
 
 from attrs import frozen
 
+from gangsched.host.sources import Source, texts_of
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.reading.lists import flattened, list_item
-from gangsched.manifests.reading.sources import STDIN, open_sources
+from gangsched.manifests.reading.sources import STDIN
+from gangsched.manifests.reading.sources import Source as Text
 from gangsched.why.caveats import Caveats
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Change, Simulator
@@ -67,17 +69,18 @@ class Fit:
         return f"{head}\nOne more: {self.cause}: {self.summary}" if self.cause else f"{head}\n{self.summary}"
 
 
-def fit(engine: Simulator, path: str) -> Fit:
-    """Count the copies of the workload in ``path`` that fit beside the pods that ``engine`` has bound.
+def fit(engine: Simulator, workload: Sequence[Source]) -> Fit:
+    """Count the copies of the ``workload`` that fit beside the pods that ``engine`` has bound.
 
     The engine must have run already. Raises GangschedError.
     """
-    if path == STDIN:
+    if STDIN in workload:
         raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
-    decoder = engine.decoder
-    read_files([path], decoder=decoder)  # reports errors with their lines
-    rules = _caveats(engine, path)
-    manifests = list(_manifests(path))
+    decoder, texts = engine.decoder, texts_of("--fit", workload)
+    path = texts[0].name or "the workload"
+    read_files([], first=texts, decoder=decoder)  # reports errors with their lines
+    rules = _caveats(engine, texts)
+    manifests = list(_manifests(texts))
 
     def read(number: int, decoder: Decoder) -> tuple[ClusterObject, ...]:
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": _renamed(manifests, number)}, default=str)
@@ -126,17 +129,17 @@ def fit(engine: Simulator, path: str) -> Fit:
     return Fit(too_many - 1, len(pods), *found, rules)
 
 
-def _caveats(engine: Simulator, path: str) -> tuple[str, ...]:
+def _caveats(engine: Simulator, texts: Sequence[Text]) -> tuple[str, ...]:
     """The caveats of the file's pods. They are recorded only when a file is applied, so it is applied to a fork."""
     fork = engine.fork()
     with fork.api_server.applying(resubmit=True) as batch:
-        objects = read_files([path], decoder=fork.decoder, now=fork.now).objects
+        objects = read_files([], first=texts, decoder=fork.decoder, now=fork.now).objects
         batch.add(objects, replace=True)
     return Caveats(fork).of([obj for obj in objects if isinstance(obj, Pod)])
 
 
-def _manifests(path: str) -> Iterator[Mapping[str, Any]]:
-    for source in open_sources([path]):
+def _manifests(texts: Sequence[Text]) -> Iterator[Mapping[str, Any]]:
+    for source in texts:
         for piece in source.pieces(lambda _key, _line: None):
             if piece.item is not None:
                 yield from (item for _, item in flattened(list_item(piece.header, piece.item, piece.content)))

@@ -1,0 +1,73 @@
+"""``Engine.whatif``: checks its keywords, and tries them on forks of the engine."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from numbers import Integral
+from typing import Any
+
+from gangsched.host.sources import Source, flat
+from gangsched.whatif.result import WhatIf
+from gangsched.whatif.trial import Trial, run_trial
+from gangsched.why.model import Simulator
+from gangsched.why.whatif.checks import CHECKS
+from gangsched.why.whatif.finished_pods import FinishedPods
+from gangsched_framework.errors import GangschedError, InputError, one_of
+from gangsched_framework.objects import Node
+
+_FLAG = re.compile(r"(?<![\w-])--(add-nodes|add|delete|drain|fit)(?![\w-])")
+
+
+def trial_of(
+    *, add: Any, add_nodes: Any, delete: Any, drain: Any, fit: Any, fail_on: Any, namespace: Any, has_other_config: bool
+) -> Trial:
+    """The trial that the keywords describe. Each takes one value or several. Raises GangschedError."""
+    if not isinstance(namespace, str | None):
+        raise GangschedError(f"namespace: found a {type(namespace).__name__}, but expected a name")
+    checks = [word.strip() for text in _several(fail_on) for word in str(text).split(",")]
+    for check in checks:
+        one_of("fail_on", check, CHECKS)
+    trial = Trial(
+        add=_several(add),
+        add_nodes=[str(each) if isinstance(each, Integral) else each for each in _several(add_nodes)],
+        delete=_several(delete),
+        drain=list(map(_node_name, _several(drain))),
+        has_other_config=has_other_config,
+        fit=_several(fit),
+        fail_on=checks,
+        namespace=namespace,
+    )
+    if not trial.has_changes and not trial.fit:
+        raise GangschedError("whatif has nothing to try: give add, add_nodes, delete, drain, with_config or fit")
+    return trial
+
+
+def _several(given: Source | Iterable[Source] | None) -> list[Source]:
+    return [] if given is None else flat([given])
+
+
+def _node_name(node: object) -> str:
+    if not isinstance(node, str | Node):
+        raise GangschedError(f"drain: found a {type(node).__name__}, but expected the name of a node")
+    return node if isinstance(node, str) else node.name
+
+
+def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
+    """Run the trial on two forks of an engine. An error names the keyword, where the command's would name a flag."""
+    for fork in (unchanged, changed):
+        fork.core.tracer.on = False
+        fork.api_server.stop_clock()  # the question is about now, so no job ends
+        fork.api_server.forget_evictions()
+    try:
+        return run_trial(trial, unchanged, changed, FinishedPods(()))
+    except InputError as error:
+        error.source, error.message = _with_keywords(error.source), _with_keywords(error.message)
+        raise
+    except GangschedError as error:
+        error.args = (_with_keywords(str(error)),)
+        raise
+
+
+def _with_keywords(message: str) -> str:
+    return _FLAG.sub(lambda flag: flag[1].replace("-", "_"), message)

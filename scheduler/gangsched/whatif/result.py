@@ -1,0 +1,71 @@
+"""What ``Engine.whatif`` returns, and ``gangsched whatif`` prints."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from attrs import asdict, frozen
+
+from gangsched.documents.narrow import wrapped
+from gangsched.documents.notebook import ShownAsText
+from gangsched.why.whatif.checks import checks_document, checks_text, verdict
+from gangsched.why.whatif.comparison import Effect, effects_document, effects_text, finding
+from gangsched.why.whatif.fit import Fit
+from gangsched.why.whatif.markdown import comment
+from gangsched.why.whatif.stranded import Stranded
+from gangsched.why.whatif.unseen import without_repeats
+from gangsched.why.wording import with_caveats
+
+_WIDE = 120
+"""From this width on, a sentence stays on one line, so that grep finds it."""
+
+
+@frozen(repr=False, kw_only=True)
+class WhatIf(ShownAsText):
+    """Which jobs a change would start or evict, compared with no change, and how many copies of a workload fit.
+
+    Attributes:
+        warnings: What the command prints on stderr, such as a field of an added manifest that has no effect.
+    """
+
+    warnings: tuple[str, ...]
+    _has_changes: bool
+    _effects: list[Effect]
+    _fit: Fit | None
+    _failing: Mapping[str, Sequence[str]]
+    _stranded: Sequence[Stranded]
+    _judged_jobs: int
+    _not_judged: Sequence[str]
+
+    @property
+    def passes(self) -> bool:
+        """False if a check of ``fail_on`` has found something. The command then exits with 1."""
+        return not any(self._failing.values())
+
+    def document(self) -> dict[str, Any]:
+        """What the command prints with ``-o json``."""
+        document = effects_document(self._effects)
+        if self._fit is not None:
+            document["fit"] = asdict(self._fit, filter=lambda field, _: field.name != "not_modelled")
+        document |= checks_document({check: list(jobs) for check, jobs in self._failing.items()}, self._stranded)
+        return {**document, "notModelled": list(self._not_judged), "not_judged": list(self._not_judged)}
+
+    def text(self, width: int = _WIDE) -> str:
+        """The answer for people, in ``width`` columns."""
+        parts = [effects_text(self._effects, width)] if self._has_changes else []
+        parts += [self._fit.text()] if self._fit else []
+        parts += checks_text(self._failing, self._stranded, self._judged_jobs, width)
+        text = wrapped("\n\n".join(parts), width if width < _WIDE else None)
+        return with_caveats(text, without_repeats(self._not_judged), width)
+
+    def markdown(self) -> str:
+        """A comment for a pull request, as the command prints it with ``-o markdown``."""
+        effects = self._effects if self._has_changes else []
+        findings = [finding(effects)] if self._has_changes else []
+        findings += [self._fit.text()] if self._fit else []
+        headline, not_judged = verdict(self._failing, self._judged_jobs), without_repeats(self._not_judged)
+        return comment(headline, findings, self._failing, effects, self._stranded, not_judged)
+
+    def __str__(self) -> str:
+        return self.text()

@@ -1,0 +1,96 @@
+"""Makes the changes in one of two engines that have the same objects, runs both, and compares them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from attrs import frozen
+
+from gangsched.host.sources import Source
+from gangsched.whatif.result import WhatIf
+from gangsched.why.caveats import Caveats
+from gangsched.why.evidence.observed import without_unread_volumes
+from gangsched.why.evidence.obstacles import obstacles_of_pending
+from gangsched.why.model import Simulator
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
+from gangsched.why.whatif import changes, unseen
+from gangsched.why.whatif.checks import failing_jobs, judged_jobs
+from gangsched.why.whatif.comparison import Effect, compare, disagreements
+from gangsched.why.whatif.finished_pods import FinishedPods
+from gangsched.why.whatif.fit import fit
+from gangsched.why.whatif.stranded import stranded_jobs
+from gangsched.why.whatif.taints import untimed_tolerations
+
+
+@frozen(kw_only=True)
+class Trial:
+    """The changes to make and the questions to answer. The fields are the command's options."""
+
+    add: Sequence[Source] = ()
+    add_nodes: Sequence[Source] = ()
+    delete: Sequence[Source] = ()
+    drain: Sequence[str] = ()
+    has_other_config: bool = False
+    fit: Sequence[Source] = ()
+    fail_on: Sequence[str] = ()
+    namespace: str | None = None
+
+    @property
+    def has_changes(self) -> bool:
+        return any((self.add, self.add_nodes, self.delete, self.drain, self.has_other_config))
+
+
+def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: FinishedPods) -> WhatIf:
+    """Answer the trial's questions. This uses up both engines. ``changed`` has the other configuration already."""
+    told, skipped = len(changed.decoder.warnings), dict(changed.decoder.skipped)
+    evicted = _change(changed, trial, finished)
+    rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending(), *finished.caveats()]
+    rules += unseen.unread_changes(skipped, changed.decoder.skipped)
+    rules += unseen.deleted_pods(unchanged, changed, [name for name in trial.delete if isinstance(name, str)])
+    rules += unseen.edits_without_effect(unchanged, changed) if trial.add else ()
+    if Cluster(changed).lacks_volumes:
+        unchanged, changed = without_unread_volumes(unchanged), without_unread_volumes(changed)
+    rules += [*unseen.delayed_drain(unchanged, changed, evicted), *untimed_tolerations(unchanged, changed)]
+    checks = trial.fail_on
+    stranded, unjudged = stranded_jobs(unchanged, changed, evicted, finished) if "stranded" in checks else ([], [])
+    judged, left_out = judged_jobs(unchanged, changed, checks)
+    rules += left_out if trial.has_changes or checks else ()
+    effects, of_evictions = _run(unchanged, changed, evicted)
+    rules += [*of_evictions, *disagreements(unchanged), *unjudged]
+    copies = fit(changed, trial.fit) if trial.fit else None
+    rules += copies.not_modelled if copies else ()
+    return WhatIf(
+        warnings=(*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)),
+        has_changes=trial.has_changes,
+        effects=effects,
+        fit=copies,
+        failing=failing_jobs(checks, effects, stranded),
+        stranded=stranded,
+        judged_jobs=judged,
+        not_judged=list(dict.fromkeys(rules)),
+    )
+
+
+def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> dict[str, str]:
+    """Make the changes. Returns pod key -> reason for each pod that they evict."""
+    with changed.api_server.admitting_later():
+        evicted = changes.drain(changed, trial.drain, finished)
+        for target in trial.delete:
+            evicted |= changes.delete(changed, target, trial.namespace, finished)
+        for nodes in trial.add_nodes:
+            changes.add_nodes(changed, nodes)
+        if trial.add:
+            evicted |= changes.add(changed, trial.add, finished)
+    return evicted
+
+
+def _run(unchanged: Simulator, changed: Simulator, evicted: dict[str, str]) -> tuple[list[Effect], list[str]]:
+    """Run both engines. Returns the effects, and what is not judged about the evictions."""
+    before_run = changed.fork() if evicts_node_by_node(changed) else None
+    effects = compare(unchanged, changed, evicted)
+    victims = [key for key in changed.evicted if key not in unchanged.evicted]
+    rules = [] if before_run is None else other_victims(before_run, changed, victims)
+    rules += changed.api_server.eviction_effects.caveat_lines()
+    rules += unseen.rules_of(changed, list(filter(None, map(changed.api_server.admission.pod, victims))))
+    return effects, rules
