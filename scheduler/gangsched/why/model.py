@@ -185,6 +185,9 @@ class Remedy:
 
     ``who`` says who can make the change, and ``commands`` make it in a cluster. There are no commands for adding nodes
     or for editing a scheduler's configuration.
+
+    ``edits`` say what to change in the job's own manifest, if a cluster cannot change it in place. The job must then be
+    submitted again, and no command does that.
     """
 
     kind: str
@@ -201,6 +204,7 @@ class Remedy:
     restarts: tuple[str, ...] = ()
     caveats: tuple[str, ...] = ()
     fail_rules: tuple[str, ...] = ()
+    edits: tuple[str, ...] = ()
 
     @property
     def parts(self) -> tuple[Remedy, ...]:
@@ -234,6 +238,7 @@ class Remedy:
             "assumes": [each.text for each in self.assumes],
             "who": self.who,
             "commands": [list(command) for command in self.commands],
+            "edits": list(self.edits),
         }
         return {**self._head(), **steps, "evicts": list(self.evicts), **more, "change": self.change.document()}
 
@@ -461,6 +466,7 @@ class Answer(ShownAsText):
         for number, remedy in enumerate(self.remedies, 1):
             lines += fitted([f"  {number}. [{remedy.who}] {self.titled(remedy.text)}"], width)
             lines += [f"       {on_one_line(line)}" for line in remedy.shell_lines()]
+            lines += [f"       {on_one_line(line)}" for line in remedy.edits]
         return lines
 
     def __str__(self) -> str:
