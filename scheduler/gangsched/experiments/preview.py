@@ -9,6 +9,9 @@ from functools import cached_property
 
 from gangsched.documents.errors import not_one_of
 from gangsched.experiments.inputs import is_path
+from gangsched.host.pools.members import grown_to
+from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.reading.fields import Raw
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.fleet import Fleet
 from gangsched.replay.options import ReplayOptions, nanoseconds
@@ -17,13 +20,16 @@ from gangsched.replay.results.tables import names_in_results
 from gangsched.replay.studies import calendar_of
 from gangsched.traces.cluster import cluster_nodes
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import Identity
 from gangsched.traces.formats import open_trace
 from gangsched.traces.job_list import JobList
 from gangsched.traces.outages import read_outages
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import PERIODS, Resample, Variation
+from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.job_columns import COLUMN
+from gangsched_framework.objects import Namespace, Node, Pool, Queue
 
 JOB_COLUMNS = ("queue", "cluster_queue", "workload", "name", "priority", "pods", "minimum", "gpus", "cpus", "duration")
 """The columns of ``Replay.jobs`` that describe a job, whatever its trace."""
@@ -53,14 +59,40 @@ class Preview:
 
     def check_fleet(self, options: ReplayOptions) -> None:
         """Raise what a replay would raise about its added nodes, speeds and prices. This may use up the trace."""
+        pools, nodes, fleet = self._given_cluster(options)
+        if fleet:
+            fleet.check([*pools, *fleet.with_added(nodes)])
 
+    def _given_cluster(self, options: ReplayOptions) -> tuple[list[Pool], list[Node], Fleet]:
         def silent(_note: object) -> None:
             """The replay itself gives the notes."""
 
         pools = pools_of(options, self._source, silent)
         nodes = [] if pools and options.nodes is None else cluster_nodes(options.nodes, self._source, silent)
-        if fleet := Fleet(options, self._source, silent):
-            fleet.check([*pools, *fleet.with_added(nodes)])
+        return pools, nodes, Fleet(options, self._source, silent)
+
+    def queues_and_nodes(self, options: ReplayOptions) -> tuple[list[Raw | Queue | Namespace], list[Node]]:
+        """The queues' objects and the namespaces that the trace ends with, and every node that the run may have.
+
+        This uses up the trace.
+        """
+        source = self._source
+        pools, nodes, fleet = self._given_cluster(options)
+        latest: dict[Identity, Raw | Queue | Namespace] = {}
+        machines: dict[Identity, Node | Pool] = {}
+        for event in () if isinstance(source, TableTrace) else source.events():
+            if isinstance(event.obj, Node | Pool):
+                machines[event.identity] = event.obj
+            elif event.verb == "delete":
+                latest.pop(event.identity, None)
+            elif isinstance(event.obj, Queue | Namespace):
+                latest[event.identity] = event.obj
+            elif event.manifest and is_of_kueue(event.manifest.content) and event.identity.kind != "Workload":
+                latest[event.identity] = event.manifest.content
+        listed = [*source.namespaces, *source.kueue_objects] if isinstance(source, WorkloadList) else []
+        pools += (each for each in machines.values() if isinstance(each, Pool))
+        nodes = fleet.with_added([*nodes, *(each for each in machines.values() if isinstance(each, Node))])
+        return [*listed, *latest.values()], grown_to("max", pools, nodes)
 
     def check_outages(self, options: ReplayOptions) -> None:
         """Raise what a replay would raise about the times of its outages. Its nodes are each run's own matter."""

@@ -35,13 +35,13 @@ class _Keys(NamedTuple):
 
 def with_removed_objects(runs: Sequence[ReplayOptions]) -> list[ReplayOptions]:
     """Set ``removed_objects`` of each run under Kueue. It is an option, so a sweep's cache key covers it."""
-    files = {_identity(run.queues): run.queues for run in runs if _takes_kueues_objects(run)}
+    files = {identity_of(run.queues): run.queues for run in runs if _takes_kueues_objects(run)}
     if len(files) < 2:
         return list(runs)
     keys = [_keys_in(queues) for queues in files.values()]
     removed = {name: _removed(keys[index], keys[:index], keys) for index, name in enumerate(files)}
     return [
-        evolve(run, removed_objects=(*run.removed_objects, *removed[_identity(run.queues)]))
+        evolve(run, removed_objects=(*run.removed_objects, *removed[identity_of(run.queues)]))
         if _takes_kueues_objects(run)
         else run
         for run in runs
@@ -53,7 +53,8 @@ def _takes_kueues_objects(run: ReplayOptions) -> bool:
     return has_queues(run) and (run.policy in (KUEUE, KUEUE_TOPOLOGY) or is_configured)
 
 
-def _identity(queues: object) -> object:
+def identity_of(queues: object) -> object:
+    """Equal for two runs that were given the same file or the same objects."""
     return os.fspath(queues) if isinstance(queues, str | os.PathLike) else id(queues)
 
 

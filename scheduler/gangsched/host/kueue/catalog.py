@@ -17,14 +17,22 @@ from gangsched.host.kueue.workload import Workload
 from gangsched.host.options import KueueOptions, removes_local_queues
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import is_from_server
-from gangsched.manifests.kueue.objects import DYNAMIC_QUOTA, ClusterQueue, Cohort, Flavor, LocalQueue, Topology
+from gangsched.manifests.kueue.objects import (
+    DYNAMIC_QUOTA,
+    PROVISIONING_CONTROLLER,
+    ClusterQueue,
+    Cohort,
+    Flavor,
+    LocalQueue,
+    Topology,
+)
 from gangsched.manifests.kueue.store import CHECK_KINDS, CONFIGURATION, READERS
 from gangsched.manifests.reading.fields import Raw
 from gangsched_framework.objects import Node, Queue
 
 _NAMESPACE_MISMATCH = "namespace doesn't match ClusterQueue selector"
 """A part of Kueue's message."""
-_PROVISIONING, _ATOMIC = "kueue.x-k8s.io/provisioning-request", "best-effort-atomic-scale-up.autoscaling.x-k8s.io"
+_ATOMIC = "best-effort-atomic-scale-up.autoscaling.x-k8s.io"
 
 
 class Catalog:
@@ -171,7 +179,8 @@ class Catalog:
         spec = _parsed(self._table.get(f"AdmissionCheck/default/{check}", "{}")).get("spec")
         name = text_at(spec, "parameters", "name")
         config = _parsed(self._table.get(f"ProvisioningRequestConfig/default/{name}", "{}")).get("spec")
-        if text_at(spec, "controllerName") != _PROVISIONING or text_at(config, "provisioningClassName") != _ATOMIC:
+        is_provisioning = text_at(spec, "controllerName") == PROVISIONING_CONTROLLER
+        if not is_provisioning or text_at(config, "provisioningClassName") != _ATOMIC:
             return None
         resources = dig(config, "managedResources")
         return tuple(map(str, resources)) if isinstance(resources, list) else ()

@@ -26,6 +26,7 @@ FlavorResource = tuple[str, str]
 NEVER, LOWER_PRIORITY, LOWER_OR_NEWER, ANY = "Never", "LowerPriority", "LowerOrNewerEqualPriority", "Any"
 HOLD, HOLD_AND_DRAIN = "Hold", "HoldAndDrain"
 _STOP, _TRY_NEXT = "MayStopSearch", "TryNextFlavor"
+PROVISIONING_CONTROLLER = "kueue.x-k8s.io/provisioning-request"
 CHECKS = "Kueue's admission checks are not modelled, and count as passed"
 _NOT_MODELLED = {
     "admissionChecks": CHECKS,

@@ -14,10 +14,11 @@ from gangsched.documents.kueue_configuration import CONFIG_API, is_kueue_configu
 from gangsched.documents.strict_yaml import parse
 from gangsched.manifests.dumps.facts import Tables, dig, key_of_manifest, text_at
 from gangsched.manifests.kueue import objects
+from gangsched.manifests.kueue.refusals import cohort_fields, lacks_node_labels, version_of
 from gangsched.manifests.objects.metadata import Scope, read_metadata
 from gangsched.manifests.reading.context import KUEUE_IN_USE, Context
 from gangsched.manifests.reading.fields import Raw, need
-from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched.manifests.reading.marks import KUEUE_OBJECTS, note_refusals
 from gangsched.manifests.reading.names import DNS_SUBDOMAIN
 from gangsched_framework.errors import InputError, path_text
 
@@ -62,6 +63,10 @@ def keep(context: Context, manifest: Raw) -> None:
         if not context.from_server:
             raise
         context.warn_once(f"invalid {key_of(manifest)}", f"{path_text(error.path)}: {error.message}; it is left out")
+        if manifest["kind"] in (*READERS, *CHECK_KINDS, "WorkloadPriorityClass"):
+            note_refusals(context.facts, key_of(manifest), [error])
+    else:
+        note_refusals(context.facts, key_of(manifest), ())
 
 
 def stored(tables: Tables, key: str) -> str | None:
@@ -121,7 +126,7 @@ def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
         objects.check_lending_limits(read)
     elif kind == "Cohort":
         _refuse_cycle(context, read)
-    elif kind == "ResourceFlavor" and read.topology and not read.node_labels and not context.from_server:
+    elif kind == "ResourceFlavor" and lacks_node_labels(spec) and not context.from_server:
         text = "spec.nodeLabels: a cluster refuses a flavor with a topologyName and no node label"
         context.warn_once("flavor without labels", f"{text}; here it has all nodes")
     for text in getattr(read, "not_modelled", ()):
@@ -130,8 +135,8 @@ def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
 
 def _warn_of_other_versions_cohort(context: Context, queue: Raw) -> None:
     """v1beta2 has renamed the field, and a move between the versions easily misses that."""
-    version = queue["apiVersion"].rpartition("/")[2]
-    own, other = ("cohortName", "cohort") if version == "v1beta2" else ("cohort", "cohortName")
+    version = version_of(queue)
+    own, other = cohort_fields(version)
     if dig(queue, "spec", other) and not dig(queue, "spec", own):
         text = f"spec.{other}: counts here, but a cluster drops or refuses it; {version} calls it {own}"
         context.warn_once(f"{other} in {version}", text)

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from itertools import combinations
 
 from attrs import evolve
 
 from gangsched.documents.errors import describe, found, invalid, printable
+from gangsched.manifests.dumps.facts import dig, key_of
 from gangsched.manifests.objects.groups import VOLCANO_API, gang_policy, read_pod_group
 from gangsched.manifests.objects.hypernodes import read_network_topology, read_sub_groups
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.selectors import PREFERRED, REQUIRED
-from gangsched.manifests.reading.amounts import amounts_of
+from gangsched.manifests.reading.amounts import amounts_of, require_int_or_text
 from gangsched.manifests.reading.context import Context
-from gangsched.manifests.reading.fields import Raw, one_of, part
+from gangsched.manifests.reading.fields import Raw, errors_of, one_of, part
+from gangsched.manifests.reading.marks import note_refusals
+from gangsched.manifests.reading.names import DNS_SUBDOMAIN
+from gangsched.manifests.validation.resources import require_whole
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
 from gangsched_framework.policies import NodeGroupAffinity
@@ -25,6 +29,7 @@ HIERARCHY = "volcano.sh/hierarchy"
 HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
 _STATES = ("Open", "Closed", "Closing", "Unknown")
 _ROOT = "root"
+_MOST_WEIGHT = 65535
 _DEVICES = re.compile(r"([^/]+\.)?deviceclass/")
 
 
@@ -45,6 +50,8 @@ def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
     if devices := [name for each in (*amounts.values(), guarantee) for name in each or () if _DEVICES.match(name)]:
         text = f"{printable(devices[0])}: a queue's quota of claimed devices is not modelled and limits nothing here"
         context.warn_once("Queue devices", text)
+    refusals = (error.under("spec") for error in _refusals(spec))
+    note_refusals(context.facts, key_of("Queue", "", meta.name), refusals)
     return Queue(
         name=meta.name,
         uid=meta.uid,
@@ -107,6 +114,22 @@ def _validate(spec: Raw) -> None:
         for resource, amount in lower.items():
             if amount > upper.get(resource, amount):
                 raise invalid(f"exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource)
+
+
+def _refusals(spec: Raw) -> Iterator[InputError]:
+    """Why Volcano's CRD or webhook would refuse a Queue that the model can still work with."""
+    yield from errors_of(_validate, spec)  # an edited export is read in spite of these rules
+    if (spec.get("weight") or 0) > _MOST_WEIGHT:
+        yield found(describe(spec["weight"]), f"at most {_MOST_WEIGHT}", "weight")
+    if (spec.get("priority") or 0) < 0:
+        yield found(describe(spec["priority"]), "at least 0", "priority")
+    if spec.get("parent"):
+        yield from errors_of(DNS_SUBDOMAIN.require, spec["parent"], "parent")
+    yield from errors_of(one_of, spec, "dequeueStrategy", ("fifo", "traverse"))
+    for path in (("guarantee", "resource"), ("deserved",), ("capability",)):
+        for resource, amount in (dig(spec, *path) or {}).items():
+            not_whole = list(errors_of(require_whole, {resource: amount}, at=path))
+            yield from not_whole or errors_of(require_int_or_text, amount, at=(*path, resource))
 
 
 def _with_hierarchy(annotations: Mapping[str, str]) -> Mapping[str, str]:

@@ -36,6 +36,12 @@ def amounts_of(raw: object, *, round_up: bool) -> dict[str, int]:
     return amounts
 
 
+def require_int_or_text(value: object) -> None:
+    """Raise InputError for a fraction without quotes, which the schema of a CRD does not take for a quantity."""
+    if isinstance(value, float) and not value.is_integer():
+        raise found(describe(value), "a whole number or text", hint=f'"{value}" in quotes')
+
+
 def _amount(value: object, resource: str) -> int:
     try:
         return _parsed(_text_of(value), resource)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeVar
 
-from gangsched.documents.errors import invalid, missing, not_one_of, printable
+from gangsched.documents.errors import Step, invalid, missing, not_one_of, printable
 from gangsched_framework.errors import InputError
 
 T = TypeVar("T")
@@ -36,6 +36,14 @@ def each(raw: Raw, name: str, decode: Callable[[Any], T]) -> tuple[T, ...]:
         except InputError as error:
             raise error.under(name, index) from None
     return tuple(decoded)
+
+
+def errors_of(validate: Callable[..., object], *arguments: Any, at: tuple[Step, ...] = ()) -> Iterator[InputError]:
+    """The error that ``validate`` raises, if any, under the path ``at``. So one fault does not hide the next."""
+    try:
+        validate(*arguments)
+    except InputError as error:
+        yield error.under(*at)
 
 
 def texts(raw: Raw, name: str) -> dict[str, str]:

@@ -9,9 +9,11 @@ from collections.abc import Container, Iterable
 from functools import lru_cache
 
 from gangsched.documents.errors import printable
+from gangsched.manifests.dumps.facts import Tables
 from gangsched.manifests.kueue.topology import ANNOTATIONS as TOPOLOGY_REQUESTS
 from gangsched.manifests.reading.context import KUEUE_IN_USE, Context
 from gangsched.manifests.workloads.kind import MIN_MEMBER
+from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
@@ -20,6 +22,8 @@ KUEUE_DEFAULT_QUEUE = "default"
 """A LocalQueue of this name gets the jobs of its namespace that name no queue."""
 KUEUE_OBJECTS = "kueue"
 """The table of ``Context.facts`` that holds Kueue's manifests."""
+REFUSED_QUEUES = "refused queues"
+"""The table that says why a cluster would refuse a queue's manifest that was read or left out, one reason a line."""
 _SIMULATED = tuple(
     f"kueue.x-k8s.io/{name}"
     for name in (
@@ -127,3 +131,11 @@ def missing_for(key: str) -> str:
     Kueue's keys give '', because their warning depends on the input. ``warn_of_marks`` handles them.
     """
     return next((text for text, prefixes in _PROJECTS.items() if key.startswith(prefixes)), "")
+
+
+def note_refusals(tables: Tables, key: str, errors: Iterable[InputError]) -> None:
+    """Record why a cluster would refuse the object, for the check of the queues. This replaces what was recorded."""
+    if reasons := [f"{path_text(error.path)}: {error.message}" for error in errors]:
+        tables.setdefault(REFUSED_QUEUES, {})[key] = "\n".join(reasons)
+    else:
+        tables.get(REFUSED_QUEUES, {}).pop(key, None)

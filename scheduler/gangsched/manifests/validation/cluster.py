@@ -25,7 +25,7 @@ def validate_node(manifest: Raw) -> None:
     """Validate the taints and resource names, and check that pods and devices are whole numbers."""
     spec, status = manifest.get("spec") or {}, manifest.get("status") or {}
     if spec.get("taints"):
-        part(manifest, "spec", lambda _: each(spec, "taints", _validate_taint))
+        part(manifest, "spec", lambda _: each(spec, "taints", validate_taint))
         part(manifest, "spec", lambda _: unique(spec, "taints", lambda taint: (taint.get("key"), taint.get("effect"))))
     _validate_amounts(*(tuple((status.get(field) or {}).items()) for field in _AMOUNTS))
 
@@ -95,7 +95,8 @@ def _require_whole_amounts(status: Raw) -> None:
         part(status, field, require_whole)
 
 
-def _validate_taint(raw: Raw) -> None:
+def validate_taint(raw: Raw) -> None:
+    """Validate the key, the value and the effect."""
     require_qualified(need(raw, "key", "a name"), "key")
     LABEL_VALUE.require(raw.get("value") or "", "value")
     need(raw, "effect", ", ".join(EFFECTS))

@@ -1,0 +1,80 @@
+"""Gathers the queues of each run before any replay, and checks how they differ from those of the first run."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from contextlib import suppress
+from typing import Any
+
+from attrs import evolve
+
+from gangsched.api import Engine
+from gangsched.experiments.preview import Preview
+from gangsched.experiments.removed_objects import identity_of
+from gangsched.queue_check import QueueCheck, QueueRefused, QueueSet, check_queues, failing_on_refusal
+from gangsched.replay.options import ReplayOptions
+from gangsched.replay.queues import apply_queues, has_queues
+from gangsched_framework.errors import GangschedError
+
+
+def check_runs(runs: Sequence[ReplayOptions], *, is_check: bool) -> list[QueueCheck]:
+    """What each run's queues introduce, compared with the first run's. A single run is compared with its history's.
+
+    The runs' files must be readable more than once. Raises QueueRefused if ``is_check`` and a changed object cannot be
+    loaded. Other bad input gives an empty result, because the replay reports it.
+    """
+    if len(runs) == 1:
+        return [_check(None, runs[0], is_check=is_check)]
+    return [QueueCheck(), *(_check(runs[0], run, is_check=is_check) for run in runs[1:])]
+
+
+def _check(first: ReplayOptions | None, run: ReplayOptions, *, is_check: bool) -> QueueCheck:
+    earlier = first.queues if first is not None and has_queues(first) else None
+    if not has_queues(run) or (earlier is not None and identity_of(earlier) == identity_of(run.queues)):
+        return QueueCheck()
+    try:
+        before = None if earlier is None else _read(earlier)
+        with failing_on_refusal(is_check=is_check):
+            after = _read(run.queues)
+        if before == after:
+            return QueueCheck()
+        history = _History(run)
+    except QueueRefused:
+        raise
+    except GangschedError:
+        return QueueCheck()
+    if before is None:
+        return check_queues(history.queues, history.completing(after, after.kinds), history.nodes)
+    kinds = before.kinds | after.kinds
+    return check_queues(history.completing(before, kinds), history.completing(after, kinds), history.nodes)
+
+
+def _read(queues: Any) -> QueueSet:
+    engine = Engine(on_warning=lambda _text: None)
+    apply_queues(engine, queues)
+    return _held_by(engine)
+
+
+def _held_by(engine: Engine) -> QueueSet:
+    world = engine.core.world
+    return QueueSet.of(engine.decoder.context.facts, world.queues, world.namespaces)
+
+
+class _History:
+    """The queues that a run's trace ends with, and the nodes that the run has at some time. Raises InputError."""
+
+    def __init__(self, run: ReplayOptions) -> None:
+        objects, self.nodes = Preview(run).queues_and_nodes(run)
+        engine = Engine(on_warning=lambda _text: None)
+        for each in objects:
+            with suppress(GangschedError):  # a history's odd object is no fault of the change
+                engine.apply(each)
+        self.queues = _held_by(engine)
+
+    def completing(self, queues: QueueSet, given_kinds: Container[str]) -> QueueSet:
+        """The queues, with the history's objects of each kind that the files leave out, which the cluster still has."""
+        if not queues.kueue:
+            return queues
+        own = self.queues
+        left_out = {key: text for key, text in own.kueue.items() if key.partition("/")[0] not in given_kinds}
+        return evolve(queues, kueue={**left_out, **queues.kueue}, namespaces={**own.namespaces, **queues.namespaces})

@@ -1,0 +1,68 @@
+"""What Kueue accepts and keeps active, but what the author of a change may not have meant."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from gangsched.manifests.dumps.facts import text_at
+from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, ClusterQueue
+from gangsched.queue_check.problems import Problem, problem
+from gangsched.queue_check.queue_set import QueueSet, cluster_key
+
+
+def of_queues(queues: QueueSet) -> Iterator[Problem]:
+    for kind in ("ClusterQueue", "LocalQueue"):
+        for key, spec in queues.of_kind(kind):
+            if (policy := spec.get("stopPolicy") or "None") != "None":
+                evicts = " and evicts its running jobs" if policy == HOLD_AND_DRAIN else ""
+                yield problem("doubt", key, f"has stopPolicy: {policy}, so it admits nothing{evicts}")
+    for queue in queues.catalog.cluster_queues.values():
+        if reason := _why_nothing_fits(queue):
+            yield problem("doubt", cluster_key("ClusterQueue", queue.name), reason)
+    yield from _unselected_namespaces(queues)
+
+
+def _why_nothing_fits(queue: ClusterQueue) -> str:
+    if queue.namespaces is None:
+        return "has no namespaceSelector, so it admits the jobs of no namespace; {} selects all"
+    if not queue.quotas:
+        return "has no resourceGroups, so it admits no job that requests a resource"
+    if not queue.parent and not any(quota.nominal for quota in queue.quotas.values()):
+        return "has only quotas of 0, and no cohort to borrow from"
+    return ""
+
+
+def _unselected_namespaces(queues: QueueSet) -> Iterator[Problem]:
+    for key, spec in queues.of_kind("LocalQueue"):
+        labels = queues.namespaces.get(text_at(queues.manifests[key], "metadata", "namespace"))
+        queue = queues.catalog.cluster_queues.get(spec["clusterQueue"])
+        if labels is not None and queue and queue.namespaces is not None and not queue.namespaces.matches(labels):
+            text = f"is in a namespace that ClusterQueue {queue.name} does not select, so its jobs would wait for ever"
+            yield problem("doubt", key, text)
+
+
+def of_change(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
+    yield from _lonely_cohorts(before, after)
+    served_before, served = (
+        {each.cluster_queue for each in queues.catalog.local_queues.values()} for queues in (before, after)
+    )
+    for name in after.catalog.cluster_queues:
+        if name in served_before - served:
+            yield problem(
+                "doubt", cluster_key("ClusterQueue", name), "loses its last LocalQueue, so no job can reach it"
+            )
+
+
+def _lonely_cohorts(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
+    """A cohort needs no object, so Kueue takes a mistyped name for a new cohort."""
+    old, new = before.catalog, after.catalog
+    members = Counter(each.parent for each in (*new.cluster_queues.values(), *new.cohorts.values()))
+    sides = (("ClusterQueue", old.cluster_queues, new.cluster_queues), ("Cohort", old.cohorts, new.cohorts))
+    for kind, earlier, later in sides:
+        for name, member in later.items():
+            cohort = member.parent
+            has_joined = earlier[name].parent != cohort if name in earlier else any(members.keys() - {"", cohort})
+            if cohort and has_joined and members[cohort] == 1 and cohort not in new.cohorts:
+                text = f"is alone in the cohort {cohort}, which nothing else names, so it can neither borrow nor lend"
+                yield problem("doubt", cluster_key(kind, name), text)

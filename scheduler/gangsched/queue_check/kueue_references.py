@@ -1,0 +1,156 @@
+"""The queues that Kueue would make inactive, other than by ``stopPolicy``.
+
+The rules follow ``updateQueueStatus`` of Kueue's cache, its LocalQueue controller, and the controller of the
+ProvisioningRequest checks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from gangsched.documents.columns import listed
+from gangsched.manifests.dumps.facts import items_at, text_at
+from gangsched.manifests.kueue.objects import PROVISIONING_CONTROLLER, ClusterQueue
+from gangsched.manifests.reading.fields import Raw
+from gangsched.queue_check.problems import Problem, problem, title_of
+from gangsched.queue_check.queue_set import QueueSet, cluster_key, spec_of
+from gangsched_framework.errors import did_you_mean
+
+_MULTIKUEUE_CONTROLLER = "kueue.x-k8s.io/multikueue"
+_CONFIG = "ProvisioningRequestConfig"
+_KEPT_WHILE_IN_USE = ("ResourceFlavor", "Topology", "AdmissionCheck")
+"""A finalizer holds back the deletion of these."""
+
+
+class _Reference(NamedTuple):
+    """The queue with the key ``queue`` is inactive without the object ``target``."""
+
+    queue: str
+    target: str
+
+    @property
+    def kind(self) -> str:
+        return self.target.partition("/")[0]
+
+
+def new_problems(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
+    """The references that lead nowhere after the change, and did not before it."""
+    earlier = dict.fromkeys(_references(before))
+    users_of_removed: dict[str, list[str]] = {}
+    for reference in dict.fromkeys(_references(after)):
+        if reference.target in after.kueue or reference.target in after.refused:
+            continue
+        if reference.target in before.kueue and reference.kind in _KEPT_WHILE_IN_USE and reference in earlier:
+            users_of_removed.setdefault(reference.target, []).append(title_of(reference.queue))
+        elif reference.target in before.kueue or reference not in earlier:
+            yield from _of_dangling(reference, list(earlier), before, after)
+    for target, users in users_of_removed.items():
+        yield problem("refused", target, f"cannot be removed, because {listed(users)} would admit nothing without it")
+    yield from _new_foreign_checks(after, earlier=set(earlier))
+
+
+def _references(queues: QueueSet) -> Iterator[_Reference]:
+    for key, spec in queues.of_kind("LocalQueue"):
+        yield _Reference(key, cluster_key("ClusterQueue", spec["clusterQueue"]))
+    for queue in queues.catalog.cluster_queues.values():
+        key = cluster_key("ClusterQueue", queue.name)
+        yield from (_Reference(key, cluster_key(kind, name)) for kind, name in _needs(queues, queue) if name)
+
+
+def _needs(queues: QueueSet, queue: ClusterQueue) -> Iterator[tuple[str, str]]:
+    """The kind and name of each object that the ClusterQueue needs."""
+    yield from (("ResourceFlavor", name) for name in _flavor_names(queue))
+    if not _checks_by(queues, queue, _MULTIKUEUE_CONTROLLER):  # with MultiKueue, the workers have the Topologies
+        yield from (("Topology", flavor.topology) for flavor in queues.catalog.flavors_of(queue))
+    yield from (("AdmissionCheck", name) for name, _ in queue.checks)
+    for name in _checks_by(queues, queue, PROVISIONING_CONTROLLER):
+        if _names_a_config(queues, name):
+            yield _CONFIG, _of_check(queues, name, "parameters", "name")
+
+
+def _of_dangling(
+    reference: _Reference, earlier: list[_Reference], before: QueueSet, after: QueueSet
+) -> Iterator[Problem]:
+    """The problem of a new reference to an object that is not in the input, which may still be in the cluster."""
+    kind, target = reference.kind, title_of(reference.target)
+    users = [each.queue for each in earlier if each.target == reference.target]
+    is_kind_left_out = kind not in before.kinds | after.kinds and (
+        "ClusterQueue" not in before.kinds or any(each.kind == kind for each in earlier)
+    )
+    if reference.target not in before.kueue and users:
+        if is_kind_left_out or any(_was_active(before, user) for user in users):
+            return
+    if is_kind_left_out:
+        yield problem("doubt", reference.queue, f"needs {target}, and the input has no {kind} to show that it exists")
+        return
+    names = (key.rpartition("/")[2] for key, _ in after.of_kind(kind))
+    hint = did_you_mean(reference.target.split("/", 2)[2], names).replace("; did you mean", " (did you mean")
+    fate = "is removed" if reference.target in before.kueue else f"does not exist{hint}{')' if hint else ''}"
+    yield problem("unusable", reference.queue, f"would admit nothing, because {target} {fate}")
+
+
+def _was_active(queues: QueueSet, key: str) -> bool:
+    """Whether a cluster has reported the queue as active, which shows that all it needs exists there."""
+    conditions = items_at(queues.manifests[key], "status", "conditions")
+    return any(each.get("type") == "Active" and each.get("status") == "True" for each in conditions)
+
+
+def _flavor_names(queue: ClusterQueue) -> list[str]:
+    return [name for group in queue.groups for name in group.flavors]
+
+
+# --- admission checks -------------------------------------------------------------------------------------------------
+
+
+def unusable_checks(queues: QueueSet) -> Iterator[Problem]:
+    """The ClusterQueues that are inactive although their AdmissionChecks exist."""
+    for queue in queues.catalog.cluster_queues.values():
+        for reason in _faults_of_checks(queues, queue):
+            yield problem("unusable", cluster_key("ClusterQueue", queue.name), f"would admit nothing, because {reason}")
+
+
+def _faults_of_checks(queues: QueueSet, queue: ClusterQueue) -> Iterator[str]:
+    provisioning = _checks_by(queues, queue, PROVISIONING_CONTROLLER)
+    multikueue = _checks_by(queues, queue, _MULTIKUEUE_CONTROLLER)
+    for name, only_flavors in queue.checks:
+        conditions = items_at(queues.manifests.get(cluster_key("AdmissionCheck", name)), "status", "conditions")
+        if name in provisioning and not _names_a_config(queues, name):
+            yield f"the parameters of AdmissionCheck {name} name no {_CONFIG} of kueue.x-k8s.io"
+        elif name not in provisioning and any(_is_inactive(each) for each in conditions):
+            yield f"the cluster reports AdmissionCheck {name} as inactive"
+        if name in multikueue and only_flavors and set(only_flavors) != set(_flavor_names(queue)):
+            yield f"its MultiKueue check {name} applies to only some of its flavors"
+    if len(multikueue) > 1:
+        yield f"it has more than one MultiKueue check: {listed(multikueue)}"
+    if multikueue and provisioning:
+        yield f"it has both the MultiKueue check {multikueue[0]} and the ProvisioningRequest check {provisioning[0]}"
+
+
+def _is_inactive(condition: Raw) -> bool:
+    return condition.get("type") == "Active" and condition.get("status") != "True"
+
+
+def _new_foreign_checks(queues: QueueSet, earlier: set[_Reference]) -> Iterator[Problem]:
+    """A check is inactive until its controller accepts it. Only the controller for ProvisioningRequests is modelled."""
+    in_use = {each.target for each in earlier}
+    for queue, target in _references(queues):
+        if target.startswith("AdmissionCheck/") and target in queues.kueue and target not in in_use:
+            controller = text_at(queues.manifests[target], "spec", "controllerName")
+            if controller and controller != PROVISIONING_CONTROLLER and not _was_active(queues, target):
+                text = f"would admit nothing until the controller {controller} makes {title_of(target)} active"
+                yield problem("doubt", queue, text)
+
+
+def _checks_by(queues: QueueSet, queue: ClusterQueue, controller: str) -> list[str]:
+    names = dict.fromkeys(name for name, _ in queue.checks)
+    return [name for name in names if _of_check(queues, name, "controllerName") == controller]
+
+
+def _names_a_config(queues: QueueSet, check: str) -> bool:
+    group, kind = (_of_check(queues, check, "parameters", field) for field in ("apiGroup", "kind"))
+    return (group, kind) == ("kueue.x-k8s.io", _CONFIG)
+
+
+def _of_check(queues: QueueSet, name: str, *path: str) -> str:
+    return text_at(spec_of(queues.manifests.get(cluster_key("AdmissionCheck", name), {})), *path)

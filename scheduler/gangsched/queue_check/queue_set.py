@@ -1,0 +1,71 @@
+"""The queues of one side of a change."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+
+from attrs import field, frozen
+
+from gangsched.host.kueue.catalog import Catalog
+from gangsched.manifests.dumps.facts import Tables, key_of
+from gangsched.manifests.kueue.store import CONFIGURATION
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.marks import KUEUE_OBJECTS, REFUSED_QUEUES
+from gangsched_framework.objects import Namespace, Queue
+
+
+@frozen(slots=False, kw_only=True)
+class QueueSet:
+    """Kueue's objects and Volcano's Queues, as the readers have left them. A key is ``Kind/namespace/name``."""
+
+    kueue: Mapping[str, str] = {}
+    """Each manifest as JSON, by key. Workloads and the Configuration are not among them."""
+    volcano: Mapping[str, Queue] = {}
+    """By name."""
+    refused: Mapping[str, str] = {}
+    """Why a cluster would refuse an object, by key, where the two tables above cannot show it."""
+    namespaces: Mapping[str, Mapping[str, str]] = field(default={}, eq=False)
+    """The labels of the namespaces that are known."""
+
+    @classmethod
+    def of(cls, tables: Tables, queues: Mapping[str, Queue], namespaces: Mapping[str, Namespace]) -> QueueSet:
+        """A copy of what a decoder's ``tables`` and an engine hold now."""
+        stored = tables.get(KUEUE_OBJECTS, {}).items()
+        return cls(
+            kueue={key: text for key, text in stored if key != CONFIGURATION and not key.startswith("Workload/")},
+            volcano=dict(queues),
+            refused=dict(tables.get(REFUSED_QUEUES, {})),
+            namespaces={name: namespace.labels for name, namespace in namespaces.items()},
+        )
+
+    @cached_property
+    def manifests(self) -> dict[str, Raw]:
+        return {key: json.loads(text) for key, text in self.kueue.items()}
+
+    @cached_property
+    def catalog(self) -> Catalog:
+        return Catalog(self.kueue)
+
+    @cached_property
+    def kinds(self) -> frozenset[str]:
+        """The kinds of Kueue of which there is an object."""
+        return frozenset(key.partition("/")[0] for key in self.kueue)
+
+    def of_kind(self, kind: str) -> Iterator[tuple[str, Raw]]:
+        """The key and the spec of each of Kueue's objects of this kind."""
+        for key, manifest in self.manifests.items():
+            if manifest["kind"] == kind:
+                yield key, spec_of(manifest)
+
+
+def spec_of(manifest: Raw) -> Raw:
+    """The spec, or an empty one. An AdmissionCheck is kept unchecked, so its spec may be anything."""
+    spec = manifest.get("spec")
+    return spec if isinstance(spec, Mapping) else {}
+
+
+def cluster_key(kind: str, name: str) -> str:
+    """The key of a cluster-scoped object."""
+    return key_of(kind, "", name)
