@@ -36,7 +36,8 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
     multiple=True,
     callback=_checks,
     metavar=",".join(CHECKS),
-    help="Exit with 1 if the change evicts a job, ends one for good, or leaves one unable ever to start.",
+    help="Exit with 1 if the change evicts a job, ends one for good, or leaves one unable ever to start. Each check "
+    "also fails if the change breaks a queue.",
 )
 @click.option("-n", "--namespace", help="Namespace of what --delete names.")
 @click.option("-o", "--output", type=Words(("table", "json", "yaml", "markdown")), default="table", show_default=True)
@@ -56,7 +57,7 @@ def whatif(
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
-    Exit code 0 even if jobs wait; 1 if --fail-on finds a job; 2 for bad input or an unknown name.
+    Exit code 0 even if jobs wait; 1 if --fail-on finds a job or a broken queue; 2 for bad input or an unknown name.
 
     \b
     Example:

@@ -52,12 +52,7 @@ def _check(first: ReplayOptions | None, run: ReplayOptions, *, is_check: bool) -
 def _read(queues: Any) -> QueueSet:
     engine = Engine(on_warning=lambda _text: None)
     apply_queues(engine, queues)
-    return _held_by(engine)
-
-
-def _held_by(engine: Engine) -> QueueSet:
-    world = engine.core.world
-    return QueueSet.of(engine.decoder.context.facts, world.queues, world.namespaces)
+    return QueueSet.of(engine.decoder, engine.core)
 
 
 class _History:
@@ -69,7 +64,7 @@ class _History:
         for each in objects:
             with suppress(GangschedError):  # a history's odd object is no fault of the change
                 engine.apply(each)
-        self.queues = _held_by(engine)
+        self.queues = QueueSet.of(engine.decoder, engine.core)
 
     def completing(self, queues: QueueSet, given_kinds: Container[str]) -> QueueSet:
         """The queues, with the history's objects of each kind that the files leave out, which the cluster still has."""

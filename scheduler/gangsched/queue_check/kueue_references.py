@@ -85,8 +85,8 @@ def _of_dangling(
         yield problem("doubt", reference.queue, f"needs {target}, and the input has no {kind} to show that it exists")
         return
     names = (key.rpartition("/")[2] for key, _ in after.of_kind(kind))
-    hint = did_you_mean(reference.target.split("/", 2)[2], names).replace("; did you mean", " (did you mean")
-    fate = "is removed" if reference.target in before.kueue else f"does not exist{hint}{')' if hint else ''}"
+    hint = did_you_mean(reference.target.split("/", 2)[2], names)
+    fate = "is removed" if reference.target in before.kueue else f"does not exist{hint}"
     yield problem("unusable", reference.queue, f"would admit nothing, because {target} {fate}")
 
 

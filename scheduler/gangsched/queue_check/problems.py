@@ -31,6 +31,16 @@ class QueueCheck:
     def problems(self) -> tuple[Problem, ...]:
         return (*self.failures, *self.doubts)
 
+    def lines(self, most: int = 5) -> list[str]:
+        """Sentences to show beside a verdict: at most ``most`` failures, and then at most as many doubts."""
+        lines = []
+        for problems, prefix, noun in ((self.failures, "", "failures"), (self.doubts, "Doubt: ", "doubts")):
+            shown = problems if len(problems) <= most else problems[: most - 1]
+            lines += [f"{prefix}{each.message}" + ("" if each.message.endswith("?") else ".") for each in shown]
+            if rest := len(problems) - len(shown):
+                lines.append(f"The queues have {rest:,} more {noun}; -o json lists them all.")
+        return lines
+
     def document(self) -> dict[str, Any]:
         return {"failures": list(map(asdict, self.failures)), "doubts": list(map(asdict, self.doubts))}
 

@@ -8,12 +8,14 @@ from functools import cached_property
 
 from attrs import field, frozen
 
+from gangsched.engine.scheduler import Scheduler
 from gangsched.host.kueue.catalog import Catalog
-from gangsched.manifests.dumps.facts import Tables, key_of
+from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.facts import key_of
 from gangsched.manifests.kueue.store import CONFIGURATION
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, REFUSED_QUEUES
-from gangsched_framework.objects import Namespace, Queue
+from gangsched_framework.objects import Queue
 
 
 @frozen(slots=False, kw_only=True)
@@ -30,14 +32,15 @@ class QueueSet:
     """The labels of the namespaces that are known."""
 
     @classmethod
-    def of(cls, tables: Tables, queues: Mapping[str, Queue], namespaces: Mapping[str, Namespace]) -> QueueSet:
-        """A copy of what a decoder's ``tables`` and an engine hold now."""
+    def of(cls, decoder: Decoder, core: Scheduler) -> QueueSet:
+        """A copy of what an engine's decoder and core hold now."""
+        tables, world = decoder.context.facts, core.world
         stored = tables.get(KUEUE_OBJECTS, {}).items()
         return cls(
             kueue={key: text for key, text in stored if key != CONFIGURATION and not key.startswith("Workload/")},
-            volcano=dict(queues),
+            volcano=dict(world.queues),
             refused=dict(tables.get(REFUSED_QUEUES, {})),
-            namespaces={name: namespace.labels for name, namespace in namespaces.items()},
+            namespaces={name: namespace.labels for name, namespace in world.namespaces.items()},
         )
 
     @cached_property

@@ -9,6 +9,7 @@ from attrs import asdict, frozen
 
 from gangsched.documents.narrow import wrapped
 from gangsched.documents.notebook import ShownAsText
+from gangsched.queue_check import QueueCheck
 from gangsched.why.whatif.checks import checks_document, checks_text, verdict
 from gangsched.why.whatif.comparison import Effect, effects_document, effects_text, finding
 from gangsched.why.whatif.fit import Fit
@@ -34,6 +35,7 @@ class WhatIf(ShownAsText):
     _effects: list[Effect]
     _fit: Fit | None
     _failing: Mapping[str, Sequence[str]]
+    _queue_check: QueueCheck
     _stranded: Sequence[Stranded]
     _judged_jobs: int
     _not_judged: Sequence[str]
@@ -43,12 +45,19 @@ class WhatIf(ShownAsText):
         """False if a check of ``fail_on`` has found something. The command then exits with 1."""
         return not any(self._failing.values())
 
+    @property
+    def _of_queues(self) -> list[str]:
+        """The sentences that stand beside the verdict. Without a check, they are among the warnings."""
+        return self._queue_check.lines() if self._failing else []
+
     def document(self) -> dict[str, Any]:
         """What the command prints with ``-o json``."""
         document = effects_document(self._effects)
         if self._fit is not None:
             document["fit"] = asdict(self._fit, filter=lambda field, _: field.name != "not_modelled")
         document |= checks_document({check: list(jobs) for check, jobs in self._failing.items()}, self._stranded)
+        if self._queue_check.problems:
+            document["queueCheck"] = self._queue_check.document()
         return {**document, "notModelled": list(self._not_judged), "not_judged": list(self._not_judged)}
 
     def text(self, width: int = _WIDE) -> str:
@@ -56,6 +65,7 @@ class WhatIf(ShownAsText):
         parts = [effects_text(self._effects, width)] if self._has_changes else []
         parts += [self._fit.text()] if self._fit else []
         parts += checks_text(self._failing, self._stranded, self._judged_jobs, width)
+        parts += ["\n".join(self._of_queues)] if self._of_queues else []
         text = wrapped("\n\n".join(parts), width if width < _WIDE else None)
         return with_caveats(text, without_repeats(self._not_judged), width)
 
@@ -65,7 +75,7 @@ class WhatIf(ShownAsText):
         findings = [finding(effects)] if self._has_changes else []
         findings += [self._fit.text()] if self._fit else []
         headline, not_judged = verdict(self._failing, self._judged_jobs), without_repeats(self._not_judged)
-        return comment(headline, findings, self._failing, effects, self._stranded, not_judged)
+        return comment(headline, self._of_queues, findings, self._failing, effects, self._stranded, not_judged)
 
     def __str__(self) -> str:
         return self.text()

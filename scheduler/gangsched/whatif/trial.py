@@ -6,7 +6,9 @@ from collections.abc import Sequence
 
 from attrs import frozen
 
+from gangsched.host.pools.members import grown_to
 from gangsched.host.sources import Source
+from gangsched.queue_check import QueueCheck, QueueSet, check_queues, failing_on_refusal
 from gangsched.whatif.result import WhatIf
 from gangsched.why.caveats import Caveats
 from gangsched.why.evidence.observed import without_unread_volumes
@@ -44,7 +46,7 @@ class Trial:
 def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: FinishedPods) -> WhatIf:
     """Answer the trial's questions. This uses up both engines. ``changed`` has the other configuration already."""
     told, skipped = len(changed.decoder.warnings), dict(changed.decoder.skipped)
-    evicted = _change(changed, trial, finished)
+    evicted, queue_check = _change(changed, trial, finished)
     rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending(), *finished.caveats()]
     rules += unseen.unread_changes(skipped, changed.decoder.skipped)
     rules += unseen.deleted_pods(unchanged, changed, [name for name in trial.delete if isinstance(name, str)])
@@ -60,29 +62,37 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     rules += [*of_evictions, *disagreements(unchanged), *unjudged]
     copies = fit(changed, trial.fit) if trial.fit else None
     rules += copies.not_modelled if copies else ()
+    warnings = [*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)]
+    warnings += () if checks else (each.message for each in queue_check.problems)
     return WhatIf(
-        warnings=(*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)),
+        warnings=tuple(warnings),
         has_changes=trial.has_changes,
         effects=effects,
         fit=copies,
-        failing=failing_jobs(checks, effects, stranded),
+        failing=failing_jobs(checks, effects, stranded, queue_check),
+        queue_check=queue_check,
         stranded=stranded,
         judged_jobs=judged,
         not_judged=list(dict.fromkeys(rules)),
     )
 
 
-def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> dict[str, str]:
-    """Make the changes. Returns pod key -> reason for each pod that they evict."""
+def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[dict[str, str], QueueCheck]:
+    """Make the changes. Returns pod key -> reason for each pod that they evict, and what they do to the queues."""
+    before = QueueSet.of(changed.decoder, changed.core)
     with changed.api_server.admitting_later():
         evicted = changes.drain(changed, trial.drain, finished)
         for target in trial.delete:
             evicted |= changes.delete(changed, target, trial.namespace, finished)
         for nodes in trial.add_nodes:
             changes.add_nodes(changed, nodes)
+        kept = QueueSet.of(changed.decoder, changed.core)
         if trial.add:
-            evicted |= changes.add(changed, trial.add, finished)
-    return evicted
+            with failing_on_refusal(is_check=bool(trial.fail_on)):
+                evicted |= changes.add(changed, trial.add, finished)
+    after, world = QueueSet.of(changed.decoder, changed.core), changed.core.world
+    nodes = grown_to("max", world.pools.values(), world.nodes.values()) if after != before else ()
+    return evicted, check_queues(before, after, nodes, kept=kept)
 
 
 def _run(unchanged: Simulator, changed: Simulator, evicted: dict[str, str]) -> tuple[list[Effect], list[str]]:

@@ -7,6 +7,7 @@ from typing import Any
 
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.owners import belongs_to_node
+from gangsched.queue_check import QueueCheck
 from gangsched.why.model import Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.whatif.comparison import Effect
@@ -37,15 +38,16 @@ def _unfinished_jobs(engine: Simulator) -> Iterator[str]:
 
 
 def failing_jobs(
-    checks: Sequence[str], effects: Sequence[Effect], stranded: Sequence[Stranded]
+    checks: Sequence[str], effects: Sequence[Effect], stranded: Sequence[Stranded], queues: QueueCheck
 ) -> dict[str, list[str]]:
-    """The jobs by check. A job that fails is also evicted."""
+    """The jobs by check. A job that fails is also evicted. Every check also fails for the objects under ``queues``."""
     jobs = {
         "evicted": [effect.job for effect in effects if effect.kind == "evicted"],
         "failed": [effect.job for effect in effects if effect.failure],
         "stranded": [each.job for each in stranded],
     }
-    return {check: jobs[check] for check in CHECKS if check in checks}
+    broken = list(dict.fromkeys(each.object for each in queues.failures)) if checks else []
+    return ({"queues": broken} if broken else {}) | {check: jobs[check] for check in CHECKS if check in checks}
 
 
 def checks_document(failing: Mapping[str, Sequence[str]], stranded: Sequence[Stranded]) -> dict[str, Any]:

@@ -15,6 +15,7 @@ _MOST_ROWS = 20
 
 def comment(
     verdict: str,
+    of_queues: Sequence[str],
     findings: Sequence[str],
     failing: Mapping[str, Sequence[str]],
     effects: Sequence[Effect],
@@ -22,7 +23,9 @@ def comment(
     not_judged: Sequence[str],
 ) -> str:
     """``verdict`` is '' without checks."""
-    parts = [*([markdown.bold(verdict)] if verdict else []), *map(markdown.text, findings)]
+    parts = [markdown.bold(verdict)] if verdict else []
+    parts += [markdown.bullets(of_queues)] if of_queues else []
+    parts += map(markdown.text, findings)
     if failing:
         rows = [(check, "FAILS" if jobs else "finds no job", listed(jobs)) for check, jobs in failing.items()]
         parts.append(markdown.table([("CHECK", "RESULT", "JOBS"), *rows]))
