@@ -28,11 +28,11 @@ from gangsched.engine.volcano.search import Search
 from gangsched.host.kueue import fair_sharing
 from gangsched.host.kueue.flavors import Assigner
 from gangsched.replay import run
+from gangsched_framework.matching.label_index import Bucket, PodIndex, Requirements, SelectorIndex
+from gangsched_framework.preemption.pod_preemption import PodPreemption
+from gangsched_framework.preemption.potential_victims import LowerPriorityUnits
+from gangsched_framework.preemption.row_memo import RowMemo
 from gangsched_framework.volcano import Session
-from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements, SelectorIndex
-from gangsched_plugins.default_preemption.pod_preemption import PodPreemption
-from gangsched_plugins.default_preemption.potential_victims import LowerPriorityUnits
-from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.volcano import drf
 
 Switch = Callable[[], AbstractContextManager[None]]

@@ -52,6 +52,8 @@ from gangsched_framework.interface import (
 from gangsched_framework.objects import CompositePodGroup, Node, Pod, PodGroup
 from gangsched_framework.placement import Assignment, Placement, Progress
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.preemption.base import Preemption
+from gangsched_framework.preemption.rule import PreemptionUnit
 from gangsched_framework.resources import PodRequests, Resources
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.snapshot import Snapshot
@@ -107,6 +109,8 @@ __all__ = [
     "PreFilterExtensions",
     "PreFilterPlugin",
     "PreScorePlugin",
+    "Preemption",
+    "PreemptionUnit",
     "Progress",
     "QueueSortPlugin",
     "ReservePlugin",

@@ -12,15 +12,8 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import Node, Pod
-from gangsched_framework.pod_spec import NodeAffinity as NodeAffinityRules
-from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, PreferredNodeTerm, Requirement
-from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Code, Status, error, skip, unresolvable
-from gangsched_plugins.common.labels import joined
-from gangsched_plugins.common.normalize import normalize_by_maximum
-from gangsched_plugins.common.selectors import (
+from gangsched_framework.matching.labels import joined
+from gangsched_framework.matching.selectors import (
     NAME_FIELD,
     NodeTerm,
     compile_node_terms,
@@ -28,6 +21,13 @@ from gangsched_plugins.common.selectors import (
     matches_selector,
     some_malformed,
 )
+from gangsched_framework.objects import Node, Pod
+from gangsched_framework.pod_spec import NodeAffinity as NodeAffinityRules
+from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, PreferredNodeTerm, Requirement
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.status import Code, Status, error, skip, unresolvable
+from gangsched_plugins.common.normalize import normalize_by_maximum
 from gangsched_plugins.names import NODE_AFFINITY
 
 _FILTER_STATE = f"PreFilter{NODE_AFFINITY}"

@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Group, Pod, PodDisruptionBudget
 from gangsched_framework.pod_spec import LabelSelector
+from gangsched_framework.preemption.units import Unit, UnitFinder
 from gangsched_framework.status import FitError
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
-from gangsched_plugins.default_preemption.units import Unit, UnitFinder
 from tests.plugins.arena import Arena
 
 HOST = "kubernetes.io/hostname"

@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 from gangsched import Engine
+from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
-from gangsched_plugins.default_preemption.pod_preemption import PodPreemption
 from tests.budget import seeds
 from tests.scheduler.engine.accel.retries.test_slot_counts import calls_of
 

@@ -25,11 +25,11 @@ from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Condition, EntityKey, Pod, PodStatus
 from gangsched_framework.placement import Placement
+from gangsched_framework.preemption import row_memo
 from gangsched_framework.registry import Registry
 from gangsched_framework.state import node_table
 from gangsched_framework.status import Status, unschedulable
 from gangsched_plugins import topology_placement_generator
-from gangsched_plugins.default_preemption import row_memo
 from gangsched_plugins.default_registry import default_registry
 from gangsched_plugins.inter_pod_affinity import templates
 from tests.properties.objects import GPU, one_in, some

@@ -6,13 +6,13 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, Host, Scheduler, Settings, default_config
+from gangsched_framework.matching.label_index import SelectorIndex, requirements_of
+from gangsched_framework.matching.selectors import LabelMatcher, compile_label_selector
 from gangsched_framework.objects import SelectorOwner
 from gangsched_framework.pod_spec import LabelSelector, Requirement
 from gangsched_framework.state import node_table
 from gangsched_framework.testing import make_node, make_pod, selector
 from gangsched_plugins.common import pod_sums
-from gangsched_plugins.common.label_index import SelectorIndex, requirements_of
-from gangsched_plugins.common.selectors import LabelMatcher, compile_label_selector
 from gangsched_plugins.default_registry import default_registry
 from tests.properties.same import step_alike
 

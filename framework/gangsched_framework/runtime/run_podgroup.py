@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from operator import add
 
 from attrs import frozen
@@ -16,13 +16,9 @@ from gangsched_framework.interface import (
     SchedulingFunction,
 )
 from gangsched_framework.placement import Assignment, Placement
-from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.preemption.base import Preemption
+from gangsched_framework.preemption.guard import NOT_CACHED
 from gangsched_framework.status import Code, Status, error
-
-RankNodes = Callable[[Sequence[NodeInfo], Iterable[str]], Sequence[Sequence[NodeInfo]]]
-"""Takes nodes, and the names of those that earlier pods of the trial have taken. Returns ranks of nodes, best first."""
-RANK_NODES = "DefaultPreemption/rankNodes"
-"""The key under which a PodGroupPostFilter plugin offers a ``RankNodes`` in the state, while it calls ``schedule``."""
 
 Candidate = tuple[PlacementCycleState, Placement, Sequence[Assignment]]
 """A feasible placement with its state and the pods the simulation placed in it."""
@@ -93,13 +89,24 @@ def run_pod_group_post_filter(
     """Run the plugins until one returns Success or UnschedulableAndUnresolvable.
 
     The reasons of Unschedulable results are collected. Any other status is an Error.
+
+    A ``Preemption`` answers UnschedulableAndUnresolvable if its rule allows no victim. That does not stop a later
+    ``Preemption``, because another rule may allow some.
     """
     reasons: list[str] = []
-    for plugin in plugins:
+    failed: PodGroupPostFilterResult | None = None
+    for at, plugin in enumerate(plugins):
         result, status = plugin.pod_group_post_filter(state, root, schedule)
-        if status is None or status.ok or status.code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
+        if status is None or status.ok:
             return result, status
-        if status.code is not Code.UNSCHEDULABLE:
+        if not status.rejected:
             return None, error(f'error in "{plugin.name}" PodGroupPostFilter plugins: {status.message}')
+        failed = NOT_CACHED if result is NOT_CACHED else failed
+        if status.code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE and not _hands_over(plugin, plugins[at + 1 :]):
+            return result or failed, status
         reasons += status.reasons
-    return None, Status(Code.UNSCHEDULABLE, tuple(reasons))
+    return failed, Status(Code.UNSCHEDULABLE, tuple(reasons))
+
+
+def _hands_over(plugin: object, later: Sequence[object]) -> bool:
+    return isinstance(plugin, Preemption) and any(isinstance(each, Preemption) for each in later)

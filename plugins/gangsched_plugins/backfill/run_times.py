@@ -7,10 +7,10 @@ from fractions import Fraction
 
 from gangsched_framework.backfill import request_of
 from gangsched_framework.handle import Handle
+from gangsched_framework.matching.selectors import compile_node_terms, matches_any, matches_selector
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.speeds import NORMAL, at_speed, runs_with
-from gangsched_plugins.common.selectors import compile_node_terms, matches_any, matches_selector
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 

@@ -11,12 +11,12 @@ from gangsched_framework.columns import SILENT, Columns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
+from gangsched_framework.matching.selectors import compile_node_terms, matches_any
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import SKIP, Status, error
-from gangsched_plugins.common.selectors import compile_node_terms, matches_any
 
 CHANGE = Action.ADD | Action.UPDATE
 

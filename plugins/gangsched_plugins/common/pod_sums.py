@@ -15,10 +15,10 @@ import numpy as np
 from attrs import Factory, define, field, frozen
 from numpy.typing import NDArray
 
+from gangsched_framework.matching.label_index import Bucket, PodIndex, Requirements
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import Move, NodeTable
-from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements
 
 Measure = Callable[[Pod], int]
 Totals = NDArray[np.int64]

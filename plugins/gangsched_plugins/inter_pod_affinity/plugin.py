@@ -9,12 +9,12 @@ from gangsched_framework.columns import Columns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import ClusterEventWithHint
 from gangsched_framework.handle import Handle
+from gangsched_framework.matching.selectors import Labels
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import SKIP, Status, error, unresolvable, unschedulable
 from gangsched_plugins import names
-from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity import hints, scoring
 from gangsched_plugins.inter_pod_affinity.columnar import AffinitySums, Rules, filter_column, score_column
 from gangsched_plugins.inter_pod_affinity.filtering import HOSTNAME, FilterState

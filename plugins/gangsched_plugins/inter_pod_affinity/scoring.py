@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched_framework.interface import MAX_NODE_SCORE
+from gangsched_framework.matching.selectors import Labels
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import MatchCounts, PodTerms, TermCache, preferences
 
 Sums = dict[str, dict[str, int]]

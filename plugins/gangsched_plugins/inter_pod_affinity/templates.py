@@ -10,12 +10,12 @@ from weakref import WeakKeyDictionary
 
 from attrs import frozen
 
+from gangsched_framework.matching.label_index import SelectorIndex
+from gangsched_framework.matching.selectors import Labels
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_table import Move, NodeTable
-from gangsched_plugins.common.label_index import SelectorIndex
-from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import PodTerms, Term, TermCache, preferences
 
 MAX_KNOWN = 4096

@@ -7,13 +7,13 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve, frozen
 
+from gangsched_framework.matching.label_index import Requirements, requirements_of
+from gangsched_framework.matching.labels import joined
+from gangsched_framework.matching.selectors import LabelMatcher, Labels, SelectorError, compile_label_selector
 from gangsched_framework.objects import Namespace, Pod
 from gangsched_framework.pod_spec import PodAffinityTerm, PodSpec, WeightedPodAffinityTerm
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_plugins.common.label_index import Requirements, requirements_of
-from gangsched_plugins.common.labels import joined
 from gangsched_plugins.common.row_counts import RowCounts
-from gangsched_plugins.common.selectors import LabelMatcher, Labels, SelectorError, compile_label_selector
 
 NO_LABELS: Labels = {}
 

@@ -8,8 +8,8 @@ from typing import Any
 from attrs import frozen
 
 from gangsched_framework.errors import ConfigurationError
+from gangsched_framework.matching.labels import invalid, joined, label_key_errors
 from gangsched_framework.resources import CPU, MEMORY
-from gangsched_plugins.common.labels import invalid, joined, label_key_errors
 from gangsched_plugins.common.score_shape import requested_to_capacity_ratio
 from gangsched_plugins.node_resources_fit.strategies import (
     Strategy,

@@ -17,12 +17,12 @@ from numpy.typing import NDArray
 
 from gangsched_framework.columns import DomainFilter, DomainScore, FilterColumn, Refusals, Scores, View, domain_filter
 from gangsched_framework.interface import MAX_NODE_SCORE
+from gangsched_framework.matching.label_index import requirements_of
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status
 from gangsched_plugins.common.arithmetic import round_half_away
 from gangsched_plugins.common.by_nodes import ByNodes
-from gangsched_plugins.common.label_index import requirements_of
 from gangsched_plugins.common.pod_sums import Cells, Domains, DomainSums, Mask, RowSums, SumsCache, domains_of
 from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, Constraint, NodeInclusion
 from gangsched_plugins.pod_topology_spread.scoring import turned

@@ -10,12 +10,8 @@ from typing import Any
 from attrs import frozen
 
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import Node, Pod, SelectorOwner
-from gangsched_framework.pod_spec import PodSpec, TopologySpreadConstraint
-from gangsched_framework.state.node_table import NodeTable
-from gangsched_plugins.common.label_index import NAMESPACE, SelectorIndex, requirements_of
-from gangsched_plugins.common.row_counts import RowCounts
-from gangsched_plugins.common.selectors import (
+from gangsched_framework.matching.label_index import NAMESPACE, SelectorIndex, requirements_of
+from gangsched_framework.matching.selectors import (
     EVERYTHING,
     LabelMatcher,
     SelectorError,
@@ -24,6 +20,10 @@ from gangsched_plugins.common.selectors import (
     matches_any,
     matches_selector,
 )
+from gangsched_framework.objects import Node, Pod, SelectorOwner
+from gangsched_framework.pod_spec import PodSpec, TopologySpreadConstraint
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_plugins.common.row_counts import RowCounts
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 HOSTNAME = "kubernetes.io/hostname"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, HintFunction, Resource
+from gangsched_framework.matching.selectors import SelectorError
 from gangsched_framework.objects import Node, Pod
-from gangsched_plugins.common.selectors import SelectorError
 from gangsched_plugins.pod_topology_spread.constraints import Constraint, has_keys
 
 _POD_EVENTS = Action.ADD | Action.DELETE | Action.UPDATE_POD_LABEL

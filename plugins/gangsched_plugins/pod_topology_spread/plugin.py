@@ -9,12 +9,12 @@ from gangsched_framework.columns import SILENT, Columns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import ClusterEventWithHint
 from gangsched_framework.handle import Handle
+from gangsched_framework.matching.selectors import SelectorError
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import SKIP, Status, error, unresolvable, unschedulable
 from gangsched_plugins import names
-from gangsched_plugins.common.selectors import SelectorError
 from gangsched_plugins.common.tolerations import comparison_operators
 from gangsched_plugins.pod_topology_spread import hints
 from gangsched_plugins.pod_topology_spread.columnar import SpreadSums, filter_column, score_column

@@ -20,13 +20,13 @@ from gangsched_framework.claims.writes import BindVolume, ClaimWrite, ProvisionV
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Action, ClusterEventWithHint, Resource
 from gangsched_framework.handle import Handle
+from gangsched_framework.matching.selectors import NodeTerm, compile_label_selector, compile_node_terms, matches_any
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unresolvable
 from gangsched_plugins.common.arithmetic import round_half_away
 from gangsched_plugins.common.claims import CHANGE, ClaimWriter, on, selects
 from gangsched_plugins.common.score_shape import requested_to_capacity_ratio
-from gangsched_plugins.common.selectors import NodeTerm, compile_label_selector, compile_node_terms, matches_any
 from gangsched_plugins.names import VOLUME_BINDING
 from gangsched_plugins.volumes.lookup import claims_of, is_own_claim
 

@@ -8,8 +8,8 @@ from typing import Any
 from gangsched.config.problems import Problem, dotted, invalid, shown, unsupported
 from gangsched.config.schema import Fields, Int, ListOf, Text
 from gangsched.documents.yaml_lines import ValuePath
+from gangsched_framework.matching.labels import label_key_errors, label_value_errors
 from gangsched_framework.words import NODE_OPERATORS
-from gangsched_plugins.common.labels import label_key_errors, label_value_errors
 
 _REQUIREMENTS = ListOf(Fields({"key": Text(), "operator": Text(), "values": ListOf(Text())}))
 _TERM = Fields({"matchExpressions": _REQUIREMENTS, "matchFields": _REQUIREMENTS})

@@ -14,8 +14,8 @@ from gangsched.config.problems import Problem, duplicate, forbidden, invalid, re
 from gangsched.config.schema import Bool, Fields, Int, ListOf, Text, TextMap
 from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.durations import parse_duration
+from gangsched_framework.matching.labels import label_key_errors
 from gangsched_plugins import names
-from gangsched_plugins.common.labels import label_key_errors
 
 _STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
 _ACTIONS = ("DoNotSchedule", "ScheduleAnyway")

@@ -8,6 +8,7 @@ from attrs import frozen
 
 from gangsched_framework.framework import Framework
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.registry import Registry
 
 _EFFECTS = {
@@ -58,7 +59,10 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
 
 
 def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
-    """The third-party plugins that may end a retry differently on an unchanged cluster, as by reading the clock."""
+    """The plugins that may end a retry differently on an unchanged cluster, as by reading the clock.
+
+    Built-in plugins are trusted not to, except a rule of preemption that does not declare ``powerless``.
+    """
     declared = [each.plugin.name for each in framework.capabilities.node_plugins if each.columnar or each.sign_pod]
 
     def repeats(name: str, point: str) -> bool:
@@ -68,5 +72,11 @@ def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
             return bool(getattr(framework.plugins[name], _REPEATABLE_IF[point], False))
         return point in ("queueSort", "postBind")
 
+    def is_trusted(name: str) -> bool:
+        plugin = framework.plugins[name]
+        return not registry.is_third_party(name) and (
+            hasattr(plugin, "powerless") or not isinstance(plugin, Preemption)
+        )
+
     enabled = ((ref.name, point) for point, refs in framework.profile.points.items() for ref in refs)
-    return sorted({name for name, point in enabled if registry.is_third_party(name) and not repeats(name, point)})
+    return sorted({name for name, point in enabled if not is_trusted(name) and not repeats(name, point)})

@@ -11,11 +11,11 @@ from gangsched.host.controller import Controller
 from gangsched.host.requests import Requests
 from gangsched.host.rollout import same_template
 from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched_framework.matching.selectors import compile_node_terms, matches_any
 from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus, SelectorOwner, Taint
 from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
 from gangsched_framework.resources import Resources
 from gangsched_framework.saved_state import State
-from gangsched_plugins.common.selectors import compile_node_terms, matches_any
 from gangsched_plugins.common.tolerations import HARD_EFFECTS, tolerated
 
 _LONGEST_NAME = 253

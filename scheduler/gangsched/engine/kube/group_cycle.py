@@ -38,7 +38,7 @@ from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Assignment
-from gangsched_framework.runtime.run_podgroup import RANK_NODES
+from gangsched_framework.preemption.ranking import RANK_NODES
 from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulable
 from gangsched_framework.values import value
 

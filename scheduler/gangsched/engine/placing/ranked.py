@@ -10,7 +10,7 @@ from gangsched.engine.placing.pod_algorithm import Diagnosis, PodAlgorithm
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import Pod
-from gangsched_framework.runtime.run_podgroup import RankNodes
+from gangsched_framework.preemption.ranking import RankNodes
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 

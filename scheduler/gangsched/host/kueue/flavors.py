@@ -16,9 +16,9 @@ from gangsched.host.kueue.quota import Queue
 from gangsched.host.kueue.topology.placing import Misfit, Placements, Placer, topology_mismatch
 from gangsched.host.kueue.workload import PodSet, Together, Usage, Workload
 from gangsched.manifests.kueue.objects import ANY, NEVER, Flavor, FlavorResource, ResourceGroup
+from gangsched_framework.matching.selectors import NodeTerm
 from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, Requirement
 from gangsched_framework.resources import PODS
-from gangsched_plugins.common.selectors import NodeTerm
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 Progress = dict[tuple[int, str], int]

@@ -1,4 +1,4 @@
-"""The pods that DefaultPreemption must not evict in a real cluster, and the preemptors that must not evict."""
+"""The pods that preemption must not evict in a real cluster, and the preemptors that must not evict."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _HOSTNAME = "kubernetes.io/hostname"
 
 @define(eq=False)
 class EvictionGuard:
-    """The ``guard`` of DefaultPreemption. All keys are uids."""
+    """The guard of every ``Preemption`` plugin. All keys are uids."""
 
     preemptions: Counter[str]
     refused: set[str] = field(factory=set)

@@ -37,7 +37,6 @@ from gangsched.live.scheduling.evictor import Evictor, Preemption, Victim
 from gangsched.live.scheduling.guard import EvictionGuard, comes_straight_back
 from gangsched.live.scheduling.nodes import loss, negative, sharing_warnings
 from gangsched.live.scheduling.nominations import Nominations
-from gangsched.live.scheduling.profile import with_args
 from gangsched.live.scheduling.setbacks import Setbacks
 from gangsched.live.scheduling.setup import Setup
 from gangsched.live.scheduling.stalls import Stalls
@@ -49,6 +48,7 @@ from gangsched.manifests.reading.releases import ENGINE_CONDITION, group_version
 from gangsched.notes import as_warning
 from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import CompositePodGroup, Condition, EntityKey, Node, Pod, PodGroup
+from gangsched_framework.preemption import base as preemption_base
 
 _SLICE = SECOND // 20
 """How long cycles may run before the watches are read again."""
@@ -61,7 +61,10 @@ class LiveHost:
     def __init__(self, setup: Setup, writer: Writer, clock: Clock, stale: Callable[[], Sequence[Resource]]) -> None:
         self._setup, self._writer, self._clock = setup, writer, clock
         self._guard = guard = EvictionGuard(setup.preemptions)
-        engine = Engine(with_args(setup.config, "DefaultPreemption", guard=guard), plugins=setup.plugins)
+        engine = Engine(setup.config, plugins=setup.plugins)
+        for plugin in engine.core.frameworks[setup.name].plugins.values():
+            if isinstance(plugin, preemption_base.Preemption):
+                plugin._set_guard(guard)
         engine.host.controllers.enabled = False
         self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False)
         self._decoder.heed_gates(engine.gates)

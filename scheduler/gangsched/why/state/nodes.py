@@ -15,10 +15,10 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
 from gangsched_framework.columns import Mask
+from gangsched_framework.matching.selectors import compile_node_terms, matches_any
 from gangsched_framework.objects import Node, Pod, PodSpec, Taint
 from gangsched_framework.pod_spec import NodeSelectorTerm
 from gangsched_framework.resources import PODS
-from gangsched_plugins.common.selectors import compile_node_terms, matches_any
 from gangsched_plugins.common.tolerations import HARD_EFFECTS, tolerated
 
 Amounts = NDArray[np.float64]

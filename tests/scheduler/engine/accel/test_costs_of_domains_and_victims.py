@@ -15,8 +15,8 @@ from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.placements.board_search import BoardSearch
 from gangsched.engine.kube import placement_algorithm
 from gangsched_framework.framework import Framework
-from gangsched_plugins.default_preemption.pod_preemption import PodPreemption
-from gangsched_plugins.default_preemption.trial import Trial
+from gangsched_framework.preemption.pod_preemption import PodPreemption
+from gangsched_framework.preemption.trial import Trial
 
 
 def run(build: Callable[[Sizes], Workload], sizes: Sizes, *, patient: bool = False) -> SchedulingTrial:

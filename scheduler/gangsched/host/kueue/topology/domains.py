@@ -10,9 +10,9 @@ from numpy.typing import NDArray
 from gangsched.host.kueue.workload import Leaf, placement_of
 from gangsched.manifests.kueue.objects import Flavor
 from gangsched.manifests.kueue.topology import HOSTNAME
+from gangsched_framework.matching.selectors import compile_node_terms, matches_any, matches_selector
 from gangsched_framework.objects import Node
 from gangsched_framework.pod_spec import PodSpec
-from gangsched_plugins.common.selectors import compile_node_terms, matches_any, matches_selector
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 Counts = NDArray[np.int64]

@@ -9,14 +9,15 @@ from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
-from gangsched_framework.runtime.run_podgroup import RANK_NODES
+from gangsched_framework.preemption.disruption import compile_budgets
+from gangsched_framework.preemption.guard import NOT_CACHED, VictimRules
+from gangsched_framework.preemption.limits import Limits
+from gangsched_framework.preemption.potential_victims import LowerPriorityUnits, PotentialVictims, UnitByUnit
+from gangsched_framework.preemption.ranking import RANK_NODES, VictimRanking
+from gangsched_framework.preemption.rule import ANY_PRIORITY, CustomRule, awaits_victim
+from gangsched_framework.preemption.trial import SUBJECT, PreemptorPod, Trial, is_local
+from gangsched_framework.preemption.units import Unit, UnitFinder, by_node, pods_of
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
-from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.guard import NOT_CACHED, VictimRules
-from gangsched_plugins.default_preemption.potential_victims import LowerPriorityUnits, PotentialVictims, UnitByUnit
-from gangsched_plugins.default_preemption.ranking import VictimRanking
-from gangsched_plugins.default_preemption.trial import SUBJECT, PreemptorPod, Trial, is_local
-from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
 
 PREFIX = "pod group preemption: "
 _NO_VICTIMS = unresolvable(f"{PREFIX}No preemption victims found for incoming preemptor")
@@ -26,30 +27,31 @@ Answer = tuple[PodGroupPostFilterResult | None, Status]
 
 
 class GroupPreemption:
-    """One attempt for one root. ``policy_gate``: the root's preemption policy counts instead of its pods'."""
+    """One attempt for one root. Without a ``custom`` rule, it may evict lower priorities."""
 
     def __init__(
         self,
         handle: Handle,
         framework: PluginRunner,
         root: PoppedPodGroupInfo,
+        limits: Limits,
         lower: LowerPriorityUnits,
-        *,
-        policy_gate: bool,
+        rules: VictimRules | None,
+        custom: CustomRule | None,
     ) -> None:
         self._handle = handle
         self._snapshot = handle.snapshot
         self._framework = framework
         self._root = root
+        self._limits = limits
         self._lower = lower
-        self._policy_gate = policy_gate
-        self._guarded = False
-        self._trial = Trial(framework, handle)
+        self._rules = rules
+        self._custom = custom
+        self._trial = Trial(framework, handle, limits)
         self._units = UnitFinder(handle.forest, handle.snapshot)
 
-    def run(self, state: PodGroupCycleState, schedule: SchedulingFunction, rules: VictimRules | None = None) -> Answer:
+    def run(self, state: PodGroupCycleState, schedule: SchedulingFunction) -> Answer:
         """A nomination for each pod that found a node, and the victims that must make room for them."""
-        self._guarded = rules is not None
         unknown_node = self._units.unknown_node_error(self._snapshot.all_nodes)
         if unknown_node is not None:
             return None, error(f"{PREFIX}failed to create domain: {unknown_node.message}")
@@ -57,21 +59,54 @@ class GroupPreemption:
             return None, unschedulable(f"{PREFIX}not eligible due to preemptionPolicy=Never.")
         if self._ongoing():
             return self._keep_nominations()
+        if self._custom is not None:
+            result, status = self._by_custom_rule(self._custom, state, schedule)
+            return (NOT_CACHED if result is None and self._rules else result), status
         potential = self._lower.below(self._root.priority, self._units, self._trial)
-        if potential is None:
+        return (None, _NO_VICTIMS) if potential is None else self._evict_from(potential, state, schedule)
+
+    def _by_custom_rule(self, custom: CustomRule, state: PodGroupCycleState, schedule: SchedulingFunction) -> Answer:
+        """Try the victims that the rule picks from the whole cluster, and then those that it picks from each node.
+
+        A rule that allows only so many victims may pick a few on every node, and so free no node for a large pod. The
+        second try counts only if the rule allows all of its victims together.
+        """
+        running = self._units.everywhere(ANY_PRIORITY)
+        running = self._rules.allowed(running) if self._rules else running
+        picked = custom.among(running)
+        if not picked:
             return None, _NO_VICTIMS
-        if rules is None:  # `_cheapest` has its own order of victims
+        answer = self._evict_from(UnitByUnit(self._trial, picked), state, schedule)
+        if not answer[1].rejected or len(picked) == len(running):
+            return answer
+        on_nodes = {unit for units in by_node(running).values() for unit in custom.among(units)}
+        if on_nodes.issubset(picked):
+            return answer
+        potential = UnitByUnit(self._trial, [unit for unit in running if unit in on_nodes])
+        result, status = self._evict_from(potential, state, schedule)
+        if result is None or not status.ok:
+            return answer
+        evicted = {pod.key for pod in result.victims}
+        victims = [unit for unit in running if unit.pods[0][0].key in evicted]
+        return (result, status) if len(custom.among(victims)) == len(victims) else answer
+
+    def _evict_from(
+        self, potential: PotentialVictims, state: PodGroupCycleState, schedule: SchedulingFunction
+    ) -> Answer:
+        if self._rules is None:  # `_cheapest` has its own order of victims
             state.write(RANK_NODES, VictimRanking(self._handle, potential))
         answer = self._attempt(potential, schedule)
         state.delete(RANK_NODES)
-        return answer if rules is None or answer[0] is None else self._cheapest(rules, schedule)
+        if self._rules is None or answer[0] is None:
+            return answer
+        units = potential.units() if self._custom else self._units.everywhere(self._root.priority)
+        return self._cheapest(self._rules.cheapest_first(units), schedule)
 
-    def _cheapest(self, rules: VictimRules, schedule: SchedulingFunction) -> Answer:
-        """Evict only the cheapest units that are needed to place as many pods as removing all units would.
+    def _cheapest(self, units: Sequence[Unit], schedule: SchedulingFunction) -> Answer:
+        """Evict only the first of the units, as many as are needed to place as many pods as removing all would.
 
         Upstream places the tree without regard to where the victims ran, so it may evict although nodes are free.
         """
-        units = rules.cheapest_first(self._units.everywhere(self._root.priority))
 
         def first(count: int) -> PotentialVictims:
             return UnitByUnit(self._trial, sorted(units[:count], key=lambda unit: unit.rank))
@@ -99,11 +134,14 @@ class GroupPreemption:
             attempt = schedule()
             if not attempt.status.ok:
                 return None, Status(attempt.status.code, (PREFIX + attempt.status.message,))
-            victims = self._reprieve(potential, self._preemptor_pods(attempt))
+            preemptors = self._preemptor_pods(attempt)
+            victims = self._reprieve(potential, preemptors)
         finally:
             potential.restore()
         if isinstance(victims, Status):
             return None, error(PREFIX + victims.message)
+        if refusal := self._trial.foreign_refusal(preemptors):  # it must hold without any eviction
+            return None, unschedulable(PREFIX + refusal)
         nominations = {assignment.pod.key: assignment.node_name for assignment in attempt.assignments}
         evicted = pods_of(victims)
         text = f"{PREFIX}found a placement for podgroup, preempting {len(evicted)} victims"
@@ -117,17 +155,14 @@ class GroupPreemption:
         by_pods = any(info.pod.preemption_policy == "Never" for info in self._root.members())
         if not group.requires_equal_priority:  # only a native group must agree with its pods
             return by_group or by_pods
-        return by_group if self._policy_gate else by_pods
+        return by_group if self._handle.feature_gates.get("PodGroupPreemptionPolicy", False) else by_pods
 
     def _ongoing(self) -> bool:
         """Whether a victim is still terminating on a member's nominated node."""
         names = dict.fromkeys(info.pod.status.nominated_node_name for info in self._root.members())
         nodes = (self._snapshot.node(name) for name in names if name)
         return any(
-            terminating_by_preemption(pod) and self._units.priority(pod) < self._root.priority
-            for node in nodes
-            if node is not None
-            for pod in node.pods.values()
+            awaits_victim(node, self._root.priority, self._units, self._custom) for node in nodes if node is not None
         )
 
     def _keep_nominations(self) -> Answer:
@@ -149,8 +184,8 @@ class GroupPreemption:
 
     def _reprieve(self, potential: PotentialVictims, preemptors: Sequence[PreemptorPod]) -> list[Unit] | Status:
         """Add back every unit that leaves room for the preemptor's pods. Returns the others, which are the victims."""
-        budgets = compile_budgets(tuple(self._handle.disruption_budgets), self._guarded)
-        self._trial.checks_queue = bool(preemptors) and not self._framework.judges_clear(preemptors[0].pod)
+        budgets = compile_budgets(tuple(self._handle.disruption_budgets), self._rules is not None)
+        self._trial.checks_queue = bool(preemptors) and not self._limits.clear(preemptors[0].pod)
         if self._trial.checks_queue and self._trial.refusal(preemptors) is not None:
             self._trial.checks_queue = False  # pods of failed leaves exceed the limit even without any victim
         local = not self._trial.checks_queue and all(

@@ -9,9 +9,9 @@ from typing import Protocol
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import PodGroupPostFilterResult
 from gangsched_framework.objects import Pod
-from gangsched_plugins.default_preemption.candidates import Candidate
-from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.units import Unit, pods_of
+from gangsched_framework.preemption.candidates import Candidate
+from gangsched_framework.preemption.disruption import compile_budgets
+from gangsched_framework.preemption.units import Unit, pods_of
 
 NOT_CACHED = PodGroupPostFilterResult({})
 """The result to return with a guard's refusal. It prevents caching the failure, as the guard's answer may change."""

@@ -61,6 +61,15 @@ def pods_of(units: Sequence[Unit]) -> tuple[Pod, ...]:
     return tuple(pod for unit in units for pod, _ in unit.pods)
 
 
+def by_node(units: Sequence[Unit]) -> dict[str, list[Unit]]:
+    """The units with a pod on each node, in their order."""
+    found: dict[str, list[Unit]] = {}
+    for unit in units:
+        for name in dict.fromkeys(node.name for _, node in unit.pods):
+            found.setdefault(name, []).append(unit)
+    return found
+
+
 def terminating_by_preemption(pod: Pod) -> bool:
     """Whether the pod is terminating because the scheduler preempted it."""
     condition = pod.condition("DisruptionTarget")

@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP
+from gangsched_framework.preemption.disruption import compile_budgets
+from gangsched_framework.preemption.potential_victims import PotentialVictims
+from gangsched_framework.preemption.units import Unit, by_node
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.potential_victims import PotentialVictims
-from gangsched_plugins.default_preemption.units import Unit
+
+RankNodes = Callable[[Sequence[NodeInfo], Iterable[str]], Sequence[Sequence[NodeInfo]]]
+"""Takes nodes, and the names of those that earlier pods of the trial have taken. Returns ranks of nodes, best first."""
+RANK_NODES = "DefaultPreemption/rankNodes"
+"""The key under which a PodGroupPostFilter plugin offers a ``RankNodes`` in the state, while it calls ``schedule``."""
 
 _KINDS = (POD, POD_GROUP, COMPOSITE_POD_GROUP)
 """The cheapest first. A member that is evicted alone counts as a pod."""
@@ -43,11 +48,7 @@ class VictimRanking:
     @cached_property
     def _by_node(self) -> dict[str, list[Unit]]:
         """The potential victims with a pod on each node, most important first."""
-        found: dict[str, list[Unit]] = {}
-        for unit in self._potential.units():
-            for name in dict.fromkeys(node.name for _, node in unit.pods):
-                found.setdefault(name, []).append(unit)
-        return found
+        return by_node(self._potential.units())
 
 
 def _cost(victims: Sequence[Unit]) -> tuple[Pairs, Pairs]:

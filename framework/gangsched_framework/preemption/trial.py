@@ -9,14 +9,15 @@ from attrs import frozen
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.objects import Pod
+from gangsched_framework.preemption.limits import Limits
+from gangsched_framework.preemption.units import Unit
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error, unschedulable
-from gangsched_plugins.default_preemption.units import Unit
 
 SUBJECT = "preemption"
 """The subject of preemption's steps in a trace."""
 
-_OVER_LIMIT = unschedulable("the queue would exceed its limit")
+_OVER_LIMIT = unschedulable("its queue or namespace would exceed a limit")
 
 
 @frozen(eq=False)
@@ -53,12 +54,13 @@ def is_local(framework: PluginRunner, state: CycleState) -> bool:
 class Trial:
     """Tries out the removal of victims. It changes only the snapshot, which the caller must roll back afterwards."""
 
-    def __init__(self, framework: PluginRunner, handle: Handle) -> None:
+    def __init__(self, framework: PluginRunner, handle: Handle, limits: Limits) -> None:
         self._framework = framework
+        self._limits = limits
         self._handle = handle
         self.snapshot = handle.snapshot
         self.checks_queue = False
-        """Whether the preemptor's queue is at its limit, so that victims on any node may be needed to get below it."""
+        """Whether the preemptor may be at a limit, so that victims on any node may be needed to get below it."""
         self._kept: dict[str, None] = {}  # the nodes whose order of pods is already saved in the undo log
 
     def mark(self) -> int:
@@ -131,9 +133,7 @@ class Trial:
         mark = self.snapshot.mark()
         try:
             for preemptor in preemptors:
-                if self.checks_queue and self._framework.judges_refuse(
-                    preemptor.state, preemptor.pod, (preemptor.node,)
-                ):
+                if self.checks_queue and self._limits.refuse(preemptor.state, preemptor.pod, preemptor.node):
                     return Refused(preemptor, _OVER_LIMIT)
                 status = self._framework.run_filter_with_nominated_pods(preemptor.state, preemptor.pod, preemptor.node)
                 if status is not None:
@@ -142,6 +142,18 @@ class Trial:
         finally:
             self.snapshot.rollback(mark)
         return None
+
+    def foreign_refusal(self, preemptors: Sequence[PreemptorPod]) -> str:
+        """Assume the pods in order. Returns the end of a message if one exceeds a foreign limit, or else ''."""
+        mark = self.snapshot.mark()
+        try:
+            for preemptor in preemptors if self._limits.any_foreign else ():
+                if text := self._limits.foreign_refusal(preemptor.state, preemptor.pod, (preemptor.node,)):
+                    return text
+                self.snapshot.assume(preemptor.pod, preemptor.node.name)
+        finally:
+            self.snapshot.rollback(mark)
+        return ""
 
 
 def _on_nodes_of(unit: Unit, preemptors: Sequence[PreemptorPod]) -> list[PreemptorPod]:

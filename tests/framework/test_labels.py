@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from gangsched_plugins.common.labels import label_key_errors, label_value_errors
+from gangsched_framework.matching.labels import label_key_errors, label_value_errors
 
 KEYS = {
     "a": [],

@@ -10,9 +10,9 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from operator import attrgetter
 from typing import Generic, TypeVar
 
+from gangsched_framework.matching.selectors import LabelMatcher
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_plugins.common.selectors import LabelMatcher
 
 T = TypeVar("T")
 

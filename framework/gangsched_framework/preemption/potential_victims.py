@@ -14,6 +14,8 @@ from attrs import define, field
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import POD, EntityKey
+from gangsched_framework.preemption.trial import Trial
+from gangsched_framework.preemption.units import Unit, UnitFinder
 from gangsched_framework.state import snapshot as snapshots
 from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS
@@ -21,8 +23,6 @@ from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.state.node_table import Move
 from gangsched_framework.status import Status
-from gangsched_plugins.default_preemption.trial import Trial
-from gangsched_plugins.default_preemption.units import Unit, UnitFinder
 
 MAX_PRIORITIES = 16
 """The number of preemptor priorities for which a vacancy is kept."""

@@ -6,8 +6,8 @@ from functools import cached_property
 
 from attrs import frozen
 
+from gangsched_framework.preemption.units import Unit, started
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_plugins.default_preemption.units import Unit, started
 
 _LOWEST_PRIORITY = -(2**31)
 

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gangsched_framework.matching.selectors import NodeTerm, SelectorError, compile_label_selector, parse_int64
 from gangsched_framework.objects import Node
 from gangsched_framework.pod_spec import LabelSelector, NodeSelectorTerm, Requirement
-from gangsched_plugins.common.selectors import NodeTerm, SelectorError, compile_label_selector, parse_int64
 
 
 def where(*requirements: tuple[str, ...], **labels: str) -> LabelSelector:

@@ -11,15 +11,17 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.interface import PostFilterResult
 from gangsched_framework.objects import Pod
+from gangsched_framework.preemption.candidates import Candidate
+from gangsched_framework.preemption.disruption import compile_budgets
+from gangsched_framework.preemption.dry_runs import DryRun, priorities_unchanged
+from gangsched_framework.preemption.guard import VictimRules
+from gangsched_framework.preemption.limits import Limits
+from gangsched_framework.preemption.row_memo import RowMemo
+from gangsched_framework.preemption.rule import ANY_PRIORITY, CustomRule, awaits_victim
+from gangsched_framework.preemption.trial import SUBJECT, PreemptorPod, Trial, is_local
+from gangsched_framework.preemption.units import Unit, UnitFinder, pods_of
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, FitError, GroupedRefusals, Status, error, unresolvable, unschedulable
-from gangsched_plugins.default_preemption.candidates import Candidate
-from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.dry_runs import DryRun, priorities_unchanged
-from gangsched_plugins.default_preemption.guard import VictimRules
-from gangsched_plugins.default_preemption.row_memo import RowMemo
-from gangsched_plugins.default_preemption.trial import SUBJECT, PreemptorPod, Trial, is_local
-from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
 
 PREFIX = "preemption: "
 _NO_VICTIMS = unresolvable("No preemption victims found for incoming pod")
@@ -30,7 +32,7 @@ class PodPreemption:
     """One attempt for one pod. ``statuses`` says why each node refused it; a node without a status was excluded.
 
     ``state`` belongs to the ``popped`` pod, and ``pod`` is its newest version. ``dry_runs`` caches the results of
-    earlier preemptors; None switches that cache off.
+    earlier preemptors; None switches that cache off. Without a ``custom`` rule, the pod may evict lower priorities.
     """
 
     def __init__(
@@ -41,8 +43,10 @@ class PodPreemption:
         popped: Pod,
         pod: Pod,
         statuses: Mapping[str, Status],
-        dry_runs: RowMemo[DryRun] | None = None,
-        rules: VictimRules | None = None,
+        limits: Limits,
+        dry_runs: RowMemo[DryRun] | None,
+        rules: VictimRules | None,
+        custom: CustomRule | None,
     ) -> None:
         self._handle = handle
         self._snapshot = handle.snapshot
@@ -54,7 +58,9 @@ class PodPreemption:
         self._units = UnitFinder(handle.forest, handle.snapshot)
         self._budgets = compile_budgets(tuple(handle.disruption_budgets), rules is not None)
         self._rules = rules
-        self._dry_runs = None if rules and rules.protected else dry_runs
+        self._limits = limits
+        self._custom = custom
+        self._dry_runs = None if custom or (rules and rules.protected) else dry_runs
         self._cached: dict[int, DryRun] = {}
         self._may_cache = False
 
@@ -92,12 +98,14 @@ class PodPreemption:
 
     def _has_no_victims(self) -> bool:
         """Whether every dry run is known to find no victim. The oracle and a trace still visit each node."""
-        return not (self._handle.oracle or self._handle.tracing) and self._units.none_to_evict(self._pod.priority)
+        if self._custom or self._handle.oracle or self._handle.tracing:
+            return False
+        return self._units.none_to_evict(self._pod.priority)
 
     @cached_property
     def _local(self) -> bool:
         """Whether a dry run depends only on its own node."""
-        return is_local(self._framework, self._state) and self._framework.judges_clear(self._pod)
+        return is_local(self._framework, self._state) and self._limits.clear(self._pod)
 
     def _load_dry_runs(self) -> None:
         """Fetch the cached dry runs for this kind of pod, and decide whether this attempt may add to them."""
@@ -147,13 +155,15 @@ class PodPreemption:
         pod = self._pod
         if pod.preemption_policy == "Never":
             return "not eligible due to preemptionPolicy=Never."
+        # kube-scheduler ignores a foreign limit, and so may evict pods in vain. A real cluster is spared that.
+        if self._rules and (text := self._limits.foreign_refusal(self._state, pod, self._snapshot.all_nodes)):
+            return text
         node = self._snapshot.node(pod.status.nominated_node_name)
         # Do not wait for a nominated node that no eviction can make feasible.
         if node is None or self._status_code(node) is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return ""
-        for other in node.pods.values():
-            if terminating_by_preemption(other) and self._units.priority(other) < pod.priority:
-                return "not eligible due to a terminating pod on the nominated node."
+        if awaits_victim(node, pod.priority, self._units, self._custom):
+            return "not eligible due to a terminating pod on the nominated node."
         return ""
 
     def _try_node(self, row: int) -> Candidate | Status:
@@ -165,20 +175,21 @@ class PodPreemption:
         unknown_node = self._units.unknown_node_error((node,))
         if unknown_node is not None:
             return unknown_node
-        units = self._units.on_node(node, self._pod.priority)
-        answer = self._dry_run(node, self._rules.allowed(units) if self._rules else units)
+        units = self._units.on_node(node, ANY_PRIORITY if self._custom else self._pod.priority)
+        allowed = self._rules.allowed(units) if self._rules else units
+        answer = self._dry_run(node, self._custom.among(allowed) if self._custom else allowed)
         run = DryRun.of(answer, node.pods.values(), units, self._units) if self._may_cache else None
         if run is not None:
             self._cached[row] = run
         return answer
 
     def _dry_run(self, node: NodeInfo, units: list[Unit]) -> Candidate | Status:
-        """Remove every lower-priority unit from the node, then reprieve as many as fit, most important first."""
+        """Remove the units from the node, then reprieve as many as fit, in their order."""
         if not units:
             return _NO_VICTIMS
         preemptors = [PreemptorPod(self._pod, node, self._state.clone())]
-        trial = Trial(self._framework, self._handle)
-        trial.checks_queue = not self._framework.judges_clear(self._pod)
+        trial = Trial(self._framework, self._handle, self._limits)
+        trial.checks_queue = not self._limits.clear(self._pod)
         begun = self._snapshot.begin_trial()
         try:
             return self._select_victims(trial, node, units, preemptors)

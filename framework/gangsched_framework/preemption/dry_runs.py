@@ -11,9 +11,9 @@ from collections.abc import Iterable, Sequence
 from attrs import frozen
 
 from gangsched_framework.objects import POD, EntityKey, Pod
+from gangsched_framework.preemption.candidates import Candidate
+from gangsched_framework.preemption.units import Unit, UnitFinder
 from gangsched_framework.status import Status
-from gangsched_plugins.default_preemption.candidates import Candidate
-from gangsched_plugins.default_preemption.units import Unit, UnitFinder
 
 Answer = Candidate | Status
 

@@ -11,10 +11,10 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 
+from gangsched_framework.matching.labels import invalid, joined, label_key_errors, label_value_errors, not_supported
 from gangsched_framework.objects import Node
 from gangsched_framework.pod_spec import LabelSelector, NodeSelectorTerm, Requirement
 from gangsched_framework.words import LABEL_OPERATORS, NODE_OPERATORS
-from gangsched_plugins.common.labels import invalid, joined, label_key_errors, label_value_errors, not_supported
 
 Labels = Mapping[str, str]
 Test = Callable[[Labels], bool]

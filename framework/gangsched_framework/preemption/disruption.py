@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
+from gangsched_framework.matching.label_index import SelectorIndex, requirements_of
+from gangsched_framework.matching.selectors import LabelMatcher, SelectorError, compile_label_selector
 from gangsched_framework.objects import Pod, PodDisruptionBudget
-from gangsched_plugins.common.label_index import SelectorIndex, requirements_of
-from gangsched_plugins.common.selectors import LabelMatcher, SelectorError, compile_label_selector
-from gangsched_plugins.default_preemption.units import Unit
+from gangsched_framework.preemption.units import Unit
 
 
 class Budgets:

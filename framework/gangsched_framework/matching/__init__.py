@@ -1,0 +1,1 @@
+"""Label selectors and node selectors: how they are validated, compiled and indexed."""

@@ -1,0 +1,77 @@
+"""Asks a plugin's own rule which units it may evict."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from attrs import frozen
+
+from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.preemption.units import Unit, UnitFinder, terminating_by_preemption
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.node_info import NodeInfo
+
+ANY_PRIORITY = 1 << 63
+"""Higher than the priority of any unit."""
+
+
+@frozen(eq=False)
+class PreemptionUnit:
+    """Pods that preempt together, or that are evicted together.
+
+    A preemptor is one pod, or the waiting pods of a tree of groups. A victim is one pod, or all running pods below a
+    group whose disruption mode is ``all``.
+
+    Attributes:
+        key: Its name, such as ``pod/default/web`` or ``podgroup/default/train``.
+        priority: The priority that counts. For the pods of a group, it is the group's.
+        pods: Its pods; at least one.
+    """
+
+    key: EntityKey
+    priority: int
+    pods: tuple[Pod, ...]
+
+    @property
+    def namespace(self) -> str:
+        """The namespace of all its pods."""
+        return self.pods[0].namespace
+
+
+@frozen(eq=False)
+class CustomRule:
+    """An overridden ``Preemption.victims``, for one attempt of one preemptor."""
+
+    _victims: Callable[[PreemptionUnit, Sequence[PreemptionUnit]], Iterable[PreemptionUnit]]
+    _preemptor: PreemptionUnit
+    _forest: Forest
+
+    def among(self, units: Sequence[Unit]) -> list[Unit]:
+        """The units that the rule allows, in the order in which to spare them. ``units`` are most important first."""
+        offered = {_public(unit): unit for unit in reversed(units) if not self._is_preemptor(unit)}
+        if not offered:
+            return []
+        chosen: dict[Unit, None] = {}
+        for each in self._victims(self._preemptor, list(offered)):
+            unit = offered.get(each) if type(each) is PreemptionUnit else None
+            if unit is None:
+                raise TypeError(f"victims() must return items of running, but returned another {type(each).__name__}")
+            chosen[unit] = None
+        return list(reversed(chosen))
+
+    def _is_preemptor(self, unit: Unit) -> bool:
+        leaf = unit.pods[0][0].group_key
+        return leaf is not None and self._forest.root(leaf) == self._preemptor.key
+
+
+def awaits_victim(node: NodeInfo, priority: int, finder: UnitFinder, custom: CustomRule | None) -> bool:
+    """Whether a preempted pod is still terminating on the node, and a preemptor of this priority could evict it."""
+    leaving = {pod.key: pod for pod in node.pods.values() if terminating_by_preemption(pod)}
+    if custom is None or not leaving:
+        return any(finder.priority(pod) < priority for pod in leaving.values())
+    units = finder.on_node(node, ANY_PRIORITY)
+    return bool(custom.among([unit for unit in units if any(pod.key in leaving for pod, _ in unit.pods)]))
+
+
+def _public(unit: Unit) -> PreemptionUnit:
+    return PreemptionUnit(unit.key, unit.priority, tuple([pod for pod, _ in unit.pods]))
