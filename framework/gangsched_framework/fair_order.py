@@ -18,7 +18,7 @@ from gangsched_framework.accounting.account import Branch, TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.interface import Plugin, Sortable
-from gangsched_framework.job_rules import queue_of
+from gangsched_framework.job_rules import is_namespace_queue, queue_of
 from gangsched_framework.objects import EntityKey, Group, Pod, Queue
 from gangsched_framework.runtime.key_watch import KeyWatch
 
@@ -201,6 +201,8 @@ class FairOrder:
 
 def queue_refusal(tenant: str, queue: Queue | None) -> str:
     """The reason for a Queue that is missing or not open, and ``''`` for any other."""
+    if queue is None and is_namespace_queue(tenant):
+        return f"queue {tenant} is a NamespaceQueue, which is not modelled"
     if queue is None:
         return f"queue {tenant} does not exist"
     return "" if queue.state == "Open" else f"queue {tenant} is {queue.state.lower()}"

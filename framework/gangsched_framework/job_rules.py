@@ -27,6 +27,11 @@ def queue_of(head: Group | Pod, session_pod: Pod | None = None) -> str:
     return DEFAULT_QUEUE
 
 
+def is_namespace_queue(name: str) -> bool:
+    """Whether a job's queue name refers to a NamespaceQueue. Volcano has them since 1.16, and they are not modelled."""
+    return name.startswith("namespace/")
+
+
 def follows_its_pods(group: Group) -> bool:
     """Whether the group's priority is derived from its pods. It is not if the API requires the two to be equal."""
     return not group.requires_equal_priority

@@ -9,25 +9,33 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import warn
-from gangsched.cli.options import Words, kubeconfig_options, plugin_option
+from gangsched.cli.options import Words, keep_option, kubeconfig_options, plugin_option
 from gangsched.cli.output import json_parts
 from gangsched.documents.yaml_writing import as_yaml
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.dumps.snapshots import unread_warnings
+from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami
 from gangsched.notes import print_note
+from gangsched.why.input_notes import dropped_for_plugins
 
 
 @click.command()
 @kubeconfig_options
 @plugin_option
+@keep_option
 @click.option("-o", "--output", type=Words(("json", "yaml")), default="json", show_default=True)
 @calm_collector()
-def dump(kubeconfig: str | None, kube_context: str | None, plugins: tuple[str, ...], output: str) -> None:
+def dump(
+    kubeconfig: str | None, kube_context: str | None, plugins: tuple[str, ...], keep: tuple[str, ...], output: str
+) -> None:
     """Print a cluster's objects as one List, for why, whatif and run.
 
     Writes nothing to the cluster and never reads Secrets. It keeps only the fields that gangsched reads, so no
-    environment variables and no commands. A warning names each kind that you may not list, and so does the List's
-    first item. With --plugin, your own workload kind is listed too.
+    environment variables and no commands. Of the annotations that gangsched does not read, it keeps only short plain
+    values; name those that your plugin needs with --keep.
+
+    A warning names each kind that you may not list, and so does the List's first item. With --plugin, your own
+    workload kind is listed too.
 
     Exit code 0 even with warnings; 2 for bad input, or if you may not list all nodes and pods.
 
@@ -36,16 +44,25 @@ def dump(kubeconfig: str | None, kube_context: str | None, plugins: tuple[str, .
       gangsched dump --context prod > dump.json
     """
     from gangsched.live.client.kubeconfig import connect
+    from gangsched.live.recording.file_filter import FileFilter
     from gangsched.live.recording.snapshot import snapshot
 
-    kinds = Engine(plugins=plugins).decoder.context.kinds
-    cluster = snapshot(connect(kubeconfig, kube_context), print_note, kinds=kinds)
+    engine, file_filter = Engine(plugins=plugins), FileFilter(keep)
+    kinds = engine.decoder.context.kinds
+    cluster = snapshot(connect(kubeconfig, kube_context), print_note, kinds=kinds, file_filter=file_filter)
     cluster.require_nodes()  # a simulation needs them, so the file would be of little use
     warn(unread_warnings(list(cluster.unread)))
+    warn((*_hami_warning(cluster.items), *file_filter.warnings(), *dropped_for_plugins(engine, file_filter.dropped)))
     # Nothing is printed until all is listed. The text is ASCII, so it is the same under every locale.
     document = cluster.document()
     for part in json_parts(document, only_ascii=True) if output == "json" else _yaml_parts(document):
         click.echo(part, nl=False)
+
+
+def _hami_warning(items: list[dict[str, Any]]) -> list[str]:
+    nodes = (each["metadata"] for each in items if each["kind"] == "Node")
+    shared = [node["name"] for node in nodes if has_hami(node.get("annotations") or ())]
+    return [f"Node/{name}: {HAMI_SLOTS}" for name in shared[:1]]
 
 
 def _yaml_parts(document: dict[str, Any]) -> Iterator[str]:

@@ -23,6 +23,7 @@ from gangsched.cli.options import (
     config_option,
     gates_option,
     groups_option,
+    keep_option,
     kubeconfig_options,
     plugin_option,
     policy_option,
@@ -42,13 +43,18 @@ _output_option = click.option("-o", "--output", type=Words(("text", "json")), de
 @kubeconfig_options
 @click.option("--out", required=True, metavar="FILE", help="The trace to create, such as trace.jsonl.")
 @click.option("--duration", metavar="TIME", help="Stop after that long, such as 90s or 1d12h.  [default: at Ctrl-C]")
+@keep_option
 @_output_option
-def record(kubeconfig: str | None, kube_context: str | None, out: str, duration: str | None, output: str) -> None:
+def record(
+    kubeconfig: str | None, kube_context: str | None, out: str, duration: str | None, keep: tuple[str, ...], output: str
+) -> None:
     """Watch a cluster and write a trace that replay plays under any policy.
 
     Writes nothing to the cluster and never reads Secrets. It keeps only the fields that a replay reads, so no
-    environment variables and no commands. Exit code 0, also after Ctrl-C; 2 for bad input, a full disk or a cluster
-    that cannot be read.
+    environment variables and no commands. Of the annotations that gangsched does not read, it keeps only short plain
+    values; name those that your plugin needs with --keep.
+
+    Exit code 0, also after Ctrl-C; 2 for bad input, a full disk or a cluster that cannot be read.
 
     \b
     Example:
@@ -62,7 +68,7 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
         raise click.UsageError("--out needs a plain file, so that a kill loses only the last line; gzip it afterwards")
     limit = None if duration is None else nanoseconds(duration, "--duration")
     with _stop_on_signal(on_hangup=True) as stop:
-        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, print_note)
+        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, print_note, keep)
     if output == "json":
         print_document(summary, output)
     else:

@@ -96,6 +96,11 @@ def kubeconfig_options(command: Command) -> Command:
     return click.option("--kubeconfig", metavar="FILE", help="Use the current cluster of this kubeconfig.")(command)
 
 
+def keep_option(command: Command) -> Command:
+    text = "Keep this annotation, or this field of your own kind, whatever its value. * matches any text. Repeatable."
+    return click.option("--keep", multiple=True, metavar="KEY", help=text)(command)
+
+
 def verbose_option(command: Command) -> Command:
     """``-v``."""
     text = "Log every stage of every cycle on stderr."

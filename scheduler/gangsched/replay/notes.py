@@ -11,10 +11,11 @@ from gangsched.engine.model.report import CycleReport
 from gangsched.engine.slow_paths import unrepeatable
 from gangsched.host.observer import Observer
 from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.dropped import dropped_keys
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.objects.limit_range import limit_violations
 from gangsched.notes import Note, Tell, as_advice, as_warning
-from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
+from gangsched.why.input_notes import coscheduling_preemption, dropped_for_plugins, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodGroup, Queue, ResourceQuota
 
 _MANY_ATTEMPTS = 100
@@ -75,6 +76,8 @@ class Notes(Observer):
         of_input = dict.fromkeys((*decoder.warnings, *engine.decoder.warnings))  # both decoders read the classes
         for warning in (*of_input, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
             yield as_warning(warning)
+        yield from map(as_warning, coscheduling_preemption(self._work))
+        yield from map(as_warning, dropped_for_plugins(engine, dropped_keys(decoder.context.facts)))
         Facts(engine.decoder.context.facts).note_release(f"1.{Facts(decoder.context.facts).release}")
         yield from (as_warning(text) for text in engine.surprises)
         yield from (

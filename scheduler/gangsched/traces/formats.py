@@ -12,6 +12,7 @@ from itertools import chain, islice
 from attrs import evolve
 
 from gangsched.documents.errors import found, invalid, not_one_of, printable
+from gangsched.manifests.dumps.dropped import note_dropped
 from gangsched.manifests.reading.json_documents import opens_with_items
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -65,7 +66,10 @@ def open_trace(
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints)
     if _is_list(text, known, given):
-        return _open_list(ListText(text), known, given, pod_per_gpu, kinds)
+        listed = ListText(text)
+        source = _open_list(listed, known, given, pod_per_gpu, kinds)
+        note_dropped(source.decoder.context.facts, sorted(listed.dropped))
+        return source
     return _open_text(text, known, given, pod_per_gpu, kinds)
 
 

@@ -10,6 +10,7 @@ from itertools import chain, islice, pairwise
 
 from gangsched.documents import strict_yaml
 from gangsched.documents.errors import found
+from gangsched.manifests.dumps.dropped import dropped_in
 from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.fields import Raw
@@ -39,6 +40,8 @@ class ListText:
         """The number of the list that the latest manifest came from. Users join several exports into one text."""
         self.dump_times: dict[int, int] = {}
         """When each list that was read so far was made, if ``gangsched dump`` made it."""
+        self.dropped: set[str] = set()
+        """The keys that ``gangsched dump`` has dropped from those lists."""
         self._heartbeats: dict[int, int] = {}
         self._nodes: defaultdict[int, set[str]] = defaultdict(set)
         self._with_jobs: set[int] = set()
@@ -74,7 +77,9 @@ class ListText:
             if not is_snapshot_item(manifest):
                 self._note(manifest)
                 yield manifest
-            elif time := text_at(manifest, "spec", "time"):
+                continue
+            self.dropped.update(dropped_in(manifest))
+            if time := text_at(manifest, "spec", "time"):
                 self.dump_times[self.export] = epoch_nanoseconds(time)
 
     def _note(self, manifest: Raw) -> None:

@@ -10,7 +10,9 @@ from typing import Any, NoReturn
 
 from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
+from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
 from gangsched.manifests.dumps.facts import text_at
+from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.own_annotations import ONLY_RULES
 from gangsched.manifests.workloads.built_in import BUILT_IN
@@ -166,6 +168,9 @@ class NativeTrace:
             return
         if not isinstance(body, Mapping):
             raise found(describe(body), "an object of the Kubernetes API", verb)
+        if is_snapshot_item(body):
+            note_dropped(self._decoder.context.facts, dropped_in(body))
+            return
         if self._header.recorded and verb == "add" and is_kueues_workload(body):
             self._held.add(time, line, body)
             return

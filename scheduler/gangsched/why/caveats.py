@@ -13,13 +13,13 @@ from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, key_of, keys_of, workload_key
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.groups import COSCHEDULING_API
-from gangsched.manifests.objects.nodes import is_down
+from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami, is_down
 from gangsched.manifests.reading.context import SkippedWorkload
 from gangsched.manifests.reading.marks import missing_for
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.manifests.reading.unsupported import consequence
 from gangsched.manifests.workloads.keys import real_kind
-from gangsched.why.input_notes import unheeded_groups, unheeded_queues
+from gangsched.why.input_notes import coscheduling_preemption, namespace_queues, unheeded_groups, unheeded_queues
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
@@ -96,6 +96,7 @@ class Caveats:
             *self._of_lost_members(groups),
             *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
             *unheeded_groups(self._engine, objects),
+            *coscheduling_preemption([*groups, *(pod for pod in pods if not self._facts.was_routed(pod))]),
             *release_caveats(self._engine.api_server, self._facts.release, objects),
             *self.missing_pods,
             *self._of_autoscaler,
@@ -116,6 +117,17 @@ class Caveats:
         labels = {label for node in self._view.nodes.values() for label in node.labels.items()}
         has_spot = any(_SPOT_LABEL.search(f"{key}={value}") for key, value in labels)
         return [*([] if self._view.pools else [_AUTOSCALER]), *([_SPOT] if has_spot else [])]
+
+    @cached_property
+    def _on_hami_nodes(self) -> set[str]:
+        """The extended resources that the nodes with HAMi list."""
+        nodes = (node for node in self._view.nodes.values() if has_hami(node.annotations))
+        return {name for node in nodes for name in node.allocatable.scalars}
+
+    @cached_property
+    def _of_namespace_queues(self) -> list[str]:
+        """A NamespaceQueue's jobs use the share of its parent, so it concerns every job of Volcano."""
+        return list(namespace_queues(self._view.forest.groups()))
 
     def beside_the_point(self, answer: Answer) -> tuple[str, ...]:
         """The answer's ``not_modelled`` rules that cannot change the answer, or that the answer already states."""
@@ -258,7 +270,9 @@ class Caveats:
         if not self._view.in_sessions(pod) and pod.scheduler_name not in self._view.profiles:
             yield f"the scheduler {pod.scheduler_name} is not modelled"
         for name in pod.incoming.requested.scalars:
-            if name.startswith(_OF_HAMI):
+            if name in self._on_hami_nodes:
+                yield HAMI_SLOTS
+            elif name.startswith(_OF_HAMI):
                 yield "HAMi's GPU sharing is not modelled"
             if name.startswith("deviceclass.resource.kubernetes.io/"):
                 yield f"{name}: devices that are requested as an extended resource are not modelled"
@@ -277,6 +291,7 @@ class Caveats:
         config = self._view.volcano_config
         if config is None or not pods:
             return
+        yield from self._of_namespace_queues
         if config.source == "default" and any(map(self._facts.is_observed, pods)):
             yield _DEFAULT_CONF
         marks = [*marks, *(name for pod in pods for name in pod.incoming.requested.scalars)]

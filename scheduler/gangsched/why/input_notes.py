@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING
 
 from gangsched.config.user_plugins import unused_by_sessions
+from gangsched.documents.columns import listed
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.observations import OBSERVED_KINDS
+from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
+from gangsched.manifests.objects.groups import COSCHEDULING_API
 from gangsched_framework.framework import Framework
+from gangsched_framework.job_rules import is_namespace_queue, queue_of
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -25,6 +29,12 @@ _READ_BY = {
 }
 """Field of a Queue -> the plugins of a kube profile that enforce it."""
 _READ_WEIGHT = ("Proportion", "Capacity", "HDRF", "QueueDRF")
+_NAMESPACE_QUEUES = (
+    "Volcano's NamespaceQueues are not modelled, so their limits and their use of their parent queues are not judged"
+)
+_POD_BY_POD = (
+    "Coscheduling's preemption is not judged: it evicts for one pod at a time, even for a gang that can never fit"
+)
 
 
 def dump_summary(loaded: Loaded) -> str:
@@ -39,6 +49,33 @@ def dump_summary(loaded: Loaded) -> str:
     if made := sum(pod.workload is not None and not has_server_uid(pod) for pod in pods):
         text += f", {made:,} of them expanded from templates"
     return f"{text}; skipped {skipped}" if skipped else text
+
+
+def dropped_for_plugins(engine: Simulator, keys: Iterable[str]) -> Iterator[str]:
+    """Warn if the engine runs a user's code, because it may read the ``keys`` that a dump or a recording dropped."""
+    registry, profiles = engine.registry, engine.config.profiles
+    enabled = [name for profile in profiles for name in profile.plugin_names()]
+    enabled += engine.config.volcano.plugins if engine.config.volcano else ()
+    has_users_code = registry.kind_plugins or registry.controller_plugins or any(map(registry.is_third_party, enabled))
+    if has_users_code and (dropped := sorted(set(keys))):
+        yield (
+            f"the dump or recording lacks annotations or fields that your plugin may read: {listed(dropped, most=10)};"
+            " to keep one, pass --keep KEY to dump or record"
+        )
+
+
+def namespace_queues(objects: Iterable[ClusterObject]) -> Iterator[str]:
+    """Warn if one of these pods or groups names a NamespaceQueue."""
+    if any(isinstance(obj, Pod | PodGroup) and is_namespace_queue(queue_of(obj)) for obj in objects):
+        yield _NAMESPACE_QUEUES
+
+
+def coscheduling_preemption(objects: Sequence[ClusterObject]) -> Iterator[str]:
+    """Warn if a pod waits in a PodGroup of scheduler-plugins, because gangsched preempts only for a whole gang."""
+    groups = {obj.key for obj in objects if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API}
+    members = (obj for obj in objects if isinstance(obj, Pod) and obj.group_key in groups)
+    if groups and any(not pod.node_name and pod.scheduler_name not in (VOLCANO, OWN_SCHEDULER) for pod in members):
+        yield _POD_BY_POD
 
 
 def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
@@ -105,6 +142,7 @@ def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> 
 
 def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Warnings about the fields of groups that their scheduler does not read."""
+    yield from namespace_queues(objects)
     wishing = {obj.key for obj in objects if isinstance(obj, PodGroup) and (obj.network_topology or obj.sub_groups)}
     for pod in objects if wishing else ():
         if isinstance(pod, Pod) and pod.group_key in wishing and pod.scheduler_name in Inspector(engine.core).profiles:

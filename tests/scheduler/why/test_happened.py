@@ -10,7 +10,7 @@ from gangsched import Engine
 from gangsched.cli.views.why_text import failures_text
 from gangsched.cli.why import why
 from gangsched.live.client.redact import redacted
-from gangsched.live.recording.snapshot import _is_about_scheduling
+from gangsched.live.recording.events import is_about_scheduling
 from tests.scheduler.why.loss_records import (
     LOST,
     MARKED,
@@ -113,7 +113,7 @@ CAUSES = {
 
 
 def as_snapshot(manifests):
-    kept = (each for each in deepcopy(manifests) if each["kind"] != "Event" or _is_about_scheduling(each))
+    kept = (each for each in deepcopy(manifests) if each["kind"] != "Event" or is_about_scheduling(each))
     return [redacted(each) for each in kept]
 
 

@@ -12,6 +12,7 @@ from gangsched.engine.volcano.search import Search
 from gangsched.engine.volcano.sub_jobs import locate, split
 from gangsched.engine.volcano.tasks import NewResource, TaskReader
 from gangsched_framework.accounting.vectors import Vector, above, minus, plus, stored_amounts, written_amounts
+from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import DEFAULT_QUEUE, POD, EntityKey, Pod, PodGroup, Queue
@@ -225,7 +226,7 @@ class SessionCache:
         name = queue_of(group, pods[0] if pods else None)
         queue = self._cluster.queues.get(name)
         if queue is None:
-            self.left_out[key] = Refusal("QueueNotFound", f"queue {name} does not exist")
+            self.left_out[key] = Refusal("QueueNotFound", queue_refusal(name, None))
             return None
         minimum = self._reader.request(pods[0])[0] if alone else None
         if group.min_resources is not None:

@@ -28,18 +28,27 @@ _EMBEDDED_CONTAINER = re.compile(r"""\b(env|command|args)\\?["']?\s*:""")
 def redacted(manifest: Manifest) -> Manifest:
     """The manifest without the fields that may hold credentials. It may be changed in place."""
     name = type_name(manifest)
-    if name not in _types():
+    if not is_built_in(manifest):
         _redact_metadata(manifest)
         _redact_users_spec(manifest.get("spec"))
         return manifest
-    kept: Manifest = _types()[name](trimmed_pod(manifest) if name == "/Pod" else manifest)
+    return wanted_fields(name, trimmed_pod(manifest) if name == "/Pod" else manifest)
+
+
+def is_built_in(manifest: Manifest) -> bool:
+    """Whether ``wanted_fields.txt`` lists the fields of the manifest's kind."""
+    return type_name(manifest) in _types()
+
+
+def wanted_fields(name: str, value: Manifest) -> Manifest:
+    """Return the fields of the value that ``wanted_fields.txt`` lists for the type ``name``."""
+    kept: Manifest = _types()[name](value)
     return kept
 
 
 def failure_rules(workload: Manifest) -> Manifest:
     """What a recording keeps of a redacted workload."""
-    rules: Manifest = _types()[f"rules/{type_name(workload)}"](workload)
-    return rules
+    return wanted_fields(f"rules/{type_name(workload)}", workload)
 
 
 def type_name(manifest: Manifest) -> str:
@@ -108,7 +117,7 @@ def _annotations(value: object) -> Any:
 # --- users' kinds -----------------------------------------------------------------------------------------------------
 
 _CONTAINER = ("name", "image", "ports", "resources", "restartPolicy")
-_COMMANDS = {
+COMMANDS = {
     *("env", "envFrom", "envVars", "command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
     *("entrypoint", "runtimeEnvYAML", "serveConfigV2", "rayStartParams", "storageUri"),
 }
@@ -129,7 +138,7 @@ def _redact_users_spec(value: object) -> None:
     elif isinstance(value, dict):
         _redact_metadata(value)
         for name, each in list(value.items()):
-            if name in _COMMANDS:
+            if name in COMMANDS:
                 del value[name]
             elif name == "sparkConf" and isinstance(each, dict):
                 value[name] = {key: text for key, text in each.items() if _SPARK_SIZE.search(key)}

@@ -16,6 +16,7 @@ from gangsched.live.client.resources import WITH_RULES, Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.dumps.server import final_status
+from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami
 from gangsched.manifests.reading.marks import is_mark_of_kueue
 from gangsched.manifests.reading.own_annotations import (
     DELETION_TIMESTAMP,
@@ -37,7 +38,7 @@ from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.volumes import PersistentVolumeClaim, StorageClass
 from gangsched_framework.durations import DURATION
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup
 
 Event = tuple[str, Manifest]
 """A verb of the native trace and its body."""
@@ -91,6 +92,7 @@ class Demand:
         """Uids of the workloads that were seen, and of Kueue's Workloads."""
         self._in_kueue: set[str] = set()
         """Uids of the recorded Workloads that wait or run."""
+        self._has_warned_of_hami = False
         self.pods_ended = 0
 
     def events(self, change: Change, time: int) -> Iterator[Event]:
@@ -179,6 +181,9 @@ class Demand:
         obj = self._decoder.decode(manifest)[0]
         if isinstance(obj, Pod):
             duration_of(Identity.of(obj), obj)
+        elif isinstance(obj, Node) and not self._has_warned_of_hami and has_hami(obj.annotations):
+            self._has_warned_of_hami = True
+            self._tell(as_warning(f"Node/{obj.name}: {HAMI_SLOTS}"))
         elif isinstance(obj, PodGroup | CompositePodGroup):
             check_group(Identity.of(obj), obj)
         if known is not None and _can_update(known.obj, obj):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import threading
+from collections.abc import Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,9 @@ from gangsched.live.client.informer import Informer
 from gangsched.live.client.reflector import Change
 from gangsched.live.client.resources import RECORDED
 from gangsched.live.recording.demand import Demand
-from gangsched.notes import Tell
+from gangsched.live.recording.file_filter import FileFilter
+from gangsched.manifests.dumps.snapshots import dropped_item
+from gangsched.notes import Tell, as_warning
 from gangsched.traces.native import VERSION
 from gangsched_framework.errors import GangschedError
 
@@ -24,8 +27,10 @@ from gangsched_framework.errors import GangschedError
 class Recorder:
     """Owns a new trace file."""
 
-    def __init__(self, path: Path, name: str, start: str, tell: Tell) -> None:
+    def __init__(self, path: Path, name: str, start: str, tell: Tell, keep: Sequence[str] = ()) -> None:
         self._path, self.demand, self.events = path, Demand(tell), 0
+        self._tell, self._filter = tell, FileFilter(keep)
+        self._named_as_dropped: set[str] = set()
         try:
             self._file = path.open("x", encoding="ascii", buffering=1)
         except FileExistsError:
@@ -35,6 +40,12 @@ class Recorder:
         self._append({"gangsched_trace": VERSION, "name": name, "start": start, "recorded": True})
 
     def write(self, change: Change, milliseconds: int) -> None:
+        if change.manifest is not None:
+            change = Change(change.ref, self._filter.filtered(change.manifest))
+        if len(self._filter.dropped) > len(self._named_as_dropped):
+            new_keys = self._filter.dropped - self._named_as_dropped
+            self._append({"t": milliseconds / 1000, "add": dropped_item(new_keys)})
+            self._named_as_dropped |= new_keys
         for verb, body in self.demand.events(change, milliseconds):
             self._append({"t": milliseconds / 1000, verb: body})
             self.events += 1
@@ -52,15 +63,19 @@ class Recorder:
 
     def close(self) -> None:
         self._file.close()
+        for warning in self._filter.warnings():
+            self._tell(as_warning(warning))
 
 
-def record(client: Client, path: Path, limit: int | None, stop: threading.Event, tell: Tell) -> dict[str, Any]:
-    """Record until ``stop``, or for ``limit`` nanoseconds. Returns a summary."""
+def record(
+    client: Client, path: Path, limit: int | None, stop: threading.Event, tell: Tell, keep: Sequence[str] = ()
+) -> dict[str, Any]:
+    """Record until ``stop``, or for ``limit`` nanoseconds. Returns a summary. ``keep`` has the values of ``--keep``."""
     client.tell = tell
     informer, inbox = Informer(client, RECORDED, tell), Inbox()
     present = list(informer.listed())  # first, so that a failed login leaves no file
     clock = Clock()
-    with closing(Recorder(path, client.name, clock.timestamp(0), tell)) as recorder, closing(informer):
+    with closing(Recorder(path, client.name, clock.timestamp(0), tell, keep)) as recorder, closing(informer):
         for change in present:
             recorder.write(change, 0)
         del present

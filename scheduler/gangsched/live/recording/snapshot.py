@@ -12,9 +12,10 @@ from gangsched.live.client.api import ApiError, Client, Manifest
 from gangsched.live.client.redact import redacted
 from gangsched.live.client.reflector import Reflector, UnknownVersion
 from gangsched.live.client.resources import AUTOSCALER_STATUS, Key, Resource, snapshot_resources
-from gangsched.manifests.dumps.autoscalers import OF_CLUSTER_AUTOSCALER, STATUS_NAME, is_scaling_event
+from gangsched.live.recording.events import is_about_scheduling, without_unrelated_events
+from gangsched.live.recording.file_filter import FileFilter
+from gangsched.manifests.dumps.autoscalers import OF_CLUSTER_AUTOSCALER, STATUS_NAME
 from gangsched.manifests.dumps.facts import text_at
-from gangsched.manifests.dumps.losses import tells_of_loss
 from gangsched.manifests.dumps.snapshots import Unread, snapshot_item
 from gangsched.manifests.reading.names import DNS_LABEL
 from gangsched.manifests.reading.sources import Source
@@ -48,8 +49,17 @@ class Snapshot:
                 raise error
 
 
-def snapshot(client: Client, tell: Tell, namespace: str | None = None, kinds: WorkloadKinds = BUILT_IN) -> Snapshot:
-    """List what the user may see. Raises ApiError if that includes no pods."""
+def snapshot(
+    client: Client,
+    tell: Tell,
+    namespace: str | None = None,
+    kinds: WorkloadKinds = BUILT_IN,
+    file_filter: FileFilter | None = None,
+) -> Snapshot:
+    """List what the user may see. Raises ApiError if that includes no pods.
+
+    Pass a ``file_filter`` if the snapshot will be written to a file.
+    """
     namespace = namespace or client.namespace
     DNS_LABEL.require(namespace or "default", "namespace")
     objects: list[Manifest] = []
@@ -63,10 +73,15 @@ def snapshot(client: Client, tell: Tell, namespace: str | None = None, kinds: Wo
             if resource.kind == "PodGroup":
                 items = [group for key, group in listed.items() if groups.setdefault(key, group) is group]
             elif resource.kind == "Event":
-                items = [*filter(_is_about_scheduling, items), *_autoscaler_status(client, items, tell)]
+                items = [*filter(is_about_scheduling, items), *_autoscaler_status(client, items, tell)]
             objects += items
         version = _server_version(client)
-    item = snapshot_item(_now(), (resource.kind for resource in resources), objects, unread, version)
+    time, dropped = _now(), set[str]()
+    if file_filter is not None:
+        objects, dropped = without_unrelated_events(objects, resources), file_filter.dropped
+        for index, each in enumerate(objects):  # one by one, so that memory never holds the cluster twice
+            objects[index] = file_filter.filtered(each)
+    item = snapshot_item(time, (resource.kind for resource in resources), objects, unread, version, dropped)
     result = Snapshot(client.name, [item, *objects], namespace, unread)
     for each, error in unread.items():
         if each.kind == "Pod" and not each.namespace:
@@ -124,17 +139,3 @@ def _autoscaler_status(client: Client, events: list[Manifest], tell: Tell) -> li
             tell(as_warning(f"cannot read the ConfigMap {STATUS_NAME}, so only the autoscaler's events are used"))
         return []
     return [redacted(status)] if status.get("kind") == "ConfigMap" else []
-
-
-def _is_about_scheduling(event: Manifest) -> bool:
-    """Whether to keep an event.
-
-    The kubelet's pod events are dropped unless they tell of a loss, as they can quote the output of probes and hooks.
-    """
-    kind = (event.get("involvedObject") or {}).get("kind")
-    if tells_of_loss(str(kind), str(event.get("reason")), str(event.get("message"))):
-        return True
-    if kind == "Pod":
-        reason = str(event.get("reason"))
-        return reason in ("FailedScheduling", "Unschedulable") or is_scaling_event(reason, str(event.get("message")))
-    return kind in ("PodGroup", "Workload") or event.get("type") == "Warning"

@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any
 
 from attrs import frozen
 
 from gangsched.documents.errors import describe, found, missing, printable
+from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
 from gangsched.manifests.dumps.facts import Facts, text_at
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
@@ -34,7 +35,12 @@ def is_snapshot_item(manifest: Raw) -> bool:
 
 
 def snapshot_item(
-    time: str, kinds: Iterable[str], objects: Iterable[Raw], unread: Iterable[Unread], server_version: str = ""
+    time: str,
+    kinds: Iterable[str],
+    objects: Iterable[Raw],
+    unread: Iterable[Unread],
+    server_version: str = "",
+    dropped: Collection[str] = (),
 ) -> dict[str, Any]:
     """The item for ``objects``, which came from asking a server for ``kinds``.
 
@@ -48,6 +54,15 @@ def snapshot_item(
     ]
     version = {"serverVersion": server_version} if server_version else {}
     spec = {"time": time, **version, "unread": gaps, "counts": dict(sorted(counts.items()))}
+    return _item(spec | {"dropped": sorted(dropped)} if dropped else spec)
+
+
+def dropped_item(keys: Iterable[str]) -> dict[str, Any]:
+    """Return the item with which a recording says that it drops these keys."""
+    return _item({"dropped": sorted(keys)})
+
+
+def _item(spec: Raw) -> dict[str, Any]:
     return {"apiVersion": SNAPSHOT_API, "kind": SNAPSHOT_KIND, "metadata": {"name": "snapshot"}, "spec": spec}
 
 
@@ -80,6 +95,7 @@ class Snapshots:
         spec = item["spec"]
         if self._is_applied:
             self._facts.note_release(spec.get("serverVersion") or "")
+            note_dropped(self._context.facts, dropped_in(item))
         self._listed[file].update(spec["counts"])
         for each in spec["unread"]:
             kind, resource, namespace = (printable(each.get(name) or "") for name in ("kind", "resource", "listedIn"))

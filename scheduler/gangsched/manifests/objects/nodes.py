@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterable
 from functools import lru_cache
 
 from gangsched.manifests.dumps.facts import Facts, dig, text_at
@@ -16,6 +18,13 @@ from gangsched_framework.resources import Resources
 
 _KUBELET_DOWN = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
 
+HAMI_SLOTS = (
+    "HAMi's GPU sharing is not modelled: its nodes list several slots for each card, and every slot counts as a whole"
+    " GPU here"
+)
+_HAMI_CARDS = re.compile(r"(hami|4pd)\.io/node-.*register")
+"""The annotation in which HAMi lists a node's cards. Each vendor has its own, and early releases used 4pd.io."""
+
 
 def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
     """Read a Node. If ``allocatable`` is absent, ``capacity`` is used."""
@@ -25,6 +34,8 @@ def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
     status: Raw = manifest.get("status") or {}
     if "nodeInfo" in status:
         Facts(context.facts).note_release(text_at(status, "nodeInfo", "kubeletVersion"))
+    if has_hami(meta.annotations):
+        context.warn_once("HAMi", HAMI_SLOTS)
     field = "allocatable"
     if context.defaults.api_defaulting and status.get(field) is None:
         field = "capacity"
@@ -69,6 +80,15 @@ def _taint(raw: Raw) -> Taint:
 
 def _image(raw: Raw) -> ContainerImage:
     return ContainerImage(tuple(raw.get("names") or ()), raw.get("sizeBytes") or 0)
+
+
+def is_mark_of_hami(key: str) -> bool:
+    return bool(_HAMI_CARDS.match(key))
+
+
+def has_hami(annotations: Iterable[str]) -> bool:
+    """Whether a node with these annotations shares its cards through HAMi."""
+    return any(map(is_mark_of_hami, annotations))
 
 
 def is_down(node: Node) -> bool:

@@ -15,7 +15,7 @@ _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTem
 _DECIDING = frozenset(
     {
         *("CompositePodGroup", "ElasticQuota", "HyperNode", "Kustomization", "PodGroup", "Queue"),
-        *("ResourceQuota", "Table", "Workload", *_DEVICES),
+        *("NamespaceQueue", "ResourceQuota", "Table", "Workload", *_DEVICES),
     }
 )
 """The skipped kinds that get a warning, because they would change decisions in a real cluster."""

@@ -12,6 +12,7 @@ from gangsched.documents.errors import printable
 from gangsched.engine.inspection import Inspector
 from gangsched.replay.results.records import JobRecord, Records
 from gangsched_framework.fair_order import queue_refusal
+from gangsched_framework.job_rules import is_namespace_queue
 from gangsched_framework.resources import CPU
 from gangsched_framework.volcano.reasons import Limit, Refusal
 
@@ -91,7 +92,8 @@ def _in_volcanos_queues(engine: Engine, waiting: list[JobRecord], *, is_over: bo
         # A kube profile heeds Queues only if it shares fairly, so see whether the scheduler gave this reason.
         refusal = queue_refusal(job.queue, queues.get(job.queue))
         if refusal and refusal.lower() in (job.why or "").lower():
-            yield _Stuck(job.queue, refusal, "open it" if job.queue in queues else "add that Queue")
+            if_absent = "name a Queue in its place" if is_namespace_queue(job.queue) else "add that Queue"
+            yield _Stuck(job.queue, refusal, "open it" if job.queue in queues else if_absent)
         elif (cause := causes.get(job.key)) is not None and (fix := _fix_of(cause, engine, is_over=is_over)):
             yield _Stuck(job.queue, cause.message or str(cause.limit), fix)
 

@@ -1,0 +1,51 @@
+"""Names the annotations that gangsched reads, so that a dump or a recording keeps them."""
+
+from __future__ import annotations
+
+from gangsched.manifests.kueue.topology import ANNOTATIONS as TOPOLOGY_REQUESTS
+from gangsched.manifests.objects.nodes import is_mark_of_hami
+from gangsched.manifests.reading.marks import is_mark_of_kueue, missing_for
+from gangsched.manifests.reading.own_annotations import PREFIX
+from gangsched_framework.job_columns import COLUMN
+
+_NAMES_BY_PREFIX = {
+    "": "pod-group-name sla-waiting-time",
+    "alpha.jobset.sigs.k8s.io/": "exclusive-topology node-selector",
+    "armadaproject.io/": "gangId",
+    "batch.kubernetes.io/": "job-completion-index job-index-failure-count",
+    "cluster-autoscaler.kubernetes.io/": "safe-to-evict safe-to-evict-local-volumes scale-down-disabled",
+    "gang.scheduling.koordinator.sh/": "min-available name",
+    "karpenter.sh/": "do-not-disrupt do-not-evict",
+    "kubernetes.io/": "config.mirror",
+    "kueue.x-k8s.io/": "job-completions-equal-parallelism job-min-parallelism pod-group-name"
+    " pod-group-pod-index-label pod-group-total-count queue-name workload",
+    "leaderworkerset.sigs.k8s.io/": "exclusive-topology experimental-recreate-group-after-start"
+    " subgroup-exclusive-topology",
+    "pod-group.scheduling.sigs.k8s.io/": "min-available name",
+    "preemption-toleration.scheduling.x-k8s.io/": "minimum-preemptable-priority toleration-seconds",
+    "pv.kubernetes.io/": "bind-completed",
+    "ray.io/": "disable-provisioned-head-restart",
+    "scheduling.k8s.io/": "group-name group-template-name parent-compositepodgroup workload-name",
+    "scheduling.volcano.sh/": "group-min-member group-name queue-name",
+    "storageclass.beta.kubernetes.io/": "is-default-class",
+    "storageclass.kubernetes.io/": "is-default-class",
+    "volcano.sh/": "hierarchy hierarchy-weights job-name network-topology-highest-tier network-topology-mode"
+    " nodegroup-resource-limits preemptable resource-strategy-scoring-type resource-strategy-weight sla-waiting-time"
+    " task-priority task-spec",
+    "volume.beta.kubernetes.io/": "storage-class",
+    "volume.kubernetes.io/": "selected-node",
+    "yunikorn.apache.org/": "task-group-name",
+}
+_READ = {prefix + name for prefix, names in _NAMES_BY_PREFIX.items() for name in names.split()} | {*TOPOLOGY_REQUESTS}
+_OF_DEVICE_SHARING = ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/")
+"""The keys that make an answer name Volcano's plugin deviceshare."""
+
+
+def is_value_read(key: str) -> bool:
+    """Whether an answer may depend on the value of this annotation."""
+    return key in _READ or key.startswith((PREFIX, COLUMN))
+
+
+def is_key_read(key: str) -> bool:
+    """Whether this annotation causes a warning, whatever its value is."""
+    return is_mark_of_kueue(key) or is_mark_of_hami(key) or key.startswith(_OF_DEVICE_SHARING) or bool(missing_for(key))

@@ -1,0 +1,162 @@
+"""Drops from a dump or a recording what no answer reads and what may hold a secret.
+
+``live/client/redact.py`` has already chosen each object's fields. This filter is stricter, because people share files.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+from typing import Any
+
+from gangsched.live.client.api import Manifest
+from gangsched.live.client.redact import COMMANDS, is_built_in, type_name, wanted_fields
+from gangsched.live.recording.annotations import is_key_read, is_value_read
+from gangsched.live.recording.secrets import is_named_as_secret, is_number, is_plain, is_setting, without_log
+from gangsched.manifests.reading.shapes import known_fields
+
+_MESSAGES = ("message", "errorMessage", "reason")
+_ONLY_NAMES_AND_NUMBERS = frozenset(
+    {
+        *("labels", "matchLabels", "matchExpressions", "nodeSelector", "selector", "affinity", "tolerations", "taints"),
+        *("topologySpreadConstraints", "requests", "limits", "allocatable", "capacity", "images", "ownerReferences"),
+    }
+)
+"""The fields of built-in kinds that are kept whole. A key in them may be the user's, such as a label ``message``."""
+
+_LABELS = re.compile("(labels|selector)$|^(matchExpressions|tolerations|taints)$", re.IGNORECASE)
+_NAMES = re.compile("^(name|namespace|uid|image)$|(Name|Image)$")
+_RUNS_OR_PRINTS = re.compile(
+    r"(^(environment|cmd|script|logs?|stdout|stderr|headers)|Envs?|EnvVars|Args|Command|Script|Probe|Headers)$"
+)
+_CONTENT = ("data", "stringData", "binaryData")
+"""The fields of a Secret or a ConfigMap."""
+
+
+class FileFilter:
+    """Filters the objects of one file. ``keep`` has the user's patterns of annotations and fields that must stay."""
+
+    def __init__(self, keep: Sequence[str] = ()) -> None:
+        self._keep = keep
+        self._matched: set[str] = set()
+        self.dropped: set[str] = set()
+        """The keys of the annotations, and of the fields of users' kinds, that have lost their values so far."""
+
+    def filtered(self, manifest: Manifest) -> Manifest:
+        """Return what a file may hold of a redacted object. The object itself is not changed."""
+        kept: Manifest = self._built_in(manifest) if is_built_in(manifest) else self._users_object(manifest)
+        return kept
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning for each pattern of ``keep`` that has matched nothing so far."""
+        for pattern in self._keep:
+            if pattern not in self._matched:
+                yield (
+                    f"--keep {pattern} matches no annotation and no field of your own kinds;"
+                    " it cannot keep environments, commands or copies of a manifest"
+                )
+
+    def _is_asked_for(self, key: str) -> bool:
+        patterns = [pattern for pattern in self._keep if fnmatchcase(key, pattern)]
+        self._matched.update(patterns)
+        return bool(patterns)
+
+    def _annotations(self, annotations: Manifest) -> Manifest:
+        kept = {}
+        for key, value in annotations.items():
+            is_harmless = is_plain(str(value)) and not is_named_as_secret(key, value)
+            if self._is_asked_for(key) or is_value_read(key) or is_harmless:
+                kept[key] = value
+                continue
+            self.dropped.add(key)
+            if is_key_read(key):
+                kept[key] = ""
+        return kept
+
+    def _built_in(self, value: Any, field: str = "") -> Any:
+        """Filter the free text in a value of a built-in kind. ``field`` is the name under which the value stands."""
+        if isinstance(value, str):
+            return without_log(value) if field in _MESSAGES else value
+        if field in _ONLY_NAMES_AND_NUMBERS:
+            return value
+        if isinstance(value, list):
+            return [self._built_in(each, field) for each in value]
+        if not isinstance(value, dict):
+            return value
+        if field == "annotations":
+            return self._annotations(value)
+        if field == "opaque":  # a device's configuration, which only its driver reads
+            return {**value, "parameters": {}}
+        return {name: self._built_in(each, name) for name, each in value.items()}
+
+    # --- users' kinds: nobody has listed their fields, so each is judged by its name and its value --------------------
+
+    def _users_object(self, value: Manifest) -> Manifest:
+        known: Manifest = {}
+        if isinstance(value.get("containers"), list):
+            # An operator may put fields of its own beside those of a pod's spec.
+            of_pod = known_fields("PodSpec")
+            known = wanted_fields("PodSpec", {name: each for name, each in value.items() if name in of_pod})
+            value = {name: each for name, each in value.items() if name not in of_pod}
+        kept: Manifest = self._built_in(known)
+        for name, each in value.items():
+            if self._is_asked_for(name):
+                kept[name] = each
+            elif _may_be_secret(name, each, value):
+                self.dropped.add(name)
+            else:
+                kept[name] = self._users_value(each, name)
+        return kept
+
+    def _users_value(self, value: Any, field: str) -> Any:
+        if _LABELS.search(field):
+            return value
+        if isinstance(value, list):
+            return [self._users_value(each, field) for each in value]
+        if not isinstance(value, dict):
+            return self._built_in(value, field)
+        if field.lower().endswith("annotations"):
+            return self._annotations(value)
+        if field == "terminated":  # a copy of a container's status, whose message is the end of its log
+            return wanted_fields("Terminated", value)
+        if "metadata" in value and _is_manifest(value) and is_built_in(value):
+            return self._built_in(wanted_fields(type_name(value), value))
+        return self._users_object(value)
+
+
+def _is_manifest(value: Manifest) -> bool:
+    return isinstance(value.get("apiVersion"), str) and isinstance(value.get("kind"), str)
+
+
+def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
+    """Whether to drop the field ``name`` of ``holder``, which is a part of a user's kind."""
+    is_resource = "/" in name and is_number(value)
+    if value is None or isinstance(value, int | float) or is_resource or _LABELS.search(name) or _has_pods(value):
+        return False
+    if name in COMMANDS or _RUNS_OR_PRINTS.search(name) or name == "managedFields":
+        return True
+    if name in _CONTENT and holder.get("kind") in ("Secret", "ConfigMap"):
+        return True
+    # In a pair such as {name: DB_PASSWORD, value: …}, the name says what the value is.
+    key = str(holder.get("name") or holder.get("key") or "") if name == "value" else name
+    is_key_of_pair = name == "key" and not holder.keys().isdisjoint(("value", "values", "operator", "effect"))
+    if is_named_as_secret(key, value) and not is_key_of_pair:
+        return True
+    if name in _MESSAGES or (_NAMES.search(name) and "://" not in str(value)):
+        return False
+    return _has_free_text(value)
+
+
+def _has_free_text(value: Any) -> bool:
+    """Whether the value is, or lists, a text that is no setting. An object's fields are judged one by one."""
+    if isinstance(value, list):
+        return any(map(_has_free_text, value))
+    return isinstance(value, str) and not is_setting(value)
+
+
+def _has_pods(value: Any) -> bool:
+    """Whether the value holds a pod's spec. It then stays under any name, such as a role called ``token-server``."""
+    if isinstance(value, dict):
+        return isinstance(value.get("containers"), list) or any(map(_has_pods, value.values()))
+    return isinstance(value, list) and any(map(_has_pods, value))

@@ -1,0 +1,26 @@
+"""Remembers which keys a dump or a recording has dropped, because a user's plugin may need one of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from gangsched.documents.errors import printable
+from gangsched.manifests.dumps.facts import Tables, dig
+from gangsched.manifests.reading.fields import Raw
+
+_TABLE = "dropped keys"
+
+
+def dropped_in(item: Raw) -> list[str]:
+    """Return the keys that a Snapshot item lists as dropped. The item may be unchecked."""
+    keys = dig(item, "spec", "dropped")
+    return [printable(key) for key in keys] if isinstance(keys, list) else []
+
+
+def note_dropped(tables: Tables, keys: Iterable[str]) -> None:
+    for key in keys:
+        tables.setdefault(_TABLE, {})[key] = ""
+
+
+def dropped_keys(tables: Tables) -> list[str]:
+    return list(tables.get(_TABLE, ()))
