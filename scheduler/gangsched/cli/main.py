@@ -125,7 +125,7 @@ class Gangsched(click.Group):
                 sys.stdout.flush()
         except GangschedError as problem:
             _complain(str(problem))
-            return getattr(problem, "exit_code", 2)  # an error that fails a check has its own
+            return 2
         except click.UsageError as problem:
             command = problem.ctx.command_path if problem.ctx else "gangsched"
             text = problem.format_message().rstrip(".").replace("\n\t", " ")

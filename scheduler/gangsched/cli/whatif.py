@@ -12,6 +12,7 @@ from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluste
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.cli.refused_queues import reporting_refused_queues
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
 from gangsched.whatif.trial import Trial, run_trial
@@ -41,6 +42,7 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
 )
 @click.option("-n", "--namespace", help="Namespace of what --delete names.")
 @click.option("-o", "--output", type=Words(("table", "json", "yaml", "markdown")), default="table", show_default=True)
+@reporting_refused_queues
 @calm_collector()
 def whatif(
     add: tuple[str, ...],

@@ -36,13 +36,13 @@ def _check(first: ReplayOptions | None, run: ReplayOptions, *, is_check: bool) -
         before = None if earlier is None else _read(earlier)
         with failing_on_refusal(is_check=is_check):
             after = _read(run.queues)
-        if before == after:
-            return QueueCheck()
-        history = _History(run)
     except QueueRefused:
         raise
     except GangschedError:
         return QueueCheck()
+    if before == after:
+        return QueueCheck()
+    history = _History(run)
     if before is None:
         return check_queues(history.queues, history.completing(after, after.kinds), history.nodes)
     kinds = before.kinds | after.kinds
@@ -56,10 +56,13 @@ def _read(queues: Any) -> QueueSet:
 
 
 class _History:
-    """The queues that a run's trace ends with, and the nodes that the run has at some time. Raises InputError."""
+    """The queues that a run's trace ends with, and the nodes that the run has at some time."""
 
     def __init__(self, run: ReplayOptions) -> None:
-        objects, self.nodes = Preview(run).queues_and_nodes(run)
+        try:
+            objects, self.nodes = Preview(run).queues_and_nodes(run)
+        except GangschedError:  # the replay reports it, or reads the trace with a plugin's help
+            objects, self.nodes = [], []
         engine = Engine(on_warning=lambda _text: None)
         for each in objects:
             with suppress(GangschedError):  # a history's odd object is no fault of the change

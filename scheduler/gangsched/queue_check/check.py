@@ -64,12 +64,12 @@ def _fails(problem: Problem, edited_in_place: Container[str]) -> bool:
 
 
 class QueueRefused(InputError):
-    """A queue's object in the change is too broken to load. It fails a check, so the command exits with 1."""
+    """The reader's error about a queue's object in a change that is being checked."""
 
-    exit_code = 1
-
-    def __str__(self) -> str:
-        return f"the check FAILS: {super().__str__()}"
+    @property
+    def check(self) -> QueueCheck:
+        """The failed check. Its message is this error, with the file and the line."""
+        return QueueCheck(failures=(Problem("refused", self.label, str(self)),))
 
 
 @contextmanager

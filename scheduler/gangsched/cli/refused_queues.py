@@ -1,0 +1,45 @@
+"""The result of a check whose change holds a queue that cannot even be loaded, so that nothing can be replayed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, ParamSpec
+
+from gangsched.cli.output import narrow_width, print_document, print_text
+from gangsched.documents import markdown
+from gangsched.documents.narrow import wrapped
+from gangsched.queue_check import QueueCheck, QueueRefused
+
+_Parameters = ParamSpec("_Parameters")
+_VERDICT = "The check FAILS, because the queues are invalid. No job was judged."
+
+
+def reporting_refused_queues(command: Callable[_Parameters, int]) -> Callable[_Parameters, int]:
+    """Make a command with a check print a verdict and exit with 1 for a QueueRefused, as for any failed check."""
+
+    @wraps(command)
+    def reporting(*args: _Parameters.args, **options: _Parameters.kwargs) -> int:
+        try:
+            return command(*args, **options)
+        except QueueRefused as refused:
+            _print(refused.check, str(options["output"]), is_whatif="fail_on" in options)
+            return 1
+
+    return reporting
+
+
+def _print(check: QueueCheck, output: str, *, is_whatif: bool) -> None:
+    if output in ("json", "yaml"):
+        print_document(_document(check, is_whatif=is_whatif), output)
+    elif output == "markdown":
+        print_text(f"{markdown.bold(_VERDICT)}\n\n{markdown.bullets(check.lines())}")
+    else:
+        text = "\n\n".join([_VERDICT, *check.lines()])
+        print_text(wrapped(text, narrow_width()), err=output == "csv")
+
+
+def _document(check: QueueCheck, *, is_whatif: bool) -> dict[str, Any]:
+    if is_whatif:
+        return {"failOn": {"queues": [each.object for each in check.failures]}, "queueCheck": check.document()}
+    return {"goals_met": False, "queue_check": check.document()}
