@@ -270,10 +270,8 @@ class Caveats:
         if not self._view.in_sessions(pod) and pod.scheduler_name not in self._view.profiles:
             yield f"the scheduler {pod.scheduler_name} is not modelled"
         for name in pod.incoming.requested.scalars:
-            if name in self._on_hami_nodes:
-                yield HAMI_SLOTS
-            elif name.startswith(_OF_HAMI):
-                yield "HAMi's GPU sharing is not modelled"
+            if name in self._on_hami_nodes or name.startswith(_OF_HAMI):
+                yield HAMI_SLOTS if self._on_hami_nodes else "HAMi's GPU sharing is not modelled"
             if name.startswith("deviceclass.resource.kubernetes.io/"):
                 yield f"{name}: devices that are requested as an extended resource are not modelled"
         for quota in () if has_server_uid(pod) else self._view.resource_quotas.values():

@@ -13,7 +13,7 @@ from gangsched.manifests import Loaded
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.observations import OBSERVED_KINDS
 from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
-from gangsched.manifests.objects.groups import COSCHEDULING_API
+from gangsched.manifests.objects.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched_framework.framework import Framework
 from gangsched_framework.job_rules import is_namespace_queue, queue_of
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
@@ -98,7 +98,7 @@ def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
 
 def _unheeded_minimums(jobs: Sequence[tuple[str, Pod | PodGroup]]) -> Iterator[str]:
     for profile, job in jobs:
-        if isinstance(job, PodGroup) and job.min_resources and job.workload is None:
+        if isinstance(job, PodGroup) and job.min_resources and job.workload is None and job.api_group == VOLCANO_API:
             yield f"PodGroup/{job.name}: spec.minResources: is not heeded by the kube profile {profile}"
 
 

@@ -236,6 +236,28 @@ def test_a_recording_holds_no_secret_and_replays_under_every_policy_also_after_a
             assert Counter(bindings.values()) == {"n1": 1, "n2": 4}, policy
 
 
+def test_dump_and_record_filter_annotations_and_all_live_commands_name_hami(plane):
+    cards = {"hami.io/node-nvidia-register": '[{"id": "GPU-0", "count": 10}]'}
+    plane.admin.request("PATCH", "/api/v1/nodes/n1", {"metadata": {"annotations": cards}})
+    private = pod("private", nodeName="n1")
+    private["metadata"]["annotations"] = {"a.io/checks": '{"pw": "hunter2"}', "a.io/profile": "[1]", "a.io/team": "red"}
+    plane.create(private)
+    subject = {"kind": "Pod", "namespace": "default", "name": "private"}
+    for reason, message in (("FailedMount", "mount failed\nhunter2"), ("Unhealthy", "hunter2")):
+        event = {"metadata": {"name": reason.lower()}, "involvedObject": subject, "reason": reason, "message": message}
+        plane.admin.request("POST", "/api/v1/namespaces/default/events", event | {"type": "Warning"})
+    dump, trace = plane.folder / "filtered.json", plane.folder / "filtered.jsonl"
+    dumped = command(plane, "dump", "--keep", "a.io/profile")
+    dump.write_text(dumped.stdout)
+    recorded = command(plane, "record", "--keep", "a.io/profile", "--duration", "1s", "--out", str(trace))
+    for result, file in ((dumped, dump), (recorded, trace)):
+        assert (result.exit_code, "HAMi" in result.stderr) == (0, True)
+        assert [text in file.read_text() for text in ("hunter2", '"[1]"', '"red"')] == [False, True, True]
+    answer = CliRunner().invoke(main, ["why", "pod/private", "-f", str(dump)])
+    assert "FailedMount: mount failed [dropped]" in answer.stdout
+    plane.gangsched("schedule", "--dry-run").says("HAMi")
+
+
 def test_a_recording_has_kueues_workloads_if_it_may_list_them(plane):
     member = owned(pod("a-0"), "Job", "a", "uid-a")
     template = {"spec": {"containers": [{"name": "c", "image": "x", "env": [{"name": "A", "value": "hunter2"}]}]}}

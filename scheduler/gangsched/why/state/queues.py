@@ -115,10 +115,10 @@ def budget_holders(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[str]:
 def overstated(cluster: Cluster, goal: Goal, attempt: Attempt) -> dict[str, int]:
     """The total requests of the job's pods, for each resource that its minResources overstate.
 
-    Empty unless enqueue has refused the job.
+    Empty unless enqueue or Coscheduling has refused the job.
     """
     pods = goal.job.pods
-    group = cluster.root_of(pods[0]) if pods and not attempt.enqueued else None
+    group = cluster.root_of(pods[0]) if pods and (not attempt.enqueued or attempt.plugin == "Coscheduling") else None
     # A job with only a driver is not overstated: Spark's minResources also cover the executors, which do not exist yet.
     if group is None or len(pods) < group.required or all(cluster.jobs.role_of(pod) == "driver" for pod in pods):
         return {}
@@ -128,7 +128,8 @@ def overstated(cluster: Cluster, goal: Goal, attempt: Attempt) -> dict[str, int]
 
 def _overstated_text(cluster: Cluster, goal: Goal, attempt: Attempt) -> str:
     needs = listed(amount(*each) for each in overstated(cluster, goal, attempt).items())
-    return needs and f"Enqueue counts its minResources, which ask for more than the {needs} of its pods."
+    refuser = "Coscheduling" if attempt.enqueued else "Enqueue"
+    return needs and f"{refuser} counts its minResources, which ask for more than the {needs} of its pods."
 
 
 def unread_deserved(cluster: Cluster, pod: Pod) -> str:

@@ -21,7 +21,7 @@ from gangsched.manifests.reading.names import DNS_LABEL
 from gangsched.manifests.workloads.workload import Member, Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import SubGroupPolicy
-from gangsched_framework.job_rules import VOLCANO_JOB_NAME
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME, is_namespace_queue
 from gangsched_framework.objects import ClusterObject, PodGroup
 from gangsched_framework.pod_requests import containers_need
 from gangsched_framework.pod_spec import LabelSelector, PodSpec
@@ -66,7 +66,7 @@ def _member(workload: Workload, spec: Raw, raw: Raw, number: int) -> Member:
     labels = {
         VOLCANO_JOB_NAME: job,
         "volcano.sh/job-namespace": workload.meta.namespace,
-        "volcano.sh/queue-name": queue,
+        **({} if is_namespace_queue(queue) else {"volcano.sh/queue-name": queue}),  # a label cannot hold a slash
         "volcano.sh/task-index": str(number),
         "volcano.sh/task-spec": task,
     }

@@ -1,0 +1,321 @@
+"""A dump or a recording keeps what an answer may read, and says what it has dropped."""
+
+import json
+import re
+from copy import deepcopy
+from pathlib import Path
+
+import pytest
+
+from gangsched import Engine
+from gangsched.documents.strict_yaml import parse
+from gangsched.live.client.redact import redacted
+from gangsched.live.client.resources import SNAPSHOT
+from gangsched.live.recording.events import is_about_scheduling, without_unrelated_events
+from gangsched.live.recording.file_filter import FileFilter
+from gangsched.live.recording.record import Recorder
+from gangsched.live.recording.secrets import without_log
+from tests.docs.pages import ROOT
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.live import objects as live
+from tests.scheduler.live.scripted import changed, stored
+from tests.scheduler.live.test_wanted_fields import with_markers, workloads
+from tests.scheduler.why.manifests import job, loaded, obj, owned_by, pod, template, with_meta
+
+SECRET = "hunter2"
+DUMP = ("dump", "--context", "prod")
+APP_WRAPPER = f"{ROOT}/examples/app_wrapper.py:AppWrapper"
+RAYS_LOG = "Job entrypoint command failed with exit code 1, last available logs (truncated to 20,000 chars):"
+
+
+def written(manifest, *keep):
+    return FileFilter(keep).filtered(redacted(deepcopy(manifest)))
+
+
+def annotations_after(annotations, *keep):
+    return written(pod("p", meta={"annotations": annotations}), *keep)["metadata"]["annotations"]
+
+
+# --- annotations ------------------------------------------------------------------------------------------------------
+
+SECRET_ANNOTATIONS = {
+    "ad.datadoghq.com/main.checks": f'{{"password": "{SECRET}"}}',
+    "example.com/database": f"postgres://ann:{SECRET}@db/x",
+    "example.com/source": f"ann:{SECRET}@db",
+    "example.com/login": f"ann:{SECRET}",
+    "example.com/notify": f"hooks.example.com/services/{SECRET}",
+    "example.com/options": f"level={SECRET}",
+    "example.com/note": f"log in with {SECRET}",
+    "example.com/lines": f"a\n{SECRET}",
+    "example.com/long": f"{'a-' * 30}{SECRET}",
+    "example.com/random": f"Zk3{SECRET}Qp9Xw27LmNv8",
+    "example.com/hub": f"hf_{SECRET}-abcdefghijklmnop",
+    "provreq.kueue.x-k8s.io/callback": f"https://example.com/{SECRET}",
+    "secrets.example.com/db": SECRET,
+    **{f"example.com/{name}": SECRET for name in ("password", "apiKey", "DB_PASS", "auth", "access-key", "hfToken")},
+}
+
+
+@pytest.mark.parametrize(("key", "value"), SECRET_ANNOTATIONS.items())
+def test_an_annotation_that_may_hold_a_secret_loses_its_value_unless_the_user_keeps_it(key, value):
+    assert not any(annotations_after({key: value}).values())
+    assert annotations_after({key: value}, key) == annotations_after({key: value}, f"{key[:9]}*") == {key: value}
+
+
+def test_short_plain_annotations_stay():
+    values = ("3", "-0.5", "80Gi", "vision", "team/vision", "a100, h100", "2026-03-01T12:00:00Z", "4:00:00", "")
+    plain = {f"example.com/{index}": value for index, value in enumerate(values)}
+    plain |= {"example.com/max-tokens": "4096", "example.com/topology-key": "rack", "example.com/author": "ann"}
+    plain |= {"example.com/inject-token": "true", "example.com/monkey": "a", "example.com/tokenizer": "bpe"}
+    assert annotations_after(plain) == plain
+
+
+def test_an_annotation_that_only_causes_a_warning_keeps_its_key():
+    key = "yunikorn.apache.org/task-groups"
+    assert annotations_after({key: '[{"name": "a"}]'}) == {key: ""}
+
+
+def with_secrets(value, name=""):
+    """The marked object of a kind, with a secret in each annotation, message and device configuration."""
+    if name == "annotations":
+        return dict(SECRET_ANNOTATIONS)
+    if name in ("message", "errorMessage"):
+        return f"{RAYS_LOG}\n{SECRET}"
+    if name == "opaque":
+        return {"driver": "d", "parameters": {"any": SECRET}}
+    if isinstance(value, list):
+        return [with_secrets(each) for each in value]
+    return {key: with_secrets(each, key) for key, each in value.items()} if isinstance(value, dict) else value
+
+
+@pytest.mark.parametrize("resource", SNAPSHOT, ids=str)
+def test_no_kind_keeps_a_secret_at_any_depth(resource):
+    manifest = with_markers(resource)
+    if not isinstance(manifest.get("status"), dict):
+        manifest["status"] = {}
+    manifest["status"] |= {"conditions": [{"message": ""}], "applicationState": {"errorMessage": ""}, "message": ""}
+    read = redacted(with_secrets(manifest))
+    before = json.dumps(read)
+    assert SECRET in before
+    assert SECRET not in json.dumps(FileFilter().filtered(read))
+    assert json.dumps(read) == before
+
+
+def test_labels_stay_whatever_their_keys_are():
+    labels = {"password": "required", "message": "logs", "annotations": "on"}
+    for manifest in (pod("p", meta={"labels": labels}), obj("example.com/v1", "Run", "r", {"labels": labels})):
+        assert written(manifest)["metadata"]["labels"] == labels
+
+
+# --- messages ---------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("message", "start"),
+    [
+        (f"{RAYS_LOG}\n{SECRET}", RAYS_LOG),
+        (f"{RAYS_LOG}{SECRET}", RAYS_LOG),
+        (f"failed to run spark-submit for SparkApplication a/b: {SECRET}", "failed to run spark-submit"),
+        (f"the driver failed: Traceback (most recent call last): {SECRET}", "the driver failed:"),
+        (f"exit status 1, stderr: {SECRET}", "exit status 1"),
+        (f"mount failed: exit status 32\nMounting arguments: -o pw={SECRET}", "mount failed: exit status 32"),
+        (f"Exec lifecycle hook ([sh -c {SECRET}]) failed", "Exec lifecycle hook"),
+        (f'exec: "train --pw {SECRET}": executable file not found', "exec: "),
+        (f"cannot fetch https://ann:{SECRET}@git.example.com/a", "cannot fetch https://"),
+        (f'Get "https://blobs.example.com/a?X-Amz-Signature={SECRET}": EOF', 'Get "https://blobs.example.com/a'),
+        (f"cannot mount with username=ann,password={SECRET}", "cannot mount with username=ann"),
+    ],
+)
+def test_a_message_loses_its_log_and_the_credentials_that_it_quotes(message, start):
+    kept = without_log(message)
+    assert (kept.startswith(start), "[dropped]" in kept, SECRET in kept) == (True, True, False)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        'MountVolume.SetUp failed for volume "logs" : secret "token" not found',
+        'Back-off pulling image "example.com/logs:v1"',
+        "GET https://example.com/token?scope=repository&service=example.com: 403 Forbidden",
+        'admission webhook "policy.example.com" denied the request: \n\nrequire-team: the label team is missing',
+    ],
+)
+def test_a_message_without_a_log_stays_whole(message):
+    assert without_log(message) == message
+
+
+# --- users' kinds -----------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("field", ["containers", "initContainers", "ephemeralContainers"])
+def test_every_container_of_a_users_kind_loses_its_environment_when_it_is_read(field):
+    spec = {"containers": [{"name": "main"}], field: [{"name": "c", "env": [{"name": "A", "value": SECRET}]}]}
+    kept = redacted(obj("example.com/v1", "Run", "r", spec={"roles": [{"template": {"spec": spec}}]}))
+    assert SECRET not in json.dumps(kept)
+
+
+USERS_SECRETS = {
+    "password": SECRET,
+    "credentials": {"user": "ann", "phrase": SECRET},
+    "parameters": {"apiKey": SECRET},
+    "settings": [{"name": "DB_PASSWORD", "value": SECRET}, {"key": "token", "value": SECRET}],
+    "source": f"https://example.com/{SECRET}",
+    "mirrors": [[f"ann:{SECRET}@db"]],
+    "setup": f"set -e\necho {SECRET}",
+    "run": f"train --pw {SECRET}",
+    "config": f'{{"a": "{SECRET}"}}',
+    "env": {"A": SECRET},
+    "extraEnv": [{"name": "A", "value": SECRET}],
+    "sidecar": {"name": "s", "args": [SECRET], "livenessProbe": {"httpGet": {"path": SECRET}}},
+    "podAnnotations": SECRET_ANNOTATIONS,
+    "template": template(meta={"annotations": SECRET_ANNOTATIONS}, volumes=[{"name": "v", "nfs": {"path": SECRET}}]),
+    "components": [
+        obj("v1", "Secret", "s", stringData={"a": SECRET}),
+        obj("v1", "ConfigMap", "c", data={"a": SECRET}),
+        obj("batch.volcano.sh/v1alpha1", "Job", "j", spec={"plugins": {"ssh": [SECRET]}}),
+    ],
+    "conditions": [{"message": f"it failed\n{SECRET}"}],
+    "state": {"terminated": {"exitCode": 1, "message": SECRET}},
+    "logs": SECRET,
+}
+
+
+@pytest.mark.parametrize("field", USERS_SECRETS)
+def test_a_users_kind_loses_what_may_hold_a_secret_wherever_it_stands(field):
+    part = {field: USERS_SECRETS[field]}
+    manifest = obj("example.com/v1", "Run", "r", spec={"deep": [part], **part}, status=part, **part)
+    assert SECRET not in json.dumps(written(manifest))
+
+
+def test_a_users_kind_keeps_what_its_plugin_reads():
+    spec = {
+        "min": {"cpu": "4", "memory": "8Gi", "example.com/token": "2"},
+        "maxTokens": 4096,
+        "schedule": "*/5 * * * *",
+        "podSets": [{"path": "template.spec.replicatedJobs[0].template.spec.template"}],
+        "target": {"apiVersion": "batch/v1", "kind": "Job", "name": "a"},
+        "image": f"example.com/app@sha256:{'a1' * 32}",
+        "rules": [{"key": "pool", "operator": "In", "values": ["a"], "topologyKey": "example.com/rack"}],
+        "roles": {"token-server": {"replicas": 2, **template()["spec"]}},
+        "wrapped": job("j"),
+    }
+    manifest = obj("example.com/v1", "Run", "r", spec=spec, status={"used": {"cpu": "1"}}, zones=[{"name": "a"}])
+    file_filter = FileFilter()
+    assert (file_filter.filtered(redacted(deepcopy(manifest))), file_filter.dropped) == (manifest, set())
+
+
+def test_keep_keeps_a_field_of_a_users_kind():
+    manifest = obj("example.com/v1", "Run", "r", spec={"source": "s3://bucket/a", "password": SECRET})
+    assert written(manifest, "source")["spec"] == {"source": "s3://bucket/a"}
+
+
+# --- events -----------------------------------------------------------------------------------------------------------
+
+
+def event(reason, kind, name="a", **subject):
+    about = {"kind": kind, "name": name, "namespace": "default", **subject}
+    return obj("v1", "Event", f"{kind}.{name}.{reason}".lower(), involvedObject=about, type="Warning", reason=reason)
+
+
+def test_a_dump_keeps_only_the_events_that_bear_on_scheduling(serve):
+    kept = [event(reason, "Pod") for reason in ("FailedMount", "FailedCreatePodSandBox", "Failed", "OutOfcpu")]
+    kept += [event("FailedCreate", "Job", apiVersion="batch/v1"), event("ProvisioningFailed", "PersistentVolumeClaim")]
+    kept += [event("Error", "Workflow", "owner", apiVersion="argoproj.io/v1alpha1")]
+    dropped = [event(reason, "Pod") for reason in ("Unhealthy", "FailedPostStartHook", "PolicyViolation")]
+    dropped += [event("Error", kind) for kind in ("ExternalSecret", "Service", "Workflow")]
+    dropped += [event("Error", "Job", apiVersion="backup.example.com/v1")]
+    member = with_meta(live.pod("a"), **owned_by("argoproj.io/v1alpha1", "Workflow", "owner"))
+    serve(*live.nodes(1), member, *kept, *dropped)
+    items = json.loads(gangsched(*DUMP).stdout)["items"]
+    names = [each["metadata"]["name"] for each in items if each["kind"] == "Event"]
+    assert names == [each["metadata"]["name"] for each in kept]
+    assert items[0]["spec"]["counts"]["Event"] == len(kept)
+
+
+# --- a user's plugin meets such a file --------------------------------------------------------------------------------
+
+PROFILE = "example.com/profile"
+PLUGIN = f"""
+from gangsched_framework.api import unschedulable
+
+class NeedsProfile:
+    def filter(self, state, pod, node):
+        return None if "{PROFILE}" in pod.annotations else unschedulable("no profile")
+"""
+LACKS = f"your plugin may read: {PROFILE}; to keep one, pass --keep KEY"
+
+
+@pytest.fixture
+def profiled(serve):
+    """A cluster whose pod has an annotation that only the plugin in ``p.py`` reads."""
+    Path("p.py").write_text(PLUGIN)
+    meta = {"annotations": {PROFILE: '{"gpus": 2}'}, "creationTimestamp": "2026-03-01T10:00:00Z"}
+    objects = [*live.nodes(1), with_meta(live.pod("p", schedulerName="default-scheduler"), **meta)]
+    serve(*objects)
+    return objects
+
+
+@pytest.mark.parametrize("command", ["why -f", "run -f", "top queues -f", "whatif --add-nodes 1 -f", "replay"])
+def test_a_command_warns_if_a_plugin_meets_a_dump_that_has_dropped_a_key(profiled, command):
+    Path("d.json").write_text(gangsched(*DUMP).stdout)
+    Path("kept.json").write_text(gangsched(*DUMP, "--keep", PROFILE).stdout)
+    plugin = ("--plugin", "p.py:NeedsProfile")
+    assert LACKS in gangsched(*command.split(), "d.json", *plugin).stderr
+    assert LACKS not in gangsched(*command.split(), "d.json").stderr
+    assert LACKS not in gangsched(*command.split(), "kept.json", *plugin).stderr
+
+
+def test_a_users_kind_causes_that_warning_too_and_dump_itself_gives_it(profiled):
+    dumped = gangsched(*DUMP, "--plugin", APP_WRAPPER)
+    Path("d.json").write_text(dumped.stdout)
+    assert LACKS in dumped.stderr
+    assert LACKS in gangsched("why", "-f", "d.json", "--plugin", APP_WRAPPER).stderr
+
+
+def test_a_plugin_sees_every_annotation_of_a_live_cluster(profiled):
+    result = gangsched("run", "--context", "prod", "--plugin", "p.py:NeedsProfile")
+    assert (result.exit_code, "no profile" in result.stdout, LACKS in result.stderr) == (0, False, False)
+
+
+def test_a_key_to_keep_that_matches_nothing_causes_a_warning(profiled):
+    warnings = gangsched(*DUMP, "--keep", "example.com/profil", "--keep", "example.com/*").stderr
+    assert re.findall(r"--keep (\S+) matches no", warnings) == ["example.com/profil"]
+
+
+@pytest.mark.parametrize("keep", [(), (PROFILE,)])
+def test_a_recording_names_a_key_that_it_drops_later(profiled, keep):
+    recorder = Recorder(Path("r.jsonl"), "test", "2026-03-01T10:00:00Z", pytest.fail, keep)
+    for second, each in enumerate(profiled):
+        recorder.write(changed(stored(each)), second * 1000)
+    recorder.close()
+    result = gangsched("replay", "r.jsonl", "--plugin", "p.py:NeedsProfile")
+    assert ("gpus" in Path("r.jsonl").read_text(), LACKS in result.stderr) == (bool(keep), not keep)
+    assert (result.exit_code, recorder.events) == (0, 2)
+
+
+# --- the answers stay -------------------------------------------------------------------------------------------------
+
+
+def test_a_workload_gives_the_same_pods_and_groups():
+    full, kept = loaded(*workloads()).cluster, loaded(*map(written, workloads())).cluster
+    assert repr([*kept.pods.values(), *kept.groups.values()]) == repr([*full.pods.values(), *full.groups.values()])
+
+
+DUMPS = sorted(path for path in (ROOT / "examples").rglob("*.yaml") if "resourceVersion" in path.read_text())
+
+
+@pytest.mark.parametrize("path", DUMPS, ids=lambda path: path.stem)
+def test_why_gives_the_same_answers_on_a_dump_as_on_kubectls_list(path):
+    files = [path.with_name("cluster.yaml"), path] if path.parent.name == "why" else [path]
+    documents = [each for file in files for each in parse(file.read_text(), file.name)]
+    full = [each for document in documents for each in document.get("items", [document])]
+    listed = [each for each in full if each["kind"] != "Event" or is_about_scheduling(each)]
+    listed = without_unrelated_events(listed, SNAPSHOT)
+    kept = [written(each) if "resourceVersion" in each["metadata"] else each for each in listed]
+
+    def answers(manifests):
+        engine = Engine()
+        engine.apply(*manifests)
+        return [each.document() for each in (*engine.why(), *engine.recent_failures())]
+
+    assert answers(kept) == answers(full) != []
