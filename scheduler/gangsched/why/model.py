@@ -466,7 +466,7 @@ class Answer(ShownAsText):
         for number, remedy in enumerate(self.remedies, 1):
             lines += fitted([f"  {number}. [{remedy.who}] {self.titled(remedy.text)}"], width)
             lines += [f"       {on_one_line(line)}" for line in remedy.shell_lines()]
-            lines += [f"       {on_one_line(line)}" for line in remedy.edits]
+            lines += [f"       {line.lstrip()}" for line in fitted(remedy.edits, width - 7)]
         return lines
 
     def __str__(self) -> str:

@@ -11,9 +11,10 @@ from attrs import evolve, frozen
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Remedy
-from gangsched.why.remedies.commands import REMOVALS, commands_of, disruption, frozen_minimum, needs_administrator
+from gangsched.why.remedies.commands import REMOVALS, commands_of, needs_administrator
 from gangsched.why.remedies.effort import OutOfWork
 from gangsched.why.remedies.proof import Prover, settled
+from gangsched.why.remedies.submitting import frozen_minimum, manifest_edits, resubmission
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
 from gangsched.why.table import ADDING_NODES, row_of
@@ -181,12 +182,11 @@ def _other_victims(prover: Prover, remedy: Remedy) -> list[str]:
 
 def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     """Complete the remedy with its costs, its commands, and who can run them."""
-    text = remedy.text
-    in_cluster = any(map(prover.given.facts.is_observed, prover.goal.job.pods[:1]))
-    if frozen := frozen_minimum(prover.given, remedy.change):
-        text += f" ({frozen})"
-    elif in_cluster and (deletion := disruption(prover.given, remedy.change)):
-        text += f" ({deletion})"
+    given = prover.given
+    commands, clauses = commands_of(given, prover.goal.job, remedy)
+    in_cluster = any(map(given.facts.is_observed, prover.goal.job.pods[:1]))
+    again = frozen_minimum(given, remedy.change) or (resubmission(given, remedy.change) if in_cluster else "")
+    text = remedy.text + "".join(f" ({clause})" for clause in (*clauses, again) if clause)
     edits_job = remedy.change.workloads and remedy.kind not in REMOVALS
     if edits_job and any(map(is_of_cron_job, prover.goal.job.pods[:1])):
         text += "; edit the CronJob too, for its next Jobs"
@@ -205,5 +205,5 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     text += "".join(f" ({caveat})" for caveat in remedy.caveats)
     if remedy.displaces:
         text += f"; it takes the room of {listed(remedy.displaces)}"
-    remedy = evolve(remedy, text=text, commands=commands_of(prover.given, prover.goal.job, remedy))
+    remedy = evolve(remedy, text=text, commands=commands, edits=manifest_edits(given, remedy.change))
     return evolve(remedy, who="administrator") if needs_administrator(remedy) else remedy

@@ -18,9 +18,9 @@ def remedy(kind, *manifests, name="j", config=None):
 
 
 def offer(kind, *manifests, name="j", config=None):
-    """The text of the remedy of that kind, followed by its shell lines. Empty if it is not offered."""
+    """The text of the remedy of that kind, followed by its shell lines and its edits. Empty if it is not offered."""
     found = remedy(kind, *manifests, name=name, config=config)
-    return [] if found is None else [found.text, *found.shell_lines()]
+    return [] if found is None else [found.text, *found.shell_lines(), *found.edits]
 
 
 def compact(value):
@@ -32,8 +32,10 @@ def patches(target, patch):
     return f"kubectl patch {target} --type={'json' if isinstance(patch, list) else 'merge'} -p '{compact(patch)}'"
 
 
-def replaces(target, patch, cascade="foreground"):
-    return f"{patches(target, patch)} --dry-run=client -o json | kubectl replace --force --cascade={cascade} -f -"
+def in_manifest(names, *steps):
+    """The sentence for an edit that no command makes. ``names`` are ``kind/name``, in the default namespace."""
+    full = ", ".join(name.replace("/", "/default/") for name in names.split())
+    return f"In your manifest of {full}: {'; '.join(steps)}"
 
 
 def creates(manifest):
@@ -46,6 +48,10 @@ def add(path, value):
 
 def replace(path, value):
     return {"op": "replace", "path": path, "value": value}
+
+
+def expect(path, value):
+    return {"op": "test", "path": path, "value": value}
 
 
 def remove(path):

@@ -102,7 +102,7 @@ def test_a_dumped_job_whose_pods_a_quota_refuses(created):
     )
     assert (answer.cause, answer.bound, answer.pods) == ("quota", created, 2)
     assert answer.reported == ("job/train: FailedCreate: exceeded quota: team",)
-    assert answer.remedies[0].text == f"raise ResourceQuota team to requests.{GPU}={24 - 8 * created}"
+    assert answer.remedies[0].text.startswith(f"raise ResourceQuota team to requests.{GPU}={24 - 8 * created} (")
 
 
 def test_kueues_workload_is_reported_beside_its_quota():
@@ -115,7 +115,7 @@ def test_kueues_workload_is_reported_beside_its_quota():
     train = dumped(job("train", suspend=True))
     train["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": "team"}
     engine = loaded(
-        node("n", 32),
+        node("n", 36),
         train,
         obj(KUEUE, "LocalQueue", "team", spec={"clusterQueue": "shared"}),
         dumped(shared, flavorsReservation=flavors(total="20")),

@@ -17,14 +17,14 @@ from tests.scheduler.why.manifests import (
 )
 from tests.scheduler.why.offers import (
     HERE,
-    add,
     creates,
+    expect,
+    in_manifest,
     offer,
     patches,
     remedy,
     remove,
     replace,
-    replaces,
     texts,
 )
 from tests.scheduler.why.situations import HOST, REQUIRED, apart, app, group, member, running
@@ -171,7 +171,7 @@ def test_an_ordered_stateful_set_creates_its_gang_in_parallel():
     manifest["spec"]["template"]["spec"]["schedulingGroup"] = {"podGroupName": "g"}
     assert offer("create-in-parallel", node("n"), *gang(2, 0), manifest) == [
         "set podManagementPolicy to Parallel",
-        replaces(f"statefulset/j {HERE}", [add("/spec/podManagementPolicy", "Parallel")], "orphan"),
+        in_manifest("statefulset/j", 'set spec.podManagementPolicy to "Parallel"'),
     ]
 
 
@@ -182,8 +182,8 @@ def raised_to(value, name):
     return f"raise its priority to {value} with priorityClassName {name}; this evicts 1 pod: default/x"
 
 
-def priority_patch(name):
-    return {"spec": {"priority": None, "priorityClassName": name, "preemptionPolicy": None}}
+def sets_class(name):
+    return f'set spec.priorityClassName to "{name}"'
 
 
 @pytest.mark.parametrize(
@@ -201,18 +201,18 @@ def test_the_lowest_class_that_works_is_chosen_among_the_three_lowest_and_the_hi
     classes = (priority_class(f"c{value}", value) for value in values)
     assert offer("raise-priority", node("n"), *classes, running(priority=victim), pod("j")) == [
         raised_to(chosen, f"c{chosen}"),
-        replaces(f"pod/j {HERE}", priority_patch(f"c{chosen}")),
+        in_manifest("pod/j", sets_class(f"c{chosen}")),
     ]
 
 
 def test_a_class_is_created_if_none_outranks_the_running_pods():
     new = obj("scheduling.k8s.io/v1", "PriorityClass", "priority-6", value=6)
     found = remedy("raise-priority", node("n"), priority_class("same", 5), running(priority=5), pod("j"))
-    assert [found.who, found.text, *found.shell_lines()] == [
+    assert [found.who, found.text, *found.shell_lines(), *found.edits] == [
         "administrator",
         "raise its priority to 6 with a new PriorityClass; this evicts 1 pod: default/x",
         creates(new),
-        replaces(f"pod/j {HERE}", priority_patch("priority-6")),
+        in_manifest("pod/j", sets_class("priority-6")),
     ]
 
 
@@ -232,7 +232,7 @@ def test_no_class_is_created_in_a_cluster_without_priorities_or_above_the_highes
 def test_a_class_that_exists_is_not_created_again(known, name):
     assert offer("raise-priority", node("n"), known, running(priority=5), pod("j")) == [
         raised_to(6, name),
-        replaces(f"pod/j {HERE}", priority_patch(name)),
+        in_manifest("pod/j", sets_class(name)),
     ]
 
 
@@ -268,7 +268,7 @@ def test_a_group_of_1_36_that_has_a_priority_is_raised_with_its_pods():
     manifests = gang(1, gpus=8, api="scheduling.k8s.io/v1alpha2", priority=0)
     assert offer("raise-priority", node("n"), priority_class("high", 9), running(), *manifests, name="g") == [
         raised_to(9, "high"),
-        replaces(f"podgroup.scheduling.k8s.io/g pod/g-0 {HERE}", priority_patch("high")),
+        in_manifest("podgroup/g pod/g-0", sets_class("high")),
     ]
 
 
@@ -277,10 +277,10 @@ def test_the_members_that_differ_get_the_priority_of_their_group(of_group, value
     g, same, other = gang(2, each=of_group, **of_group)
     other["spec"]["priorityClassName"] = "low"
     manifests = node("n"), priority_class("low", 1), priority_class("high", 9), g, same, other
-    patch = {"spec": {"priority": value, "priorityClassName": of_group.get("priorityClassName")}}
+    of_class = sets_class("high") if of_group else "remove spec.priorityClassName"
     assert offer("set-priority", *manifests, name="g") == [
         f"give g-1 the priority of the group, {value}",
-        replaces(f"pod/g-1 {HERE}", patch),
+        in_manifest("pod/g-1", f"set spec.priority to {value}", of_class),
     ]
 
 
@@ -293,50 +293,50 @@ SPREAD = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule
 
 
 @pytest.mark.parametrize(
-    ("spec", "kind", "rule", "patch"),
+    ("spec", "kind", "rule", "field"),
     [
         (
             {"nodeSelector": {"pool": "x", HOST: "n"}},
             "remove-selector",
             "nodeSelector pool=x",
-            {"nodeSelector": {"pool": None}},
+            "nodeSelector.pool",
         ),
         (
             {"affinity": {"nodeAffinity": {REQUIRED: IN_POOL}}, "nodeSelector": {HOST: "n"}},
             "remove-affinity",
             "node affinity (pool In x)",
-            {"affinity": {"nodeAffinity": {REQUIRED: None}}},
+            f"affinity.nodeAffinity.{REQUIRED}",
         ),
         (
             {"affinity": {"podAffinity": {REQUIRED: NEAR}}},
             "remove-affinity",
             "required pod affinity",
-            {"affinity": {"podAffinity": {REQUIRED: None}}},
+            f"affinity.podAffinity.{REQUIRED}",
         ),
         (
             {"affinity": apart(HOST)},
             "remove-affinity",
             "required pod anti-affinity",
-            {"affinity": {"podAntiAffinity": {REQUIRED: None}}},
+            f"affinity.podAntiAffinity.{REQUIRED}",
         ),
         (
             {"topologySpreadConstraints": [SPREAD]},
             "remove-spread",
             "required topology spread",
-            {"topologySpreadConstraints": None},
+            "topologySpreadConstraints",
         ),
         (
             {"topologySpreadConstraints": [SPREAD, SPREAD | {"whenUnsatisfiable": "ScheduleAnyway"}]},
             "remove-spread",
             "required and preferred topology spread",
-            {"topologySpreadConstraints": None},
+            "topologySpreadConstraints",
         ),
     ],
 )
-def test_only_the_rule_in_the_way_is_removed(spec, kind, rule, patch):
+def test_only_the_rule_in_the_way_is_removed(spec, kind, rule, field):
     assert offer(kind, node("n"), pod("old", 0, meta=OF_APP, nodeName="n"), pod("j", **spec)) == [
         f"remove the {rule}",
-        replaces(f"pod/j {HERE}", {"spec": patch}),
+        in_manifest("pod/j", f"remove spec.{field}"),
     ]
 
 
@@ -363,7 +363,7 @@ def test_a_role_without_the_selector_is_not_edited():
     manifest["spec"]["tasks"].append({"name": "z", "replicas": 1, "template": template(4)})
     assert offer("remove-selector", node("n"), manifest) == [
         "remove the nodeSelector pool=x",
-        replaces(f"job.batch.volcano.sh/j {HERE}", [remove("/spec/tasks/0/template/spec/nodeSelector/pool")]),
+        in_manifest("vcjob/j", "remove spec.tasks[0].template.spec.nodeSelector.pool"),
     ]
 
 
@@ -374,9 +374,9 @@ def test_a_cordon_is_the_administrators_to_lift():
 def test_a_topology_constraint_is_removed_from_the_group():
     nodes = node("a", 1, {ZONE: "a"}), node("b", 1, {ZONE: "b"})
     found = remedy("remove-topology", *nodes, *gang(2, schedulingConstraints={"topology": [{"key": ZONE}]}), name="g")
-    assert [found.text, *found.shell_lines()] == [
+    assert [found.text, *found.shell_lines(), *found.edits] == [
         f"remove the topology constraint {ZONE} from g",
-        replaces(f"podgroup.scheduling.k8s.io/g pod/g-0 pod/g-1 {HERE}", {"spec": {"schedulingConstraints": None}}),
+        in_manifest("podgroup/g", "remove spec.schedulingConstraints"),
     ]
 
 
@@ -384,13 +384,14 @@ def test_a_topology_constraint_is_removed_from_the_group():
     ("gates", "offered"), [(["mine"], True), (["example.com/mine"], True), (["mine", "grove.io/pending"], False)]
 )
 def test_gates_are_removed_only_if_all_are_the_users(gates, offered):
-    expected = ["remove the scheduling gates of j", patches(f"pod/j {HERE}", {"spec": {"schedulingGates": None}})]
     gated = pod("j", schedulingGates=[{"name": name} for name in gates])
+    patch = [expect("/spec/schedulingGates", gated["spec"]["schedulingGates"]), remove("/spec/schedulingGates")]
+    expected = ["remove the scheduling gates of j", patches(f"pod/j {HERE}", patch)]
     assert offer("remove-gates", node("n"), gated) == expected * offered
 
 
 def test_a_pod_is_sent_to_a_scheduler_that_exists():
     assert offer("set-scheduler", node("n"), pod("j", schedulerName="typo")) == [
         "set schedulerName to default-scheduler",
-        replaces(f"pod/j {HERE}", {"spec": {"schedulerName": "default-scheduler"}}),
+        in_manifest("pod/j", 'set spec.schedulerName to "default-scheduler"'),
     ]

@@ -159,7 +159,9 @@ def test_a_deployment_that_holds_the_quota_is_scaled_down():
     remedy = engine.why("j").remedies[-1]
     # Its waiting replica goes first, and would otherwise take the quota.
     assert remedy.text == "scale deployment/default/web from 4 to 2 to free the quota"
-    assert remedy.shell_lines() == ["kubectl scale deployment/web --namespace=default --replicas=2"]
+    assert remedy.shell_lines() == [
+        "kubectl scale deployment/web --namespace=default --current-replicas=4 --replicas=2"
+    ]
     assert "/spec/replicas" in json.dumps(remedy.document()["change"]["workloads"])
     remedy.apply(engine)
     engine.run()
@@ -169,7 +171,9 @@ def test_a_deployment_that_holds_the_quota_is_scaled_down():
 def test_no_replica_is_removed_for_its_own_sibling():
     answer = cluster(queue("x", 6), deployment(4)).why("web")
     assert kinds(answer) == [["raise-nominal-quota"], ["lower-replicas"]]
-    assert answer.remedies[1].shell_lines() == ["kubectl scale deployment/web --namespace=default --replicas=3"]
+    assert answer.remedies[1].shell_lines() == [
+        "kubectl scale deployment/web --namespace=default --current-replicas=4 --replicas=3"
+    ]
 
 
 def test_a_gated_replica_is_judged_by_its_own_workload():

@@ -1,6 +1,5 @@
 """Remedies for a job that waits for Kueue."""
 
-import json
 import re
 
 import pytest
@@ -30,7 +29,7 @@ from tests.kueue_manifests import (
     topology,
 )
 from tests.scheduler.why.manifests import dumped, loaded, obj, owned_by
-from tests.scheduler.why.offers import HERE, add, patches, remove
+from tests.scheduler.why.offers import HERE, add, expect, patches, remove, replace
 
 
 def remedy_of(engine, kind, name="j"):
@@ -38,15 +37,22 @@ def remedy_of(engine, kind, name="j"):
     return remedy
 
 
+def raises_quota(old, new):
+    """The command for the GPUs of flavor a in ClusterQueue x."""
+    of_flavor = "/spec/resourceGroups/0/flavors/0"
+    quota = f"{of_flavor}/resources/0/nominalQuota"
+    names = expect(f"{of_flavor}/name", "a"), expect(f"{of_flavor}/resources/0/name", GPU)
+    return patches("clusterqueue/x", [*names, expect(quota, old), replace(quota, new)])
+
+
 def test_a_quota_is_raised_by_what_is_missing():
     objects = queue("x", 4)
     engine = cluster(objects, job("a", "x", 3), job("j", "x", 3))
     remedy = remedy_of(engine, "raise-nominal-quota")
     assert remedy.text == f"raise the nominalQuota of ClusterQueue x to {GPU}=6 in flavor a"
-    ((*command, patch),) = remedy.commands
-    assert (remedy.who, command) == ("administrator", ["kubectl", "patch", "clusterqueue/x", "--type=merge", "-p"])
-    assert json.loads(patch) == {"spec": {"resourceGroups": groups({"a": "6"})}}
-    assert remedy.document()["change"]["patch"] == [{"kind": "ClusterQueue", "name": "x", "patch": json.loads(patch)}]
+    assert (remedy.who, remedy.shell_lines()) == ("administrator", [raises_quota("4", "6")])
+    patch = {"spec": {"resourceGroups": groups({"a": "6"})}}
+    assert remedy.document()["change"]["patch"] == [{"kind": "ClusterQueue", "name": "x", "patch": patch}]
     assert after(engine) == {"a": 3}
     remedy.apply(engine)
     assert after(engine) == {"a": 3, "j": 3}
@@ -128,7 +134,7 @@ def test_a_quota_for_the_job_alone_is_found_although_one_for_the_jobs_ahead_woul
     engine = cluster(queue("x", 2), job("holder", "x", 2), job("wide", "x", 9), job("j", "x", 1), gpus=11)
     assert offered(engine, "raise-nominal-quota") == [
         f"raise the nominalQuota of ClusterQueue x to {GPU}=3 in flavor a",
-        patches("clusterqueue/x", {"spec": {"resourceGroups": groups({"a": "3"})}}),
+        raises_quota("2", "3"),
     ]
 
 
@@ -177,9 +183,7 @@ def test_a_resource_group_that_the_job_does_not_use_keeps_its_quota():
         "flavors": [{"name": "b", "resources": [{"name": "cpu", "nominalQuota": 0}]}],
     }
     engine = cluster(flavor("b"), queue("x", 0, resourceGroups=[*groups({"a": 1}), unused]), job("j", "x", 2))
-    assert offered(engine, "raise-nominal-quota")[1] == patches(
-        "clusterqueue/x", {"spec": {"resourceGroups": [*groups({"a": "2"}), unused]}}
-    )
+    assert offered(engine, "raise-nominal-quota")[1] == raises_quota("1", "2")
 
 
 def test_a_stopped_local_queue_is_patched_in_its_namespace():
@@ -238,7 +242,7 @@ def test_a_job_is_deleted_and_a_deployment_is_scaled_down_if_both_hold_the_quota
     assert offered(engine, "delete-jobs") == [
         "delete job/default/a and scale deployment/default/web from 2 to 1 to free the quota",
         f"kubectl delete job/a {HERE}",
-        f"kubectl scale deployment/web {HERE} --replicas=1",
+        f"kubectl scale deployment/web {HERE} --current-replicas=2 --replicas=1",
     ]
 
 
@@ -295,7 +299,7 @@ def test_a_terminating_replica_is_not_counted():
     engine = loaded(node(), flavor(), *queue("x", 1), web, replica_set, *pods)
     assert offered(engine, "lower-replicas", "deploy/j") == [
         "scale deployment/default/j from 2 to 1, the number that Kueue admits",
-        f"kubectl scale deployment/j {HERE} --replicas=1",
+        f"kubectl scale deployment/j {HERE} --current-replicas=2 --replicas=1",
     ]
 
 
@@ -362,7 +366,7 @@ def test_a_service_that_kueue_has_placed_is_scaled_down_for_its_room():
     places(engine, asking(job("j", "x", 1, 2), required_topology=RACK))
     assert offered(engine, "scale-down") == [
         "scale deployment/default/web from 4 to 2 to free the room",
-        f"kubectl scale deployment/web {HERE} --replicas=2",
+        f"kubectl scale deployment/web {HERE} --current-replicas=4 --replicas=2",
     ]
 
 

@@ -137,7 +137,7 @@ def test_plain_pods_are_softened_by_creating_them_anew(from_cluster):
     engine = loaded(*objects(), *(map(dumped, pods) if from_cluster else pods))
     answer = engine.why("pod/a")
     assert (answer.cause, answer.remedies[0].kind) == ("topology", "soften-topology")
-    assert answer.remedies[0].commands[-1][:3] == ("kubectl", "replace", "--force")
+    assert (answer.remedies[0].commands, len(answer.remedies[0].edits)) == ((), 1)
     assert sorted(pod.name for pod, _ in answer.remedies[0].change.patch) == ["a", "b", "c"]
 
 

@@ -5,7 +5,7 @@ import pytest
 from tests import pool_manifests
 from tests.scheduler.engine.volcano import racks
 from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, node, obj, owned_by, pod, spread, template
-from tests.scheduler.why.offers import offer, patches, remedy, texts
+from tests.scheduler.why.offers import add, offer, patches, remedy, texts
 from tests.scheduler.why.situations import HOST, apart, running_on, waiting
 
 ZONE = "topology.kubernetes.io/zone"
@@ -162,10 +162,10 @@ def test_a_hypernode_keeps_its_members_when_new_nodes_join_it():
     selectors = [{"regexMatch": {"pattern": "new-1$"}}, {"labelMatch": SELECTOR}, {"exactMatch": {"name": "a0"}}]
     answer = racks.after([only_node, racks.hypernode("a", 1, *selectors), racks.vcjob(3, racks.RACK)]).why("j")
     (found,) = (each for each in answer.remedies if each.kind == "add-nodes")
-    members = [{"type": "Node", "selector": each} for each in (*selectors, {"exactMatch": {"name": "a0-new-2"}})]
+    member = {"type": "Node", "selector": {"exactMatch": {"name": "a0-new-2"}}}
     assert [found.text, *found.shell_lines()] == [
         "add 2 nodes like a0 (1 CPU) to HyperNode a",
-        patches("hypernode.topology.volcano.sh/a", {"spec": {"members": members}}),
+        patches("hypernode.topology.volcano.sh/a", [add("/spec/members/-", member)]),
     ]
 
 

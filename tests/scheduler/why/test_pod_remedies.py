@@ -3,7 +3,7 @@
 import pytest
 
 from tests.scheduler.why.manifests import GPU, dumped, job, node, obj, owned_by, pod, quota, template, vcjob
-from tests.scheduler.why.offers import HERE, add, creates, offer, patches, remedy, replace, replaces, texts
+from tests.scheduler.why.offers import HERE, add, creates, expect, in_manifest, offer, patches, remedy, replace, texts
 from tests.scheduler.why.situations import HOST, app, plain, running_on
 
 LESS = "; the job must be able to run with that"
@@ -48,7 +48,7 @@ def edits(kind, *manifests):
 def test_a_pod_that_fits_no_node_loses_at_most_a_quarter_and_asks_for_a_round_amount(resource, has, asks, lowered):
     expected = [
         f"lower the {resource} request of container main from {asks} to {lowered}{LESS}",
-        replaces(f"pod/j {HERE}", [add("/spec/containers/0/resources/requests", {resource: lowered})]),
+        in_manifest("pod/j", f'set spec.containers[0].resources.requests to {{"{resource}": "{lowered}"}}'),
     ]
     assert offer("lower-requests", machine(**{resource: has}), asking(**{resource: asks})) == expected * bool(lowered)
 
@@ -67,12 +67,10 @@ def test_only_the_resources_that_do_not_fit_are_lowered_each_in_its_largest_cont
         "lower the cpu request of container a from 30 to 28"
         f" and the memory request of container b from 64Gi to 59Gi{LESS}"
     )
-    assert line == replaces(
-        f"pod/j {HERE}",
-        [
-            add("/spec/containers/0/resources/requests", first["resources"]["requests"] | {"cpu": "28"}),
-            add("/spec/containers/1/resources/requests", {"cpu": "4", "memory": "59Gi"}),
-        ],
+    assert line == in_manifest(
+        "pod/j",
+        'set spec.containers[0].resources.requests to {"cpu": "28", "memory": "1Gi", "ephemeral-storage": "1Gi"}',
+        'set spec.containers[1].resources.requests to {"cpu": "4", "memory": "59Gi"}',
     )
 
 
@@ -184,9 +182,10 @@ def rollout(old, new=1, leaving=0, **spec):
     ],
 )
 def test_max_unavailable_lets_one_old_pod_stop_for_each_new_one(manifests, allowed, words):
+    strategy = {"rollingUpdate": {"maxUnavailable": allowed}}
     assert offer("raise-max-unavailable", *manifests, name="deploy/j") == [
         f"set maxUnavailable to {allowed}, so that the rollout stops {words} stay available",
-        patches(f"deployment/j {HERE}", [add("/spec/strategy", {"rollingUpdate": {"maxUnavailable": allowed}})]),
+        patches(f"deployment/j {HERE}", [expect("/spec/strategy", None), add("/spec/strategy", strategy)]),
     ]
 
 

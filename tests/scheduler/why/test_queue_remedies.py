@@ -3,7 +3,7 @@
 import pytest
 
 from tests.scheduler.why.manifests import GPU, conf, dumped, loaded, node, pod, queue, template, vcjob
-from tests.scheduler.why.offers import creates, offer, patches, remedy, texts
+from tests.scheduler.why.offers import add, creates, offer, patches, remedy, texts
 from tests.scheduler.why.situations import CLASSES, REQUIRED, holder, running_in_queue
 
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -240,7 +240,7 @@ def test_a_queue_gets_the_node_group_with_the_most_room_that_it_does_not_avoid(a
     affinity = {"nodeGroupAffinity": allowed, "nodeGroupAntiAffinity": against}
     assert node_groups(queue("a", affinity=affinity)) == [
         f"add {groups[-1]} to the {field.partition('During')[0]} node groups of queue a",
-        edits("a", affinity={"nodeGroupAffinity": {field: groups}}),
+        patches("queue.scheduling.volcano.sh/a", [add(f"/spec/affinity/nodeGroupAffinity/{field}/-", groups[-1])]),
     ]
 
 

@@ -22,7 +22,7 @@ def verbs(name, *objects):
 
 def test_its_template_is_patched():
     assert verbs("chat", ray(nodeSelector={"pool": "retired"})) == {"patch"}
-    assert "replace" in verbs("chat", ray("RayJob", nodeSelector={"pool": "retired"}))
+    assert verbs("chat", ray("RayJob", nodeSelector={"pool": "retired"})) == set()
 
 
 def test_it_is_not_deleted_to_free_a_quota():

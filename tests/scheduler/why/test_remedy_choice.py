@@ -124,7 +124,7 @@ def test_a_rollout_that_its_old_pods_block_may_stop_one_first():
     remedy = loaded(node("a"), node("b"), web, *sets, *pods).why("deploy/web").remedies[0]
     assert (remedy.kind, remedy.count, remedy.who) == ("raise-max-unavailable", 1, "owner")
     (command,) = remedy.commands
-    assert json.loads(command[-1])[0]["value"] == {"rollingUpdate": {"maxUnavailable": 1}}
+    assert json.loads(command[-1])[-1]["value"] == {"rollingUpdate": {"maxUnavailable": 1}}
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -198,8 +198,8 @@ def test_the_owners_remedy_comes_first_and_submits_a_job_again():
     engine = loaded(node("a"), job("train", 1, template(nodeSelector={"pool": "x"}), scheduling=None), node("b"))
     remedy = engine.why("job/train").remedies[0]
     assert (remedy.kind, remedy.who) == ("remove-selector", "owner")
-    assert [command[:2] for command in remedy.commands] == [("kubectl", "patch"), ("kubectl", "replace")]
-    assert len(remedy.shell_lines()) == 1
+    assert remedy.commands == ()
+    assert remedy.edits == ("In your manifest of job/default/train: remove spec.template.spec.nodeSelector.pool",)
 
 
 def test_no_second_master_is_advised():
@@ -222,7 +222,7 @@ def test_a_slightly_too_large_pod_asks_for_less_before_nodes_are_added():
     assert found["lower-requests"].text.startswith("lower the cpu request of container main from 36 to 32;")
     (entry,) = found["lower-requests"].document()["change"]["patch"]
     assert (entry["patch"], entry["jsonPatch"][0]["value"]) == ({}, {"cpu": "32", "nvidia.com/gpu": "8"})
-    assert found["lower-requests"].commands[1][:3] == ("kubectl", "replace", "--force")
+    assert found["lower-requests"].commands == ()
 
 
 @pytest.mark.parametrize(

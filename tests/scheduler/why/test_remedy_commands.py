@@ -1,4 +1,4 @@
-"""The whole commands that edit, replace or delete a job of a cluster, and what the text says that they cost."""
+"""The whole commands that edit or delete a job of a cluster, and what the text says that they cost."""
 
 import pytest
 
@@ -18,14 +18,14 @@ from tests.scheduler.why.manifests import (
     template,
     vcjob,
 )
-from tests.scheduler.why.offers import AGAIN, HERE, add, offer, patches, remedy, remove, replace, replaces
+from tests.scheduler.why.offers import AGAIN, HERE, add, in_manifest, offer, patches, remedy, remove, replace
 from tests.scheduler.why.situations import HOST, app, plain, quota_refusal, running_on
 
 OF_J = owned_by("batch/v1", "Job", "j")
 ON_A = {"nodeSelector": {HOST: "a"}}
 REMOVE = f"remove the nodeSelector {HOST}=a"
 WITHOUT_SELECTOR = remove("/spec/template/spec/nodeSelector/kubernetes.io~1hostname")
-WITHOUT_GENERATED = [add("/spec/selector", None), add("/spec/template/metadata/labels", {})]
+REMOVES_SELECTOR = f'remove spec.template.spec.nodeSelector["{HOST}"]'
 DELETING = {"deletionTimestamp": "2026-03-02T09:00:00Z"}
 
 
@@ -46,54 +46,51 @@ def test_a_job_that_is_submitted_again_hears_what_it_loses(status, holder, losse
     pods = running_on("j-0", meta=holder, **ON_A), waits("j-1", OF_J, **ON_A)
     assert offer("remove-selector", node("a"), node("b", 16), owner, *pods, name="job/j") == [
         f"{REMOVE} (delete the job and submit it again{losses})",
-        replaces(f"job/j {HERE}", [WITHOUT_SELECTOR, *WITHOUT_GENERATED]),
+        in_manifest("job/j", REMOVES_SELECTOR),
     ]
 
 
 def test_two_edits_of_a_job_submit_it_again_only_once():
     tainted = node("b", taints=[{"key": "team", "effect": "NoSchedule"}])
     _, line = offer("pair", tainted, plain(each=template(**ON_A)))
-    toleration = add("/spec/template/spec/tolerations", [{"key": "team", "operator": "Exists", "effect": "NoSchedule"}])
-    assert line == replaces(f"job/j {HERE}", [WITHOUT_SELECTOR, toleration, *WITHOUT_GENERATED])
+    toleration = '{"key": "team", "operator": "Exists", "effect": "NoSchedule"}'
+    assert line == in_manifest("job/j", REMOVES_SELECTOR, f"set spec.template.spec.tolerations to [{toleration}]")
 
 
 @pytest.mark.parametrize(
     ("owner", "clause"), [(("batch/v1", "Job"), f" {AGAIN}"), (("apps/v1", "Deployment"), "")], ids=["Job", "rolls out"]
 )
 def test_an_edit_has_no_command_without_its_workload(owner, clause):
-    assert offer("remove-selector", node("b"), waits("j-0", owned_by(*owner, "j"), **ON_A), name="j-0") == [
-        REMOVE + clause
-    ]
+    text, *edits = offer("remove-selector", node("b"), waits("j-0", owned_by(*owner, "j"), **ON_A), name="j-0")
+    assert text == REMOVE + clause
+    assert edits == [in_manifest("job/j", f'remove spec.nodeSelector["{HOST}"] of its pods')] * bool(clause)
 
 
-def test_pods_with_other_requests_get_a_patch_each():
+def test_pods_with_other_requests_get_an_edit_each():
     group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "j", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
     pods = [pod(name, 0, 33, schedulingGroup={"podGroupName": "j"}) for name in "ab"]
     pods[1]["spec"]["containers"].insert(0, {"name": "side", "image": "app"})
     assert offer("lower-requests", node("m"), node("n"), group, *pods)[1:] == [
-        replaces(f"pod/{name} {HERE}", [add(f"/spec/containers/{at}/resources/requests", {"cpu": "32"})])
+        in_manifest(f"pod/{name}", f'set spec.containers[{at}].resources.requests to {{"cpu": "32"}}')
         for at, name in enumerate("ab")
     ]
 
 
-def test_a_group_of_volcano_is_replaced_without_its_pods_and_needs_no_administrator():
+def test_a_group_of_volcano_is_edited_with_its_pods_and_needs_no_administrator():
     meta = {"annotations": {"scheduling.k8s.io/group-name": "j"}}
     group = obj("scheduling.volcano.sh/v1beta1", "PodGroup", "j", spec={"minMember": 1})
     old = running_on("old", schedulerName="volcano")
     manifests = node("a"), priority_class("high", 9), old, group, pod("p", meta=meta, schedulerName="volcano")
     config = {"actions": "allocate, preempt", "tiers": [{"plugins": [{"name": "priority"}, {"name": "predicates"}]}]}
     found = remedy("raise-priority", *manifests, config=config)
-    patch = {"spec": {"priority": None, "priorityClassName": "high", "preemptionPolicy": None}}
-    assert (found.who, found.shell_lines()) == (
-        "owner",
-        [replaces(f"podgroup.scheduling.volcano.sh/j pod/p {HERE}", patch)],
-    )
+    edit = in_manifest("podgroup/j pod/p", 'set spec.priorityClassName to "high"')
+    assert (found.who, found.commands, found.edits) == ("owner", (), (edit,))
 
 
 def test_a_new_class_drops_the_priority_that_the_template_sets():
     manifests = node("a"), priority_class("high", 9), running_on("old"), plain(each=template(priority=0))
-    edit = [remove("/spec/template/spec/priority"), add("/spec/template/spec/priorityClassName", "high")]
-    assert offer("raise-priority", *manifests)[1:] == [replaces(f"job/j {HERE}", [*edit, *WITHOUT_GENERATED])]
+    steps = "remove spec.template.spec.priority", 'set spec.template.spec.priorityClassName to "high"'
+    assert offer("raise-priority", *manifests)[1:] == [in_manifest("job/j", *steps)]
 
 
 def test_a_volcano_job_gets_its_scheduler_beside_its_templates():
@@ -110,11 +107,11 @@ def test_an_edited_pod_keeps_what_a_webhook_has_added():
     assert [each.key for each in found.change.put[0].spec.tolerations] == ["team", GPU]
 
 
-def test_a_pod_with_tolerations_is_replaced_for_another_edit():
+def test_a_pod_with_tolerations_is_submitted_again_for_another_edit():
     own = waits("j", tolerations=[{"key": "spot", "operator": "Exists"}], **ON_A)
     assert offer("remove-selector", node("b"), own) == [
         f"{REMOVE} {AGAIN}",
-        replaces(f"pod/j {HERE}", {"spec": {"nodeSelector": {HOST: None}}}),
+        in_manifest("pod/j", f'remove spec.nodeSelector["{HOST}"]'),
     ]
 
 
@@ -126,8 +123,9 @@ def test_a_stateful_set_keeps_its_running_pods_when_it_is_submitted_again():
     meta = {"labels": {"app": "a"}, **owned_by("apps/v1", "StatefulSet", "j")}
     pods = running_on("j-0", 1, meta=meta, **member), waits("j-1", meta, 1, **member)
     assert offer("create-in-parallel", node("a"), dumped(group), owner, *pods, name="sts/j") == [
-        f"set podManagementPolicy to Parallel {AGAIN}",
-        replaces(f"statefulset/j {HERE}", [add("/spec/podManagementPolicy", "Parallel")], "orphan"),
+        "set podManagementPolicy to Parallel"
+        " (delete it with --cascade=orphan, which keeps its pods and claims, and submit it again)",
+        in_manifest("statefulset/j", 'set spec.podManagementPolicy to "Parallel"'),
     ]
 
 
@@ -159,7 +157,9 @@ def deployment(*pods, **spec):
 def test_a_rollout_under_a_quota_scales_its_pending_pods_away(limits, pods, scaled):
     nodes = node("a", 4 if pods[0][1] else 0), node("b")
     assert offer("remove-selector", *nodes, *limits, *deployment(*pods), name="deploy/j") == [
-        REMOVE,
+        REMOVE
+        + " (the rollout also replaces its running pods)" * any(on for _, on, _ in pods)
+        + " (and scale its old Pending pods away, since they hold the quota)" * bool(scaled),
         patches(f"deployment/j {HERE}", [WITHOUT_SELECTOR]),
         *(f"kubectl scale replicaset/{name} {HERE} --replicas={count}" for name, count in scaled),
     ]
@@ -184,7 +184,8 @@ RAISED = [
 )
 def test_only_a_controller_of_kubernetes_is_woken_after_a_raised_quota(owner, retry):
     manifests = node("a", 16), quota(8), running_on("old"), owner, quota_refusal("Job", "j")
-    assert offer("raise-quota", *manifests) == RAISED + retry
+    text = RAISED[0] + " (the annotation makes the job's controller retry at once)" * bool(retry)
+    assert offer("raise-quota", *manifests) == [text, RAISED[1], *retry]
 
 
 def test_a_job_that_is_edited_anyway_is_not_woken_after_a_raised_quota():
@@ -227,12 +228,12 @@ def stuck(name, meta=OF_BIG):
     ("others", "named", "targets"),
     [
         ([dumped(plain("big"), active=1), stuck("big-0")], "job/default/big", ["job/big"]),
-        ([stuck("big-0")], "job/default/big", ["pod/big-0"]),
+        ([stuck("big-0")], "job/default/big", []),
         ([stuck("big", None)], "pod/default/big", ["pod/big"]),
     ],
     ids=["with its Job", "without its Job", "a bare pod"],
 )
-def test_a_job_is_deleted_by_the_highest_object_that_the_input_has(others, named, targets):
+def test_a_job_is_deleted_by_its_highest_object_and_only_if_the_input_has_that(others, named, targets):
     assert offer("delete-jobs", node("a"), quota(8), *others, plain()) == [
         f"delete {named} {STUCK}",
         *(f"kubectl delete {target} {HERE}" for target in targets),

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from gangsched.why.model import Change, Remedy
-from gangsched.why.remedies.commands import disruption
+from gangsched.why.remedies.submitting import resubmission
 from gangsched.why.state.cluster import Cluster
 from tests.scheduler.why.manifests import (
     GPU,
@@ -24,6 +24,7 @@ from tests.scheduler.why.manifests import (
     vcjob,
     with_change,
 )
+from tests.scheduler.why.offers import in_manifest
 from tests.scheduler.why.situations import (
     OF_TRAIN,
     REQUIRED,
@@ -91,16 +92,15 @@ def test_a_new_toleration_leaves_the_others_as_they_are():
     assert json.loads(command[-1]) == [{"op": "add", "path": "/spec/tolerations/-", "value": added}]
 
 
-def test_a_pod_group_is_replaced_together_with_its_pods():
+def test_a_pod_group_is_edited_together_with_its_pods():
     group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 2}}})
     members = [pod(name, 4, schedulingGroup={"podGroupName": "g"}) for name in ("g-0", "g-1")]
     answer = loaded(node("a"), priority_class("high", 9), pod("old", nodeName="a"), group, *members).why("g")
-    patch, replace = answer.remedies[0].commands
-    assert patch[2:6] == ("podgroup.scheduling.k8s.io/g", "pod/g-0", "pod/g-1", "--namespace=default")
-    assert replace[:3] == ("kubectl", "replace", "--force")
+    edit = in_manifest("podgroup/g pod/g-0 pod/g-1", 'set spec.priorityClassName to "high"')
+    assert (answer.remedies[0].commands, answer.remedies[0].edits) == ((), (edit,))
 
 
-def test_a_volcano_job_is_submitted_again_without_the_names_of_its_generated_claims():
+def test_a_volcano_job_that_is_submitted_again_hears_of_its_generated_claims():
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     volumes = [{"mountPath": "/data", "volumeClaim": claim, "volumeClaimName": "train-pvc-x"}]
     train = dumped(vcjob("train", 1, template(nodeSelector={"pool": "x"}), volumes=volumes))
@@ -108,24 +108,11 @@ def test_a_volcano_job_is_submitted_again_without_the_names_of_its_generated_cla
         "train-worker-0", meta=owned_by("batch.volcano.sh/v1alpha1", "Job", "train"), nodeSelector={"pool": "x"}
     )
     remedy = loaded(node("a"), train, dumped(first)).why("train").remedies[0]
-    assert {"op": "remove", "path": "/spec/volumes/0/volumeClaimName"} in json.loads(remedy.commands[0][6])
-    assert "claims that Volcano has created for it are deleted" in remedy.text
-
-
-def test_a_job_is_submitted_again_with_all_labels_of_its_owner():
-    own = {"example.com/job-name": "nightly"}
-    generated = {
-        f"{domain}{name}": "x" for domain in ("", "batch.kubernetes.io/") for name in ("job-name", "controller-uid")
-    }
-    each = template(meta={"labels": own | generated}, nodeSelector={"pool": "x"})
-    train = dumped(job("train", 1, each, scheduling=None), active=1)
-    waiting = dumped(pod("train-x", meta=OF_TRAIN, nodeSelector={"pool": "x"}), phase="Pending")
-    patch, _ = loaded(node("a"), train, waiting).why("job/train").remedies[0].commands
-    assert {"op": "add", "path": "/spec/template/metadata/labels", "value": own} in json.loads(patch[6])
+    assert "that also deletes the claims that Volcano has created for it" in remedy.text
 
 
 @pytest.mark.parametrize("policies", [[], [{}]])  # a dump keeps no field of a policy
-def test_no_command_deletes_a_job_set_that_has_claims_of_its_own(policies):
+def test_a_job_set_that_is_submitted_again_hears_of_its_own_claims(policies):
     each = template(nodeSelector={"pool": "x"})
     spec = {
         "replicatedJobs": [{"name": "w", "template": {"spec": {"template": each}}}],
@@ -136,17 +123,7 @@ def test_no_command_deletes_a_job_set_that_has_claims_of_its_own(policies):
     train["metadata"] |= owned_by("jobset.x-k8s.io/v1alpha2", "JobSet", "set")
     waiting = dumped(pod("train-x", meta=OF_TRAIN, nodeSelector={"pool": "x"}), phase="Pending")
     remedy = loaded(node("a"), job_set, train, waiting).why("jobset/set").remedies[0]
-    assert (not remedy.commands, "volumeClaimPolicies are deleted" in remedy.text) == (bool(policies), bool(policies))
-
-
-@pytest.mark.parametrize("labels", [{}, {"spark-role": "driver"}])
-@pytest.mark.parametrize(
-    ("kind", "spec"), [("remove-selector", {"nodeSelector": {"pool": "x"}}), ("lower-requests", {"cpu": 33})]
-)
-def test_no_command_deletes_a_spark_driver_in_order_to_copy_it(labels, kind, spec):
-    waiting = dumped(pod("p", meta={"labels": labels}, **spec), phase="Pending")
-    remedy = loaded(node("a"), waiting).why("pod/p").remedies[0]
-    assert (remedy.kind, bool(remedy.commands)) == (kind, not labels)
+    assert (remedy.commands, "deletes the claims that its volumeClaimPolicies" in remedy.text) == ((), bool(policies))
 
 
 @pytest.mark.parametrize(
@@ -171,7 +148,7 @@ def test_the_job_of_a_cron_job_is_edited_itself():
     train["metadata"] |= owned_by("batch/v1", "CronJob", "nightly")
     waiting = dumped(pod("train-x", meta=OF_TRAIN, **selector), phase="Pending")
     remedy = loaded(node("a"), train, waiting).why("cronjob/nightly").remedies[0]
-    assert remedy.commands[0][:3] == ("kubectl", "patch", "job/train")
+    assert remedy.edits == (in_manifest("job/train", "remove spec.template.spec.nodeSelector.pool"),)
     assert "edit the CronJob too" in remedy.text
 
 
@@ -196,8 +173,8 @@ def test_a_stateful_set_needs_its_pending_pod_deleted():
     first = pod("db-0", meta={"labels": labels, **owned_by("apps/v1", "StatefulSet", "db")}, nodeSelector={"pool": "x"})
     engine = loaded(node("a"), dumped(obj("apps/v1", "StatefulSet", "db", spec=spec), replicas=1), dumped(first))
     assert engine.why("sts/db").remedies[0].commands[-1] == (
-        *("kubectl", "delete", "pod/db-0", "--namespace=default"),
-        *("--ignore-not-found", "--wait=false"),
+        *("kubectl", "delete", "pod", "--namespace=default"),
+        *("--field-selector=metadata.name=db-0,spec.nodeName=", "--wait=false"),
     )
 
 
@@ -213,10 +190,10 @@ def test_the_job_is_deleted_and_not_the_group_that_its_controller_would_create_a
     assert answer.remedies[0].text.startswith("delete job/default/big ")
 
 
-def test_1_35_replaces_the_workload():
-    patch, replace = remedies(node("a"), node("b"), *gang("v1alpha1"))["lower-minimum"].commands
-    assert (patch[2], replace[1]) == (f"workload.{GROUPS}/g", "replace")
-    assert json.loads(patch[6]) == [{"op": "replace", "path": "/spec/podGroups/1/policy/gang/minCount", "value": 2}]
+def test_in_1_35_the_minimum_is_edited_in_the_workload():
+    remedy = remedies(node("a"), node("b"), *gang("v1alpha1"))["lower-minimum"]
+    edit = in_manifest("workload/g", "set spec.podGroups[1].policy.gang.minCount to 2")
+    assert (remedy.commands, remedy.edits) == ((), (edit,))
 
 
 def test_only_1_37_patches_the_minimum():
@@ -241,7 +218,7 @@ def test_the_minimum_of_a_composite_is_immutable():
 def test_a_group_without_a_priority_gets_none(version):
     old = [pod(f"old-{name}", nodeName=name) for name in "abc"]
     found = remedies(*map(node, "abc"), *old, priority_class("high", 9), *gang(version))
-    assert found["raise-priority"].commands[0][2:5] == ("pod/j", "pod/k", "pod/l")
+    assert found["raise-priority"].edits == (in_manifest("pod/j pod/k pod/l", 'set spec.priorityClassName to "high"'),)
 
 
 def test_a_daemon_pod_keeps_its_node_and_its_remedy_edits_the_daemon_set():
@@ -301,7 +278,7 @@ def test_only_a_single_job_of_a_job_set_gets_a_minimum_and_the_set_is_submitted_
     assert "lower-minimum" not in job_set_remedies(gang)
     assert "lower-minimum" not in job_set_remedies({"replicatedJobs": [{"targetReplicatedJobs": ["w"], **gang}]})
     lowered = job_set_remedies({"replicatedJobs": [{"targetReplicatedJobs": ["w"], "job": gang}]})["lower-minimum"]
-    assert lowered.commands[-1][:3] == ("kubectl", "replace", "--force")
+    assert (lowered.commands, len(lowered.edits)) == ((), 1)
 
 
 def train_job(*patches):
@@ -329,7 +306,7 @@ def test_a_train_job_gets_no_field_that_its_api_server_would_refuse():
 def test_a_train_job_that_is_submitted_again_hears_of_its_runtimes_claims():
     engine = loaded(node("n", taints=[{"key": GPU, "effect": "NoSchedule"}]), *train_job())
     (remedy,) = engine.why("j").remedies
-    assert "submit it again; if its runtime has volumeClaimPolicies" in disruption(Cluster(engine), remedy.change)
+    assert "deletes any claims of its runtime's volumeClaimPolicies" in resubmission(Cluster(engine), remedy.change)
 
 
 def test_a_second_toleration_moves_no_patch_of_a_train_job():

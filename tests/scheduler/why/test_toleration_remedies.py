@@ -1,11 +1,12 @@
 """A remedy adds a toleration, and leaves those that the job has as they are written."""
 
+import json
 from itertools import pairwise
 
 import pytest
 
 from tests.scheduler.why.manifests import dumped, job, node, obj, owned_by, pod, template, vcjob
-from tests.scheduler.why.offers import HERE, add, offer, patches, remedy, replaces
+from tests.scheduler.why.offers import HERE, add, in_manifest, offer, patches, remedy
 
 TRAINER = "trainer.kubeflow.org/v1alpha1"
 TAINTED = node("n", taints=[{"key": "team", "effect": "NoSchedule"}])
@@ -49,7 +50,7 @@ def operations(*manifests):
 )
 def test_a_pod_tolerates_exactly_the_taint(taint, toleration):
     _, line = offer("add-toleration", node("n", taints=[taint]), pod("j"))
-    assert line == patches(f"pod/j {HERE}", {"spec": {"tolerations": [toleration]}})
+    assert line == patches(f"pod/j {HERE}", [add("/spec/tolerations/-", toleration)])
 
 
 def test_a_toleration_is_appended_to_those_of_the_template():
@@ -62,8 +63,8 @@ def test_a_toleration_is_appended_to_those_of_the_template():
 def test_only_the_role_that_lacks_the_toleration_gets_it(lacking):
     manifest = vcjob("j", 1, template(4, tolerations=[TEAM]))
     manifest["spec"]["tasks"].insert(lacking, {"name": "z", "replicas": 1, "template": template(4)})
-    edit = [add(f"/spec/tasks/{lacking}/template/spec/tolerations", [TEAM])]
-    assert offer("add-toleration", TAINTED, manifest) == [TEXT, replaces(f"job.batch.volcano.sh/j {HERE}", edit)]
+    edit = f"set spec.tasks[{lacking}].template.spec.tolerations to {json.dumps([TEAM])}"
+    assert offer("add-toleration", TAINTED, manifest) == [TEXT, in_manifest("vcjob/j", edit)]
 
 
 def test_a_node_is_not_tolerated_if_one_of_its_taints_protects_it():
@@ -73,10 +74,10 @@ def test_a_node_is_not_tolerated_if_one_of_its_taints_protects_it():
 
 @pytest.mark.parametrize("own", [[], [SPOT], [DEAD | {"tolerationSeconds": 30}], [DEAD]])
 def test_a_train_job_repeats_the_tolerations_of_its_runtime_with_their_seconds(own):
-    edit = [add("/spec/runtimePatches", [runtime_patch(node={"tolerations": [*own, TEAM]})])]
+    entries = [runtime_patch(node={"tolerations": [*own, TEAM]})]
     assert offer("add-toleration", TAINTED, runtime(node=template(tolerations=own)), train_job()) == [
         TEXT,
-        replaces(f"trainjob.trainer.kubeflow.org/j {HERE}", edit),
+        in_manifest("trainjob/j", f"set spec.runtimePatches to {json.dumps(entries)}"),
     ]
 
 

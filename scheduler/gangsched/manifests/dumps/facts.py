@@ -85,7 +85,8 @@ class Facts:
 
     def forget(self, key: str) -> None:
         """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
-        for table in ("caveats", "conditions", "signs", "refused", "failures", "stopped pods", key.partition("/")[0]):
+        own = key.partition("/")[0]
+        for table in ("caveats", "conditions", "signs", "refused", "failures", "stopped pods", "owners", own):
             self._tables.get(table, {}).pop(key, None)
 
     # --- manifests, in one table for each kind ----------------------------------------------------------------------
@@ -218,6 +219,16 @@ class Facts:
 
     def signs(self, key: str) -> list[str]:
         return list(json.loads(self._get("signs", key) or "[]"))
+
+    def note_owners(self, key: str, owners: Collection[str]) -> None:
+        self._set("owners", key, " ".join(owners))
+
+    def owned_by(self, owners: Collection[str]) -> list[str]:
+        """The objects, other than pods and workloads, that the garbage collector deletes once these owners are gone."""
+        gone, table = set(owners), self._tables.get("owners", {})
+        while more := [key for key, its in table.items() if key not in gone and gone.issuperset(its.split())]:
+            gone.update(more)
+        return sorted(gone.difference(owners))
 
     def note_victim(self, preemptor_uid: str, victim: str) -> None:
         self._set("victims", preemptor_uid, " ".join(sorted({*self.victims_of(preemptor_uid), victim})))

@@ -34,6 +34,8 @@ NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
 OBSERVED_KINDS = ("Event", "Workload", CRON_JOB, *_OF_KUEUE, *AUTOSCALER_KINDS)
 """Kinds that ``why`` reads, although the engine has no object for them."""
+_OF_CONTROLLERS = ("PodGroup", "CompositePodGroup", "Workload", "ControllerRevision", "EndpointSlice", "ResourceClaim")
+"""Kinds in which controllers keep their own records, so a user loses nothing when one is deleted with its owner."""
 _TIMES = ("creationTimestamp", "deletionTimestamp")
 _METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences")
 
@@ -67,6 +69,18 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         _note_succeeded(facts, key, manifest)
     if workload:
         _note_order(context, key, manifest)
+    elif kind not in _OF_CONTROLLERS:
+        _note_owners(facts, key, manifest)
+
+
+def _note_owners(facts: Facts, key: str, manifest: Raw) -> None:
+    namespace = text_at(manifest, "metadata", "namespace")
+    owners = [
+        key_of(kind_name(text_at(each, "apiVersion"), text_at(each, "kind")), namespace, text_at(each, "name"))
+        for each in items_at(manifest, "metadata", "ownerReferences")
+    ]
+    if owners:
+        facts.note_owners(key, owners)
 
 
 def _note_succeeded(facts: Facts, key: str, group: Raw) -> None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gangsched.manifests.dumps.facts import dig, has_server_uid
@@ -63,6 +63,9 @@ class Deployment(Replicated):
             put(manifest, (*_SCHEDULING, *MIN_COUNT), minimum_in(patch))
         else:
             super().edit_group(manifest, patch, group)
+
+    def rollout_obstacle(self, manifest: Raw, waiting: Sequence[Pod]) -> str:
+        return "you resume the Deployment, which is paused" if dig(manifest, "spec", "paused") else ""
 
     def parent_name(self, obj: Pod | Group, child: str) -> str:
         name, _, digest = child.rpartition("-")

@@ -12,8 +12,6 @@ Manifest = dict[str, Any]
 """A copy of a manifest, which is edited in place."""
 PodPatch = tuple[Pod, Mapping[str, Any]]
 """A pod and a merge patch of its spec."""
-Operation = Mapping[str, Any]
-"""One step of a JSON patch."""
 
 
 def templates_in(value: Any) -> Iterator[Manifest]:

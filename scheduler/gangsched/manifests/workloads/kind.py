@@ -9,7 +9,7 @@ from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.counts import PodCounts
-from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch, minimum_in, templates_in
+from gangsched.manifests.workloads.editing import Manifest, PodPatch, minimum_in, templates_in
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
 from gangsched_framework.registry import KindPlugin
@@ -164,7 +164,7 @@ class WorkloadKind(KindPlugin):
     - ``restarts the job``: the controller replaces them, and their work is lost.
     - ``is refused``: applying it is an error.
 
-    Unless it rolls out, ``why`` advises to delete the workload and submit it again.
+    Unless it rolls out, ``why`` prints the edit of the manifest, and says that the job must be submitted again.
     """
 
     keeps_old_pods_in_rollout: bool = False
@@ -272,16 +272,13 @@ class WorkloadKind(KindPlugin):
         """Whether a patch of the fields with these names takes effect. Otherwise it must be submitted again."""
         return self.new_template == "rolls out" or fields <= {*_MUTABLE, self.suspend_path[-1]}
 
-    def can_be_copied(self, manifest: Raw) -> bool:
-        """Whether the cluster takes its own copy of the deleted workload. If not, ``why`` prints no such command."""
-        return True
+    def rollout_obstacle(self, manifest: Raw, waiting: Sequence[Pod]) -> str:
+        """A clause on what must happen before a new template reaches the ``waiting`` pods, or ''."""
+        kept = next((pod for pod in waiting if self.keeps_old_template(manifest, pod)), None)
+        return "" if kept is None else f"you lower its partition, which keeps {kept.name} on the old template"
 
-    def before_resubmitting(self, manifest: Raw) -> list[Operation]:
-        """The operations that drop what the cluster has generated, and would refuse in a new workload."""
-        return []
-
-    def lost_by_resubmitting(self, manifest: Raw) -> str:
-        """A clause on what is deleted with it, other than its pods, or ''."""
+    def lost_by_deleting(self, manifest: Raw) -> str:
+        """What its own spec shows to be deleted with it, other than its pods, or ''."""
         return ""
 
     def backoff_note(self, manifest: Raw | None) -> str:

@@ -48,8 +48,14 @@ class StatefulSet(Replicated):
 
     def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
         partition = dig(manifest, "spec", "updateStrategy", "rollingUpdate", "partition")
-        index = int(pod.labels[POD_INDEX]) - (dig(manifest, "spec", "ordinals", "start") or 0)
-        return isinstance(partition, int) and index < partition
+        ordinal = pod.name.rpartition("-")[2]  # before Kubernetes 1.28, no label holds it
+        first = dig(manifest, "spec", "ordinals", "start") or 0
+        return isinstance(partition, int) and ordinal.isdecimal() and int(ordinal) - first < partition
+
+    def lost_by_deleting(self, manifest: Raw) -> str:
+        policy = dig(manifest, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
+        has_claims = policy == "Delete" and dig(manifest, "spec", "volumeClaimTemplates")
+        return "the claims of its volumeClaimTemplates" if has_claims else ""
 
     def is_edited_in_place(self, fields: set[str]) -> bool:
         return "podManagementPolicy" not in fields

@@ -13,7 +13,7 @@ from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.reading.holds import Suspension
 from gangsched.why.evidence.kueue import gates_of_kueue
 from gangsched.why.model import Change, Simulator
-from gangsched.why.remedies.commands import is_queued, is_submitted_again, restarts_job
+from gangsched.why.remedies.submitting import is_queued, is_submitted_again, restarts_job
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.durations import SECOND
@@ -101,7 +101,7 @@ def apply_with_job_last(engine: Simulator, change: Change, late: list[Pod], run:
 
 
 def resubmitted(given: Cluster, job: Job, change: Change) -> list[Pod | Group]:
-    """What the commands delete and create again of a cluster's job, if Volcano or Kueue admits that job."""
+    """What the user deletes and creates again of a cluster's job, if Volcano or Kueue admits that job."""
     pods = [given.pods[pod.key] for pod in job.pods if pod.key in given.pods]
     if not pods or not given.facts.is_observed(pods[0]) or not is_submitted_again(given, change):
         return []

@@ -1,29 +1,45 @@
-"""The commands that make a change in a cluster, and who may run them. ``why`` only prints them."""
+"""The commands that make a change in a cluster, and who may run them. ``why`` only prints them.
+
+No command deletes a job in order to create it again, and no patch replaces a list without a test of its old value.
+"""
 
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of_manifest, keys_of, text_at, workload_key
-from gangsched.manifests.objects.workload_api import KnownWorkloads
-from gangsched.manifests.workloads.cron_job import is_of_cron_job
-from gangsched.manifests.workloads.job import is_of_batch_job
-from gangsched.manifests.workloads.spark import is_spark_driver
-from gangsched.why.documents import manifest_of, request_operations
+from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of_manifest, keys_of, text_at
+from gangsched.manifests.dumps.server import is_from_server
+from gangsched.why.documents import manifest_of
 from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
+from gangsched.why.remedies.edits import added_tolerations, guarded, json_patch
+from gangsched.why.remedies.kueue_objects import ClusterQueue, KueueObject
+from gangsched.why.remedies.submitting import (
+    edited_key,
+    entry_of_1_35,
+    is_queued,
+    merged_edits,
+    needs_new_object,
+    needs_new_workload,
+    pods_of,
+    taken_along,
+)
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
-from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, CompositePodGroup, Group, Node, Pod, Pool, Queue
+from gangsched_framework.hypernodes import HyperNode
+from gangsched_framework.objects import ClusterObject, Group, Node, Pod, Pool, Queue
 
-_MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
-"""The fields that can be edited in place in a pod or a group without a workload."""
 _API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.sh", "Workload": "kueue.x-k8s.io"}
+_TEMPLATE = re.compile(r"/(template|leaderTemplate|workerTemplate)/")
+_KEPT_AS_WRITTEN = re.compile(r"0|[1-9][0-9]{0,2}([KMGT]i)?")
 REMOVALS = ("delete-jobs", "scale-down")
 """The kinds of remedy that stop other jobs."""
+_Step = tuple[Sequence[Command], str]
+"""Commands, and a clause on what they do beyond the remedy's own text, or ''."""
 
 
 def needs_administrator(remedy: Remedy) -> bool:
@@ -35,80 +51,25 @@ def needs_administrator(remedy: Remedy) -> bool:
     return not all(isinstance(obj, Pod | Group | PersistentVolumeClaim) for obj in edited)
 
 
-def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[Command, ...]:
-    """The commands that carry out the remedy; () if kubectl cannot make one of its edits.
+def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[tuple[Command, ...], list[str]]:
+    """The commands that carry out the remedy, and clauses on what else they do.
 
-    Shared objects are changed first, so that the job finds them when it is submitted again.
+    Shared objects are changed first, so that the job finds them. An edit that needs a new job has no command. Nor has
+    any part of a remedy that edits a Pool, or deletes pods which would be created again.
     """
     change = remedy.change
-    commands = [command for obj in change.add for command in _create(obj)]
     removals = [step.change for step in remedy.parts if step.kind in (*REMOVALS, "lower-replicas")]
-    for removal in removals:
-        if any(_is_created_again(given, obj) for obj in removal.delete):
-            return ()
-        commands += _delete(given, removal.delete)
     scaled = [edit for removal in removals for edit in removal.workloads]  # `_delete` has their commands
-    edits = [edit for edit in change.workloads if edit not in scaled]
-    for objects, patch in _by_patch(change):
-        if (patching := _patch(given, objects, patch)) is None:
-            return ()
-        commands += patching
-    for edit in _merged(edits):
-        if _is_replaced(given, edit) and not given.kinds.of_manifest(edit.manifest).can_be_copied(edit.manifest):
-            return ()
-        commands += _edit_workload(given, edit)
+    edits = merged_edits([edit for edit in change.workloads if edit not in scaled])
+    deletions = [_delete(given, removal.delete) for removal in removals]
+    if any(isinstance(obj, Pool) for obj in change.put) or not all(commands for commands, _ in deletions):
+        return (), [clause for _, clause in deletions if clause]
+    steps: list[_Step] = [(_create(obj), "") for obj in change.add]
+    steps += [*deletions, (_patches(given, change), "")]
+    steps += (step for edit in edits if not needs_new_workload(given, edit) for step in _edit_workload(given, edit))
     if not edits and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
-        commands += _retry_now(given, job)
-    return tuple(commands)
-
-
-def edited_key(obj: Pod | Group) -> str:
-    """The key of the workload to edit for the object. An edit of a CronJob would not reach the Job that waits."""
-    return keys_of(obj)[1] if is_of_cron_job(obj) else workload_key(obj)
-
-
-def restarts_job(given: Cluster, change: Change) -> bool:
-    """Whether the commands also delete a workload's running pods. A StatefulSet keeps its pods by orphaning them."""
-    replaced = (edit for edit in _merged(change.workloads) if _is_replaced(given, edit))
-    return any(not given.kinds.of_manifest(edit.manifest).adopts_orphans for edit in replaced)
-
-
-def disruption(given: Cluster, change: Change) -> str:
-    """A clause on what the commands delete in order to make the edit; '' if they delete nothing."""
-    for edit in _merged(change.workloads):
-        if _is_replaced(given, edit):
-            losses = ["delete the job and submit it again"]
-            if restarts_job(given, change) and any(pod.node_name for pod in _pods_of(given, edit)):
-                losses.append("its running pods start anew")
-            if dig(edit.manifest, "status", "succeeded"):
-                losses.append("its completed pods run again")
-            if loss := given.kinds.of_manifest(edit.manifest).lost_by_resubmitting(edit.manifest):
-                losses.append(loss)
-            return "; ".join(losses)
-        if _stale_pods(given, edit):
-            return "and delete its Pending pods, which the StatefulSet does not replace"
-    return "delete the job and submit it again" if is_submitted_again(given, change) else ""
-
-
-def is_submitted_again(given: Cluster, change: Change) -> bool:
-    """Whether the user must delete the job and create it again, since the edited field is immutable."""
-    alone = (patch for obj, patch in change.patch if isinstance(obj, Pod | Group) and not _has_manifest(given, obj))
-    return any(_is_replaced(given, edit) for edit in _merged(change.workloads)) or any(map(_is_immutable, alone))
-
-
-def _has_manifest(given: Cluster, obj: Pod | Group) -> bool:
-    rolls_out = given.kinds.of_pod(obj).new_template == "rolls out"
-    return obj.workload is not None and (rolls_out or given.manifest(edited_key(obj)) is not None)
-
-
-def _merged(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
-    """Merge the edits of each workload. A pair may edit one twice, but it should be resubmitted only once."""
-    found: dict[str, WorkloadEdit] = {}
-    for edit in edits:
-        key = key_of_manifest(edit.manifest)
-        earlier = found[key].operations if key in found else ()
-        found[key] = WorkloadEdit(edit.manifest, (*earlier, *edit.operations))
-    return list(found.values())
+        steps += _retry_now(given, job)
+    return tuple(command for commands, _ in steps for command in commands), [clause for _, clause in steps if clause]
 
 
 def _json(value: object) -> str:
@@ -131,59 +92,48 @@ def _target_of(obj: ClusterObject) -> Command:
     return _target(kind, api_group, getattr(obj, "namespace", ""), obj.name)
 
 
-def _targets(objects: Sequence[ClusterObject]) -> Command:
-    """The kubectl arguments that name these objects, which must be in one namespace."""
-    targets = dict.fromkeys(map(_target_of, objects))
-    _, *namespace = next(iter(targets))
-    return (*(name for name, *_ in targets), *namespace)
-
-
 def _target_of_manifest(manifest: Mapping[str, Any]) -> Command:
     _, namespace, name = key_of_manifest(manifest).split("/", 2)
     return _target(manifest["kind"], manifest["apiVersion"].rpartition("/")[0], namespace, name)
 
 
-def _create(obj: ClusterObject) -> Iterator[Command]:
-    if not isinstance(obj, Node | Pod):  # kubectl creates no machine, and a workload's edit creates its pods
-        yield "printf", "%s", _json(manifest_of(obj))
-        yield "kubectl", "create", *FROM_PIPE
+def _create(obj: ClusterObject) -> list[Command]:
+    if isinstance(obj, Node | Pod):  # kubectl creates no machine, and a workload's edit creates its pods
+        return []
+    return [("printf", "%s", _json(manifest_of(obj))), ("kubectl", "create", *FROM_PIPE)]
 
 
-def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command]:
-    """Commands that delete the objects.
+def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> _Step:
+    """Commands that delete the objects; none if a controller would only create one of the pods again.
 
-    A controller would recreate a deleted pod or group. So if all pods of a workload are deleted, the command deletes
-    the workload, or the Job of a CronJob. One whose replicas Kueue admits one by one is scaled down.
+    If all pods of a workload go, the command deletes the workload, or the Job of a CronJob. One whose replicas Kueue
+    admits one by one is scaled down.
     """
-    going = {obj.key for obj in objects if isinstance(obj, Pod)}
+    going = {obj.key: edited_key(obj) for obj in objects if isinstance(obj, Pod)}
+    emptied = set(going.values())
     staying = Counter(edited_key(pod) for pod in given.pods.values() if pod.key not in going and not pod.deleting)
     commands: list[Command] = []
-    for obj in objects:
-        key = edited_key(obj) if isinstance(obj, Pod | Group) else ""
+    deleted: list[str] = []
+    for obj in (each for each in objects if isinstance(each, Pod | Group)):
+        key = edited_key(obj)
+        manifest = given.manifest(key) if key in emptied else None
         if key and (kind := given.kinds.of_key(key)).kueue_quota == "pod by pod" and is_queued(given, obj):
             _, namespace, name = key.split("/", 2)
-            target = _target(kind.kind, kind.group, namespace, name)
-            commands.append(("kubectl", "scale", *target, f"--replicas={staying[key]}"))
-        elif key and not staying[key] and (manifest := given.manifest(key)) is not None:
+            now = dig(manifest, "spec", "replicas")
+            counts = (*([] if now is None else [f"--current-replicas={now}"]), f"--replicas={staying[key]}")
+            commands.append(("kubectl", "scale", *_target(kind.kind, kind.group, namespace, name), *counts))
+        elif manifest is not None and not staying[key]:
             commands.append(("kubectl", "delete", *_target_of_manifest(manifest)))
-        elif _entry_of_1_35(given, obj) is None:
+            deleted += keys_of(obj)
+        elif key and isinstance(obj, Pod):
+            return [], taken_along(given, [key for each in objects if isinstance(each, Pod) for key in keys_of(each)])
+        elif entry_of_1_35(given, obj) is None:
             commands.append(("kubectl", "delete", *_target_of(obj)))
-    return list(dict.fromkeys(commands))
+            deleted.append(keys_of(obj)[0])
+    return list(dict.fromkeys(commands)), taken_along(given, deleted)
 
 
-def _is_created_again(given: Cluster, obj: ClusterObject) -> bool:
-    """Whether the input has the pod's Job, which would replace it, but not the workload that owns this Job."""
-    if not (isinstance(obj, Pod) and is_of_batch_job(obj)):
-        return False
-    return given.manifest(edited_key(obj)) is None and given.facts.has_manifest(keys_of(obj)[1])
-
-
-def is_queued(given: Cluster, obj: ClusterObject) -> bool:
-    kueue = given.engine.api_server.kueue
-    return kueue is not None and isinstance(obj, Pod) and kueue.manages(obj)
-
-
-def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
+def _retry_now(given: Cluster, job: Job) -> Iterator[_Step]:
     """A command that annotates the workload, so that its controller retries at once.
 
     After a quota has refused its pods, a controller backs off for up to 16 minutes. Any edit ends the backoff.
@@ -194,166 +144,121 @@ def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
     manifest = given.manifest(edited_key(refused)) if refused is not None else None
     version = text_at(manifest, "metadata", "resourceVersion")
     if manifest is not None and version and given.kinds.of_manifest(manifest).is_of_kubernetes:
-        yield "kubectl", "annotate", *_target_of_manifest(manifest), "--overwrite", f"retried-at-version={version}"
+        command = "kubectl", "annotate", *_target_of_manifest(manifest), "--overwrite", f"retried-at-version={version}"
+        yield [command], "the annotation makes the job's controller retry at once"
 
 
-def _is_immutable(patch: Mapping[str, Any]) -> bool:
-    # Kueue has copied a pod's annotations to its Workload, so an edit of them needs a new pod.
-    return "metadata" in patch or not _MUTABLE_IN_PLACE.issuperset(patch.get("spec", ()))
+def _patches(given: Cluster, change: Change) -> list[Command]:
+    """The commands for the patches that a cluster takes in place. Objects with the same patch share a command.
 
-
-def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str, Any]]]:
-    """Group objects by namespace and patch, one command for each. Pods and groups of a workload are skipped.
-
-    Their workload is edited instead. Each of Volcano's queues has its own command, since their order matters.
+    Each of Volcano's queues has its own command, since their order matters.
     """
-    found: dict[tuple[str, str], tuple[list[ClusterObject], Mapping[str, Any]]] = {}
-    for obj, patch in change.patch:
-        if patch and not (isinstance(obj, Pod | Group) and obj.workload):
-            written = request_operations(obj, patch) if isinstance(obj, Pod) else []
-            scope = obj.name if isinstance(obj, Queue) else getattr(obj, "namespace", "")
-            objects, _ = found.setdefault((scope, _json(written or patch)), ([], patch))
-            objects.append(obj)
-    return found.values()
+    own = [(obj, patch) for obj, patch in change.patch if patch and not getattr(obj, "workload", None)]
+    created_again = {_target_of(obj) for obj, patch in own if needs_new_object(given, obj, patch)}
+    # Each step of a pair has the whole list of quotas, so only the last one counts.
+    last_quotas = {_target_of(obj): patch for obj, patch in own if dig(patch, "spec", "resourceGroups")}
+    targets: dict[tuple[Command, Command, str], dict[str, None]] = {}
+    commands: list[Command] = []
+    for obj, patch in own:
+        name, *namespace = target = _target_of(obj)
+        if target in created_again or (dig(patch, "spec", "resourceGroups") and patch is not last_quotas[target]):
+            continue
+        if isinstance(obj, Queue) and "status" in patch:  # Volcano's controller owns a queue's state
+            commands.append(("vcctl", "queue", "operate", "--action=open", f"--name={obj.name}"))
+            continue
+        operations = _list_operations(given, obj, patch["spec"])
+        how = ("--type=json", "-p", _json(operations)) if operations else ("--type=merge", "-p", _json(patch))
+        verb, options = ("uncordon", ()) if isinstance(obj, Node) else ("patch", (*namespace, *how))
+        scope = name if isinstance(obj, Queue) or target in last_quotas else ""
+        targets.setdefault((("kubectl", verb), options, scope), {})[name] = None
+    return [*commands, *((*verb, *names, *options) for (verb, options, _), names in targets.items())]
 
 
-def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str, Any]) -> list[Command] | None:
-    """The commands that apply ``patch`` to the objects. None if kubectl cannot make the edit."""
-    first = objects[0]
-    if isinstance(first, Pool):  # no cluster has this kind
-        return None
-    if isinstance(first, Node):
-        return [("kubectl", "uncordon", *_targets(objects))]
-    if isinstance(first, Queue) and "status" in patch:  # Volcano's controller owns a queue's state
-        return [("vcctl", "queue", "operate", "--action=open", f"--name={queue.name}") for queue in objects]
-    if (
-        isinstance(first, Pod)
-        and (present := given.pods[first.key].spec.tolerations)
-        and "tolerations" in patch.get("spec", ())
-    ):
-        # Append with a JSON patch. A merge patch would replace the list, and lose the tolerationSeconds that the API
-        # server has added.
-        added = patch["spec"]["tolerations"][len(set(present)) :]
-        operations = [{"op": "add", "path": "/spec/tolerations/-", "value": each} for each in added]
-        return [("kubectl", "patch", *_targets(objects), "--type=json", "-p", _json(operations))]
-    if isinstance(first, Pod) and (operations := request_operations(first, patch)):
-        return _replace_objects(objects, "json", operations)
-    if any(_freezes_minimum(obj, patch) for obj in objects):
-        return _replace_workload_of_1_35(given, objects)
-    if not (isinstance(first, Pod | Group) and _is_immutable(patch)):
-        return [("kubectl", "patch", *_targets(objects), "--type=merge", "-p", _json(patch))]
-    return _replace_with_members(given, objects, patch)
+def _list_operations(given: Cluster, obj: object, spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """A JSON patch for the merge patch ``spec``, if that holds a list; else [].
 
-
-def _replace_with_members(
-    given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str, Any]
-) -> list[Command] | None:
-    """A finalizer keeps a native PodGroup until its pods are gone, so the pods are replaced together with the group."""
-    protected = (obj for obj in objects if isinstance(obj, Group) and obj.api_group == KUBE_GROUP_API)
-    members = [pod for group in protected for pod in given.jobs.below(group.key)]
-    if any(pod.workload for pod in members):
-        return None
-    return _replace_objects([*objects, *members], "merge", patch)
-
-
-def _replace_objects(objects: Sequence[ClusterObject], patch_type: str, patch: object) -> list[Command] | None:
-    """None for a Spark driver. It owns its ConfigMap and its Service, so a copy of the pod could never start."""
-    if any(isinstance(obj, Pod) and is_spark_driver(obj) for obj in objects):
-        return None
-    return _replace(("kubectl", "patch", *_targets(objects), f"--type={patch_type}", "-p", _json(patch)))
-
-
-def _freezes_minimum(obj: ClusterObject, patch: Mapping[str, Any]) -> bool:
-    """Whether the patch edits a minimum that the API server keeps immutable. Only a PodGroup of 1.37 may change it."""
-    is_frozen = isinstance(obj, CompositePodGroup) or (isinstance(obj, Group) and obj.before_1_37)
-    return is_frozen and "schedulingPolicy" in patch.get("spec", ())
-
-
-def frozen_minimum(given: Cluster, change: Change) -> str:
-    """A clause on how to change a minimum that is immutable; '' if the change has none."""
-    for obj, patch in change.patch:
-        if isinstance(obj, Group) and not obj.workload and _freezes_minimum(obj, patch):
-            if entry := _entry_of_1_35(given, obj):
-                return f"Kubernetes 1.35 cannot change it: delete Workload {entry[0]} and create it again"
-            release = "1.36" if obj.before_1_37 else "1.37"
-            return f"Kubernetes {release} cannot change it: delete the group and its pods, and create them again"
-    return ""
-
-
-def _entry_of_1_35(given: Cluster, obj: ClusterObject) -> tuple[str, int] | None:
-    """The Workload and the index in its ``podGroups`` that the group stands for. 1.35 has no PodGroup objects."""
-    if not (isinstance(obj, Group) and obj.before_1_37):
-        return None
-    return KnownWorkloads(given.engine.decoder.context).entry_of(obj.namespace, obj.name)
-
-
-def _replace_workload_of_1_35(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command] | None:
-    """Commands that give a gang of 1.35 its new minimum. Its pods stay, and wait for the new Workload.
-
-    None for a group of a later release. It goes only together with its pods, which cannot take the same patch.
+    A merge patch replaces a list whole, so it would undo what others have changed since the input was read.
     """
-    group, *others = objects
-    if others or not isinstance(group, Group) or (entry := _entry_of_1_35(given, group)) is None:
-        return None
-    name, index = entry
-    operation = {"op": "replace", "path": f"/spec/podGroups/{index}/policy/gang/minCount", "value": group.minimum}
-    target = _target("Workload", KUBE_GROUP_API, group.namespace, name)
-    return _replace(("kubectl", "patch", *target, "--type=json", "-p", _json([operation])))
+    if isinstance(obj, KueueObject) and "resourceGroups" in spec:
+        return _quota_operations(type(obj).stored(given, "default", obj.name), spec["resourceGroups"])
+    if isinstance(obj, HyperNode):
+        added = len(obj.nodes) - len(given.view.hypernodes[obj.name].nodes)
+        return _appended("/spec/members", spec["members"][-added:])
+    if isinstance(obj, Queue) and "affinity" in spec:
+        ((field, groups),) = spec["affinity"]["nodeGroupAffinity"].items()
+        if len(groups) > 1:
+            return _appended(f"/spec/affinity/nodeGroupAffinity/{field}", groups[-1:])
+        had = getattr(given.view.queues.get(obj.name), "affinity", None)
+        lists: dict[str, Any] = {"nodeGroupAffinity": {}} if had and (had.required or had.preferred) else {}
+        before = {"affinity": lists} if had else {}
+        return guarded({"spec": before}, [*json_patch(before, spec, "/spec")])
+    if isinstance(obj, Pod):
+        pod = given.pods[obj.key]
+        if "schedulingGates" in spec:
+            gates = {"schedulingGates": [{"name": name} for name in pod.scheduling_gates]}
+            return guarded({"spec": gates}, [*json_patch(gates, {}, "/spec")])
+        if pod.spec.tolerations or not has_server_uid(pod):  # an API server gives a new pod two tolerations
+            return _appended("/spec/tolerations", added_tolerations(pod, spec))
+        return guarded({"spec": {}}, [*json_patch({}, spec, "/spec")])
+    return []
 
 
-def _replace(patch: Command, cascade: str = "foreground") -> list[Command]:
-    """Commands that recreate the object from the cluster's own copy, since the input may be old or redacted."""
-    return [
-        (*patch, "--dry-run=client", "-o", "json"),
-        ("kubectl", "replace", "--force", f"--cascade={cascade}", *FROM_PIPE),
-    ]
+def _quota_operations(old: KueueObject | None, groups: object) -> list[Mapping[str, Any]]:
+    """A JSON patch of the quotas that differ in ``groups``.
+
+    Kueue's webhook rewrites the quantities of a ClusterQueue: 8 becomes "8", and 1000 becomes "1k". So the test of a
+    manifest's value is for the rewritten text, and is left out if that text is not obvious.
+    """
+    operations = guarded(old, [*json_patch(dig(old, "spec", "resourceGroups"), groups, "/spec/resourceGroups")])
+    if not isinstance(old, ClusterQueue) or is_from_server(old):
+        return operations
+    rewritten: list[Mapping[str, Any]] = []
+    for each in operations:
+        if each["op"] != "test" or each["path"].endswith("/name") or each["value"] is None:
+            rewritten.append(each)
+        elif _KEPT_AS_WRITTEN.fullmatch(str(each["value"])):
+            rewritten.append({**each, "value": str(each["value"])})
+    return rewritten
 
 
-def _is_replaced(given: Cluster, edit: WorkloadEdit) -> bool:
-    fields = {operation["path"].rpartition("/")[2] for operation in edit.operations}
-    return not given.kinds.of_manifest(edit.manifest).is_edited_in_place(fields)
+def _appended(path: str, items: Iterable[object]) -> list[Mapping[str, Any]]:
+    return [{"op": "add", "path": f"{path}/-", "value": each} for each in items]
 
 
-def _pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
-    key = key_of_manifest(edit.manifest)
-    return [pod for pod in given.view.pods.values() if edited_key(pod) == key]
+def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[_Step]:
+    """The patch of a workload, and the commands that a new template needs in order to reach the pods that wait."""
+    manifest, kind, pods = edit.manifest, given.kinds.of_manifest(edit.manifest), pods_of(given, edit)
+    old = given.manifest(key_of_manifest(manifest))
+    operations = guarded(old, edit.operations, is_exact=is_from_server(manifest))
+    yield [("kubectl", "patch", *_target_of_manifest(manifest), "--type=json", "-p", _json(operations))], ""
+    if not any(_TEMPLATE.search(operation["path"]) for operation in edit.operations):
+        return
+    waiting = given.jobs.pending(pods)
+    if obstacle := kind.rollout_obstacle(manifest, waiting):
+        yield [], f"this takes effect only when {obstacle}"
+        return
+    if kind.rolls_out(manifest) and any(pod.node_name and has_server_uid(pod) for pod in pods):
+        yield [], "the rollout also replaces its running pods"
+    if kind.keeps_pending_pods or not kind.rolls_out(manifest):
+        if stale := [_delete_if_pending(pod) for pod in waiting if pod.key not in given.held]:
+            yield stale, f"and delete its Pending pods, which the {kind.kind} does not replace"
+    elif kind.keeps_old_pods_in_rollout and (scaling := list(_release_quota(given, pods))):
+        yield scaling, "and scale its old Pending pods away, since they hold the quota"
 
 
-def _edits_template(edit: WorkloadEdit) -> bool:
-    return any(operation["path"].startswith("/spec/template/") for operation in edit.operations)
+def _delete_if_pending(pod: Pod) -> Command:
+    """A command that deletes the pod only while it has no node, because it or its replacement may have started."""
+    selector = f"--field-selector=metadata.name={pod.name},spec.nodeName="
+    # Do not wait for the deletion. The replacement has the same name, so kubectl might wait for it too.
+    return "kubectl", "delete", "pod", f"--namespace={pod.namespace}", selector, "--wait=false"
 
 
-def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
-    """The Pending pods that must be deleted by hand, since a StatefulSet does not give them its new template."""
-    if not given.kinds.of_manifest(edit.manifest).keeps_pending_pods or not _edits_template(edit):
-        return []
-    return given.jobs.pending(_pods_of(given, edit))
-
-
-def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
-    manifest, operations = edit.manifest, list(edit.operations)
-    kind = given.kinds.of_manifest(manifest)
-    if _is_replaced(given, edit):
-        operations += kind.before_resubmitting(manifest)
-    command = ("kubectl", "patch", *_target_of_manifest(manifest), "--type=json", "-p", _json(operations))
-    if _is_replaced(given, edit):
-        yield from _replace(command, "orphan" if kind.adopts_orphans else "foreground")
-    else:
-        yield command
-    for pod in _stale_pods(given, edit):
-        # Do not wait for the deletion. The replacement pod has the same name, so kubectl might wait for it too.
-        yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found", "--wait=false"
-    yield from _release_quota(given, edit)
-
-
-def _release_quota(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
+def _release_quota(given: Cluster, of_deployment: Sequence[Pod]) -> Iterator[Command]:
     """Commands that scale a Deployment's Pending pods away, to free their quota for the new pods.
 
     A rollout keeps old Pending pods until the new ones are ready, and a quota may not have room for both.
     """
-    if not given.kinds.of_manifest(edit.manifest).keeps_old_pods_in_rollout or not _edits_template(edit):
-        return
-    pods = [pod for pod in _pods_of(given, edit) if has_server_uid(pod) and not pod.deleting]
+    pods = [pod for pod in of_deployment if has_server_uid(pod) and not pod.deleting]
     waiting = [pod for pod in pods if not pod.node_name and given.rules.quotas_of(pod)]
     for kind, name in dict.fromkeys(pod.owner for pod in waiting if pod.owner):
         bound = sum(pod.owner == (kind, name) and bool(pod.node_name) for pod in pods)

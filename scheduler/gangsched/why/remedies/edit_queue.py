@@ -28,7 +28,7 @@ _MAX_WEIGHT = 10_000
 def open_queue(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     name = cluster.queue_of(finding.needed[0])
     queue = cluster.view.queues.get(name)
-    if queue is None and cluster.knows_queues(finding.needed[0]) and name != DEFAULT_QUEUE:
+    if queue is None and cluster.knows_queues(finding.needed[0]) and name != DEFAULT_QUEUE and "/" not in name:
         yield prover.proved(Remedy("create-queue", f"create queue {name}", Change(add=(Queue(name),))))
     elif queue is not None and queue.state != "Open":
         above = filter(None, map(cluster.view.queues.get, reversed(lineage(cluster, name))))

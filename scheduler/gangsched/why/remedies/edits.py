@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched.documents.patch import apply_merge_patch
@@ -69,7 +69,7 @@ def json_patch(old: Any, new: Any, path: str = "") -> Iterator[dict[str, Any]]:
     """
     if isinstance(old, dict) and isinstance(new, dict):
         for name in old | new:
-            below = f"{path}/{name.replace('~', '~0').replace('/', '~1')}"
+            below = f"{path}/{pointer_step(name)}"
             if name not in new:
                 yield {"op": "remove", "path": below}
             elif name not in old:
@@ -82,3 +82,36 @@ def json_patch(old: Any, new: Any, path: str = "") -> Iterator[dict[str, Any]]:
         yield from ({"op": "add", "path": f"{path}/-", "value": each} for each in new[len(old) :])
     elif old != new:
         yield {"op": "replace", "path": path, "value": new}
+
+
+def pointer_step(name: str) -> str:
+    return name.replace("~", "~0").replace("/", "~1")
+
+
+def steps_of_pointer(path: str) -> list[str]:
+    return [step.replace("~1", "/").replace("~0", "~") for step in path.split("/")[1:]]
+
+
+def guarded(old: Any, operations: Sequence[Mapping[str, Any]], *, is_exact: bool = True) -> list[Mapping[str, Any]]:
+    """The operations, after tests that fail the whole patch if it would hit something other than what ``old`` shows.
+
+    ``is_exact`` is false for a user's manifest, because a cluster adds defaults to it and rewrites its quantities. Only
+    names and lists are tested then. An API server lets a test for null pass if the field is absent.
+    """
+    tests: dict[str, Any] = {}
+    for operation in operations:
+        value, path, is_in_list = old, "", False
+        for step in steps_of_pointer(operation["path"]):
+            path += f"/{pointer_step(step)}"
+            if isinstance(value, dict):
+                value = value.get(step)
+            elif isinstance(value, list) and step.isdecimal() and int(step) < len(value):
+                value, is_in_list = value[int(step)], True
+                tests |= {f"{path}/{key}": name for key in ("name", "groupName") if (name := dig(value, key))}
+            else:  # it appends to a list, or edits what an earlier operation has added
+                break
+        else:
+            kinds = {type(value), type(operation.get("value"))}
+            if list in kinds or (is_exact and (is_in_list or dict in kinds)):
+                tests[path] = value
+    return [*({"op": "test", "path": path, "value": value} for path, value in tests.items()), *operations]

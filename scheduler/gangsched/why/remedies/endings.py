@@ -11,7 +11,7 @@ from typing import NamedTuple
 from attrs import evolve
 
 from gangsched.why.model import Change, Remedy, Simulator
-from gangsched.why.remedies.commands import is_queued
+from gangsched.why.remedies.submitting import is_queued
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.objects import ClusterObject, Group, Pod

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
-from gangsched.manifests.dumps.facts import dig, key_of, text_at
+from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
 from gangsched.why.documents import quantity
 from gangsched.why.evidence.kueue import Queued
@@ -94,8 +94,8 @@ def clear_stop_policy(cluster: Cluster, _finding: Finding, prover: Prover) -> It
     if queued.simulated is None or (queue := queued.cluster_queue()) is None:
         return
     queues = (
-        _stored(cluster, LocalQueue, queued.simulated.namespace, queued.local),
-        _stored(cluster, ClusterQueue, "default", queue.name),
+        LocalQueue.stored(cluster, queued.simulated.namespace, queued.local),
+        ClusterQueue.stored(cluster, "default", queue.name),
     )
     stopped = [each for each in queues if each and text_at(each, "spec", "stopPolicy") not in ("", "None")]
     if stopped:
@@ -111,7 +111,7 @@ def let_jobs_pass(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterat
     if kueue is None or wait is None:
         return
     names = dict.fromkeys(queue.name for each in wait.ahead if (queue := kueue.queues.route(each)[0]) is not None)
-    if strict := [each for name in names if (each := _stored(cluster, ClusterQueue, "default", name))]:
+    if strict := [each for name in names if (each := ClusterQueue.stored(cluster, "default", name))]:
         patch = {"spec": {"queueingStrategy": "BestEffortFIFO"}}
         text = f"set the queueingStrategy of ClusterQueue {listed(each.name for each in strict)} to BestEffortFIFO"
         text += f"; smaller jobs may then keep {wait.ahead[0].name} waiting"
@@ -139,12 +139,7 @@ def wait_for_backoff(cluster: Cluster, _finding: Finding, prover: Prover) -> Ite
 
 def _dumped_workload(cluster: Cluster, prover: Prover) -> KueueObject | None:
     meta = dig(Queued.of(cluster, prover.goal.job).workload, "metadata")
-    return _stored(cluster, kueue_objects.Workload, text_at(meta, "namespace"), text_at(meta, "name"))
-
-
-def _stored(cluster: Cluster, kind: type[KueueObject], namespace: str, name: str) -> KueueObject | None:
-    text = cluster.engine.decoder.context.facts.get(KUEUE_OBJECTS, {}).get(key_of(kind.__name__, namespace, name))
-    return kind(json.loads(text)) if text else None
+    return kueue_objects.Workload.stored(cluster, text_at(meta, "namespace"), text_at(meta, "name"))
 
 
 def raise_borrowing_limit(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:

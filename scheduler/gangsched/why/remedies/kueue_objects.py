@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
-from typing import Any, cast
+from typing import Any, Self, cast
 
 from gangsched.documents.patch import apply_merge_patch
+from gangsched.manifests.dumps.facts import key_of
+from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched.why.state.cluster import Cluster
 from gangsched_framework.objects import ClusterObject
 
 
 class KueueObject(dict[str, Any]):
     """A manifest. The subclasses exist because commands and JSON take an object's kind from the name of its class."""
+
+    @classmethod
+    def stored(cls, cluster: Cluster, namespace: str, name: str) -> Self | None:
+        """The object as the input has it. One without a namespace is stored under ``default``."""
+        text = cluster.engine.decoder.context.facts.get(KUEUE_OBJECTS, {}).get(key_of(cls.__name__, namespace, name))
+        return cls(json.loads(text)) if text else None
 
     @property
     def name(self) -> str:

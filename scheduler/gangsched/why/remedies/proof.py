@@ -23,6 +23,7 @@ from gangsched.why.remedies.arrival import (
 )
 from gangsched.why.remedies.effort import Effort, OutOfWork
 from gangsched.why.remedies.endings import End, end_together, in_stages, orders_of_ends, without_ends
+from gangsched.why.remedies.quota_checks import edits_root_queue, exceeds_nodes
 from gangsched.why.remedies.rewriting import as_written
 from gangsched.why.remedies.sizes import Demand, demand_up_to, first_true, first_true_near
 from gangsched.why.state.cluster import Cluster
@@ -71,8 +72,9 @@ class _Trial:
     ``remedy`` is the candidate as the user would apply it, with its costs. It is None if the workload has no field for
     the change.
 
-    ``starts`` is true if the job starts. ``usable`` also requires that no system pod is evicted, and that a lowered
-    minimum leaves no role without a pod. ``progress`` is the job's number of (bound pods, existing pods).
+    ``starts`` is true if the job starts. ``usable`` also requires that no system pod is evicted, that a lowered
+    minimum leaves no role without a pod, and that the nodes can serve a raised quota. ``progress`` is the job's number
+    of (bound pods, existing pods).
     """
 
     remedy: Remedy | None = None
@@ -211,7 +213,7 @@ class Prover:
 
     def _trial(self, remedy: Remedy, start: Simulator | None = None) -> _Trial:
         change = remedy.change if remedy.steps else as_written(self.given, remedy.change)
-        if change is None:
+        if change is None or edits_root_queue(change):
             return _Trial()
         self.effort.trials += 1
         try:
@@ -243,6 +245,7 @@ class Prover:
             displaces=self._displaced(fork),
         )
         usable = not harms_cluster and (not shrinks or self._every_role_runs(fork))
+        usable = usable and not exceeds_nodes(self._first._after_run, fork, self._earlier.then(change))
         return _Trial(remedy, starts=True, usable=usable, demand=demand_up_to(self.goal, start or self._start, fork))
 
     def _other_orders(self, remedy: Remedy, *, was_job_last: bool) -> Iterator[Simulator]:

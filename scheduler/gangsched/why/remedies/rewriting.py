@@ -18,7 +18,6 @@ from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.editing import Manifest
 from gangsched.why.documents import LOWER_REQUESTS
 from gangsched.why.model import Change, WorkloadEdit
-from gangsched.why.remedies.commands import edited_key, restarts_job
 from gangsched.why.remedies.edits import (
     CONTAINER_RESOURCES,
     added_tolerations,
@@ -26,6 +25,7 @@ from gangsched.why.remedies.edits import (
     edit_templates,
     json_patch,
 )
+from gangsched.why.remedies.submitting import edited_key, restarts_job
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, PriorityClass

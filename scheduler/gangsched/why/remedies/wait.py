@@ -11,8 +11,8 @@ from attrs import evolve
 from gangsched.manifests.workloads.keys import real_kind
 from gangsched.why.forecast import never_ends
 from gangsched.why.model import Change, Remedy
-from gangsched.why.remedies.commands import edited_key
 from gangsched.why.remedies.proof import Prover
+from gangsched.why.remedies.submitting import edited_key
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Job, size_of
 from gangsched.why.state.nodes import requests_of

@@ -8,7 +8,7 @@ from typing import Any
 from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.counts import PodCounts, total
-from gangsched.manifests.workloads.editing import Manifest, Operation, edit_scheduling
+from gangsched.manifests.workloads.editing import Manifest, edit_scheduling
 from gangsched.manifests.workloads.job.failure import on_lost_pod
 from gangsched.manifests.workloads.job.pods import expand_job
 from gangsched.manifests.workloads.kind import WorkloadKind
@@ -16,8 +16,6 @@ from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import ClusterObject, Group, Pod
-
-_GENERATED_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name")
 
 
 class Job(WorkloadKind):
@@ -55,17 +53,6 @@ class Job(WorkloadKind):
         spec = manifest["spec"]
         for name in ("parallelism", *(["completions"] if spec.get("completions") is not None else [])):
             spec[name] = max(spec.get(name) or 0, now + more)
-
-    def before_resubmitting(self, manifest: Raw) -> list[Operation]:
-        """The API server refuses its own generated selector and labels in a new Job."""
-        if dig(manifest, "spec", "manualSelector"):
-            return []
-        labels = dig(manifest, "spec", "template", "metadata", "labels") or {}
-        own = {key: value for key, value in labels.items() if key not in _GENERATED_LABELS}
-        return [
-            {"op": "add", "path": "/spec/selector", "value": None},
-            {"op": "add", "path": "/spec/template/metadata/labels", "value": own},
-        ]
 
     def backoff_note(self, manifest: Raw | None) -> str:
         if not dig(manifest, "status", "failed"):

@@ -57,14 +57,9 @@ class JobSet(WorkloadKind):
         """Its webhook keeps ``spec.scheduling`` immutable."""
         return "minCount" not in fields and super().is_edited_in_place(fields)
 
-    def can_be_copied(self, manifest: Raw) -> bool:
-        """Its webhook refuses a retained claim whose spec differs from the template, as that of a bound claim does."""
-        return not dig(manifest, "spec", "volumeClaimPolicies")
-
-    def lost_by_resubmitting(self, manifest: Raw) -> str:
-        if self.can_be_copied(manifest):
-            return ""
-        return "the claims of its volumeClaimPolicies are deleted, and a retained one may get the new JobSet refused"
+    def lost_by_deleting(self, manifest: Raw) -> str:
+        has_claims = dig(manifest, "spec", "volumeClaimPolicies")
+        return "the claims that its volumeClaimPolicies do not retain" if has_claims else ""
 
 
 def _scheduling_of(manifest: Manifest, group: Group) -> Any:

@@ -34,7 +34,13 @@ class LeaderWorkerSet(WorkloadKind):
 
     def keeps_old_template(self, manifest: Raw | None, pod: Pod) -> bool:
         partition = dig(manifest, "spec", "rolloutStrategy", "rollingUpdateConfiguration", "partition")
-        return isinstance(partition, int) and int(pod.labels[GROUP_INDEX]) < partition
+        group = pod.labels.get(GROUP_INDEX, "")
+        return isinstance(partition, int) and group.isdecimal() and int(group) < partition
+
+    def lost_by_deleting(self, manifest: Raw) -> str:
+        spec = dig(manifest, "spec", "leaderWorkerTemplate")
+        deletes_claims = dig(spec, "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
+        return "the claims of its volumeClaimTemplates" if deletes_claims and dig(spec, "volumeClaimTemplates") else ""
 
     def kueue_workload_key(self, key: str, pod: Pod) -> str:
         """Kueue admits each group by itself."""

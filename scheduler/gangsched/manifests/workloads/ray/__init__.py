@@ -67,3 +67,7 @@ class RayService(RayCluster):
     kind = "RayService"
     new_template = "rolls out"  # KubeRay starts a second cluster, and then moves the traffic
     may_be_deleted = False
+
+    def rollout_obstacle(self, manifest: Raw, waiting: Sequence[Pod]) -> str:
+        upgrades = dig(manifest, "spec", "upgradeStrategy", "type") != "None"
+        return "" if upgrades else "you change its upgradeStrategy, which is None"

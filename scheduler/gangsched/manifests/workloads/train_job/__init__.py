@@ -35,14 +35,11 @@ class TrainJob(WorkloadKind):
     def on_lost_pod(self, loss: LostPod, /) -> Reaction:
         return on_lost_pod(loss)
 
-    def lost_by_resubmitting(self, manifest: Raw) -> str:
-        return "if its runtime has volumeClaimPolicies, their claims may be deleted"
+    def lost_by_deleting(self, manifest: Raw) -> str:
+        return "any claims of its runtime's volumeClaimPolicies"
 
     def edit_beside_templates(self, manifest: Manifest, patches: Sequence[PodPatch]) -> None:
-        """Raises InputError for a field that no override may have.
-
-        ``kubectl replace --force`` would delete the job, and the API server would then refuse the new one.
-        """
+        """Raise InputError for a field that no override may have, because the API server would refuse the new job."""
         if refused := {name for _, patch in patches for name in patch} - _PATCHABLE:
             raise invalid(f"a TrainJob cannot override {min(refused)}", "spec")
 

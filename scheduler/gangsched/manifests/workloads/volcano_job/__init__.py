@@ -9,7 +9,7 @@ from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.counts import PodCounts, total
-from gangsched.manifests.workloads.editing import Manifest, Operation, PodPatch, minimum_in, put
+from gangsched.manifests.workloads.editing import Manifest, PodPatch, minimum_in, put
 from gangsched.manifests.workloads.keys import VOLCANO_JOB
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
@@ -67,13 +67,6 @@ class VolcanoJob(WorkloadKind):
         if "schedulerName" in patch:
             manifest["spec"]["schedulerName"] = patch["schedulerName"]
 
-    def before_resubmitting(self, manifest: Raw) -> list[Operation]:
-        """Volcano's webhook refuses the claim names that its controller has generated."""
-        return [
-            {"op": "remove", "path": f"/spec/volumes/{at}/volumeClaimName"}
-            for at, volume in enumerate(items_at(manifest, "spec", "volumes"))
-            if volume.get("volumeClaim") and volume.get("volumeClaimName")
-        ]
-
-    def lost_by_resubmitting(self, manifest: Raw) -> str:
-        return "the claims that Volcano has created for it are deleted" if self.before_resubmitting(manifest) else ""
+    def lost_by_deleting(self, manifest: Raw) -> str:
+        has_claims = any(volume.get("volumeClaim") for volume in items_at(manifest, "spec", "volumes"))
+        return "the claims that Volcano has created for it" if has_claims else ""

@@ -1,0 +1,99 @@
+"""Finds the changes of a queue that start the job, but that no remedy may advise."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING
+
+from gangsched.manifests.dumps.facts import dig
+from gangsched.why.evidence.autoscaler_claims import POOL_LABEL
+from gangsched.why.evidence.autoscaler_groups import NodeGroups
+from gangsched.why.model import Change, Simulator
+from gangsched.why.remedies.kueue_objects import KueueObject
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.wording import per_unit
+from gangsched_framework.objects import Node, Queue
+from gangsched_framework.quantity import UNIT
+
+if TYPE_CHECKING:
+    from gangsched.host.kueue.controller import Kueue
+    from gangsched.host.kueue.quota import QuotaNode
+
+_PROTECTED_IN_ROOT = {"capability", "deserved", "guarantee"}
+
+
+def edits_root_queue(change: Change) -> bool:
+    """Whether the change edits an amount of Volcano's root queue, which its webhook refuses."""
+    roots = (patch for obj, patch in change.patch if isinstance(obj, Queue) and obj.name == "root")
+    return any(not _PROTECTED_IN_ROOT.isdisjoint(patch.get("spec", ())) for patch in roots)
+
+
+def exceeds_nodes(before: Simulator, after: Simulator, change: Change) -> bool:
+    """Whether the change raises a queue's quota above what the nodes of ``after`` can serve.
+
+    Kueue would then admit jobs onto full nodes. It preempts only for quota, so it would no longer preempt for them.
+    """
+    if not any(isinstance(obj, Queue | KueueObject) for obj, _ in change.patch):
+        return False
+    old, new = Cluster(before), Cluster(after)
+    promises = (*_promised_by_volcano(old, change), *_promised_by_kueue(before, after, change))
+    # No node lists a resource that Kueue derives from others, or that stands for a class of DRA devices.
+    return any(_supply(new, {}, name) and _supply(new, labels, name) < amount for labels, name, amount in promises)
+
+
+_Promise = tuple[Mapping[str, str], str, int]
+"""The labels of some nodes, a resource, and the amount of it that jobs may use on those nodes."""
+
+
+def _promised_by_volcano(old: Cluster, change: Change) -> Iterator[_Promise]:
+    for queue, patch in change.patch:
+        for field in ("capability", "deserved") if isinstance(queue, Queue) else ():
+            was, now = getattr(old.view.queues.get(queue.name), field, None) or {}, getattr(queue, field)
+            raised = (name for name in dig(patch, "spec", field) or () if now[name] > was.get(name, 0))
+            yield from (({}, name, now[name] * per_unit(name) // UNIT) for name in raised)
+
+
+def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> Iterator[_Promise]:
+    """For each raised quota, the total of all queues on its flavor's nodes. A raised limit only lends unused quota."""
+    was, kueue = before.api_server.kueue, after.api_server.kueue
+    if was is None or kueue is None:
+        return
+    flavors, old, new = kueue.catalog.flavors, _holders(was), _holders(kueue)
+    edited = {(type(obj).__name__, obj.name) for obj, _ in change.patch}
+    for name in edited & old.keys() & new.keys():
+        for key, quota in new[name].quotas.items():
+            if key[0] not in flavors or quota == old[name].quotas[key]:
+                continue
+            labels, resource = flavors[key[0]].node_labels, key[1]
+            within = [(each.name, resource) for each in flavors.values() if labels.items() <= each.node_labels.items()]
+            if quota.nominal > old[name].quotas[key].nominal:
+                amounts = (each.quotas[at].nominal for each in new.values() for at in within if at in each.quotas)
+                yield labels, resource, sum(amounts)
+            else:
+                used = sum(each.used.get(at, 0) for each in old.values() if not each.children for at in within)
+                yield labels, resource, used + new[name].capacity(key) - old[name].used.get(key, 0)
+
+
+def _holders(kueue: Kueue) -> dict[tuple[str, str], QuotaNode]:
+    """Every ClusterQueue and Cohort, by its kind and name."""
+    holders = (each for queue in kueue.queues.all.values() for each in queue.path())
+    return {("Cohort" if each.children else "ClusterQueue", each.name): each for each in holders}
+
+
+def _supply(cluster: Cluster, labels: Mapping[str, str], resource: str) -> float:
+    """How much of the resource the nodes with these labels have once their pools are full."""
+
+    def amount(node: Node) -> int:
+        return node.allocatable.get(resource) if labels.items() <= node.labels.items() else 0
+
+    nodes = [node for node in cluster.view.nodes.values() if amount(node)]
+    if any(POOL_LABEL in node.labels for node in nodes):  # the input does not hold Karpenter's limits
+        return float("inf")
+    groups = NodeGroups(cluster)
+    models = {group: node for node in nodes if (group := groups.of_node(node))}
+    total = sum(map(amount, nodes))
+    total += sum(max(group.max - group.target + group.coming, 0) * amount(node) for group, node in models.items())
+    for pool in cluster.view.pools.values():
+        members = sum(pool.template.labels.items() <= node.labels.items() for node in cluster.view.nodes.values())
+        total += max(pool.max - members, 0) * amount(pool.template)
+    return total

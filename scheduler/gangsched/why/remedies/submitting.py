@@ -1,0 +1,227 @@
+"""Which edits need the job to be submitted again, and what deleting a job takes along.
+
+No command submits a job again. A copy from the cluster holds what controllers have added, and deleting the original
+deletes all that it owns. So the user gets the edit to make in their own manifest.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gangsched.manifests.dumps.facts import dig, key_of_manifest, keys_of, workload_key
+from gangsched.manifests.objects.workload_api import KnownWorkloads
+from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.workloads.cron_job import is_of_cron_job
+from gangsched.why.documents import request_operations
+from gangsched.why.evidence.kueue import gates_of_kueue
+from gangsched.why.model import Change, WorkloadEdit
+from gangsched.why.remedies.edits import added_tolerations, pointer_step, steps_of_pointer
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import name_of_key
+from gangsched.why.wording import listed
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Pod
+
+_MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
+"""The fields that can be edited in place in a pod or a group without a workload."""
+_MUTABLE_UNDER_KUEUE = {"minAvailable", "minCount", "minMember", "minResources", "suspend"}
+"""The fields of a workload that are no part of Kueue's pod sets."""
+_SET_BY_ADMISSION = ("/spec/priority", "/spec/preemptionPolicy")
+"""A cluster derives these from the PriorityClass, so a manifest has none to remove."""
+
+
+def edited_key(obj: Pod | Group) -> str:
+    """The key of the workload to edit for the object. An edit of a CronJob would not reach the Job that waits."""
+    return keys_of(obj)[1] if is_of_cron_job(obj) else workload_key(obj)
+
+
+def pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
+    key = key_of_manifest(edit.manifest)
+    return [pod for pod in given.pods.values() if edited_key(pod) == key]
+
+
+def merged_edits(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
+    """One edit for each workload, because a pair may edit one twice."""
+    found: dict[str, WorkloadEdit] = {}
+    for edit in edits:
+        key = key_of_manifest(edit.manifest)
+        earlier = found[key].operations if key in found else ()
+        found[key] = WorkloadEdit(edit.manifest, (*earlier, *edit.operations))
+    return list(found.values())
+
+
+def is_queued(given: Cluster, obj: ClusterObject) -> bool:
+    kueue = given.engine.api_server.kueue
+    return kueue is not None and isinstance(obj, Pod) and kueue.manages(obj)
+
+
+def _has_pod_sets(given: Cluster, edit: WorkloadEdit) -> bool:
+    """Whether Kueue keeps the workload's pod sets in a Workload, so that it refuses new ones or stops the job.
+
+    The label counts too, because the input may lack Kueue's objects.
+    """
+    if given.kinds.of_manifest(edit.manifest).kueue_quota in ("none", "pod by pod"):
+        return False
+    is_labelled = bool(dig(edit.manifest, "metadata", "labels", KUEUE_QUEUE))
+    return is_labelled or any(is_queued(given, pod) for pod in pods_of(given, edit))
+
+
+def needs_new_workload(given: Cluster, edit: WorkloadEdit) -> bool:
+    fields = {operation["path"].rpartition("/")[2] for operation in edit.operations}
+    if not given.kinds.of_manifest(edit.manifest).is_edited_in_place(fields):
+        return True
+    return not fields <= _MUTABLE_UNDER_KUEUE and _has_pod_sets(given, edit)
+
+
+def needs_new_object(given: Cluster, obj: ClusterObject, patch: Mapping[str, Any]) -> bool:
+    """Whether a cluster would refuse or ignore this patch of a pod or a group."""
+    if not isinstance(obj, Pod | Group) or not patch:
+        return False
+    # Kueue has copied a pod's annotations and tolerations to its Workload, and reads the copy until it admits the pod.
+    awaits_kueue = isinstance(obj, Pod) and (gates_of_kueue(obj) or (is_queued(given, obj) and obj.key in given.held))
+    if awaits_kueue or "metadata" in patch:
+        return True
+    return _freezes_minimum(obj, patch) or not _MUTABLE_IN_PLACE.issuperset(patch.get("spec", ()))
+
+
+def _freezes_minimum(obj: ClusterObject, patch: Mapping[str, Any]) -> bool:
+    """Whether the patch edits a minimum that the API server keeps immutable. Only a PodGroup of 1.37 may change it."""
+    is_frozen = isinstance(obj, CompositePodGroup) or (isinstance(obj, Group) and obj.before_1_37)
+    return is_frozen and "schedulingPolicy" in patch.get("spec", ())
+
+
+def _new_workloads(given: Cluster, change: Change) -> list[WorkloadEdit]:
+    return [edit for edit in merged_edits(change.workloads) if needs_new_workload(given, edit)]
+
+
+def _new_objects(given: Cluster, change: Change) -> Iterator[tuple[Pod | Group, Mapping[str, Any]]]:
+    """The pods and groups that must be created again with their patch, and have no workload that carries the edit."""
+    for obj, patch in change.patch:
+        if isinstance(obj, Pod | Group) and needs_new_object(given, obj, patch):
+            rolls_out = given.kinds.of_pod(obj).new_template == "rolls out"
+            if obj.workload is None or not (rolls_out or given.manifest(edited_key(obj))):
+                yield obj, patch
+
+
+def is_submitted_again(given: Cluster, change: Change) -> bool:
+    """Whether the user must delete the job and create it again. A frozen minimum needs only a new group."""
+    patches = _new_objects(given, change)
+    return bool(_new_workloads(given, change)) or any(not _freezes_minimum(*each) for each in patches)
+
+
+def restarts_job(given: Cluster, change: Change) -> bool:
+    """Whether a workload's running pods are deleted too. A StatefulSet can keep them, unless Kueue manages it."""
+    return any(
+        not given.kinds.of_manifest(edit.manifest).adopts_orphans or _has_pod_sets(given, edit)
+        for edit in _new_workloads(given, change)
+    )
+
+
+# --- what the user is told --------------------------------------------------------------------------------------------
+
+
+def resubmission(given: Cluster, change: Change) -> str:
+    """A clause that says that the job must be submitted again, and what it loses by that; '' if it need not be."""
+    if not is_submitted_again(given, change):
+        return ""
+    edits = _new_workloads(given, change)
+    if edits and not restarts_job(given, change):
+        return "delete it with --cascade=orphan, which keeps its pods and claims, and submit it again"
+    pods = [pod for edit in edits for pod in pods_of(given, edit)]
+    clauses = ["delete the job and submit it again"]
+    if any(pod.node_name for pod in pods):
+        clauses.append("its running pods start anew")
+    if any(dig(edit.manifest, "status", "succeeded") for edit in edits):
+        clauses.append("its completed pods run again")
+    objects = [*pods, *(obj for obj, _ in _new_objects(given, change))]
+    keys = [*(key_of_manifest(edit.manifest) for edit in edits), *(key for obj in objects for key in keys_of(obj))]
+    return "; ".join(filter(None, (*clauses, taken_along(given, keys))))
+
+
+def taken_along(given: Cluster, keys: Sequence[str]) -> str:
+    """A clause on what the input shows to be deleted with the objects of these keys, or ''."""
+    owned = [key.split("/", 2) for key in given.facts.owned_by(keys)]
+    claims = [name for kind, _, name in owned if kind == "PersistentVolumeClaim"]
+    others = listed(f"{kind} {name}" for kind, _, name in owned if kind != "PersistentVolumeClaim")
+    manifests = filter(None, map(given.manifest, dict.fromkeys(keys)))
+    by_kind = dict.fromkeys(given.kinds.of_manifest(each).lost_by_deleting(each) for each in manifests)
+    named = f"the claim{'s' * (len(claims) > 1)} {listed(claims, 8)}" if claims else ""
+    losses = " and ".join(filter(None, (named, *by_kind, others)))
+    return f"that also deletes {losses}" if losses else ""
+
+
+def frozen_minimum(given: Cluster, change: Change) -> str:
+    """A clause on how to change a minimum that is immutable; '' if the change has none."""
+    for obj, patch in change.patch:
+        if isinstance(obj, Group) and not obj.workload and _freezes_minimum(obj, patch):
+            if entry := entry_of_1_35(given, obj):
+                return f"Kubernetes 1.35 cannot change it: delete Workload {entry[0]} and create it again"
+            release = "1.36" if obj.before_1_37 else "1.37"
+            return f"Kubernetes {release} cannot change it: delete the group and its pods, and create them again"
+    return ""
+
+
+def entry_of_1_35(given: Cluster, obj: ClusterObject) -> tuple[str, int] | None:
+    """The Workload and the index in its ``podGroups`` that the group stands for. 1.35 has no PodGroup objects."""
+    if not (isinstance(obj, Group) and obj.before_1_37):
+        return None
+    return KnownWorkloads(given.engine.decoder.context).entry_of(obj.namespace, obj.name)
+
+
+def manifest_edits(given: Cluster, change: Change) -> tuple[str, ...]:
+    """Sentences on what the user must change in their own manifests, in order to submit them again."""
+    steps = [
+        (str(name_of_key(key_of_manifest(edit.manifest))), _in_words(operation))
+        for edit in _new_workloads(given, change)
+        for operation in edit.operations
+    ]
+    new = {keys_of(obj)[0] for obj, _ in _new_objects(given, change)}
+    for obj, patch in change.patch:  # an object that is created again gets its mutable fields from the manifest too
+        if isinstance(obj, Pod | Group) and keys_of(obj)[0] in new:
+            steps += _steps_of(given, obj, patch)
+    of_name: dict[str, dict[str, None]] = {}
+    for name, step in steps:
+        of_name.setdefault(name, {})[step] = None
+    names: dict[str, list[str]] = {}
+    for name, own in of_name.items():
+        names.setdefault("; ".join(own), []).append(name)
+    return tuple(f"In your manifest of {listed(each)}: {text}" for text, each in names.items())
+
+
+def _steps_of(given: Cluster, obj: Pod | Group, patch: Mapping[str, Any]) -> list[tuple[str, str]]:
+    if isinstance(obj, Group) and _freezes_minimum(obj, patch) and (entry := entry_of_1_35(given, obj)):
+        step = f"set spec.podGroups[{entry[1]}].policy.gang.minCount to {obj.minimum}"
+        return [(f"workload/{obj.namespace}/{entry[0]}", step)]
+    operations = [
+        each for each in _operations_of(patch) if each["path"] not in _SET_BY_ADMISSION or each["op"] != "remove"
+    ]
+    if isinstance(obj, Pod) and (added := added_tolerations(given.pods[obj.key], patch.get("spec", {}))):
+        operations = [{"op": "add", "path": "/spec/tolerations/-", "value": each} for each in added]
+    elif isinstance(obj, Pod):
+        operations = request_operations(obj, patch) or operations
+    name = str(name_of_key(edited_key(obj) or keys_of(obj)[0]))
+    where = f" of its {'pods' if isinstance(obj, Pod) else 'group'}" if obj.workload else ""
+    return [(name, _in_words(operation, where)) for operation in operations]
+
+
+def _operations_of(patch: Any, path: str = "") -> Iterator[dict[str, Any]]:
+    """A JSON patch with one operation for each value of the merge patch."""
+    if not isinstance(patch, Mapping):
+        yield {"op": "remove" if patch is None else "replace", "path": path, "value": patch}
+        return
+    for name, value in patch.items():
+        yield from _operations_of(value, f"{path}/{pointer_step(name)}")
+
+
+def _in_words(operation: Mapping[str, Any], where: str = "") -> str:
+    """An operation of a JSON patch, such as ``set spec.tasks[0].minAvailable to 2``."""
+    field = ""
+    for step in steps_of_pointer(operation["path"].removesuffix("/-")):
+        field += f"[{step}]" if step.isdecimal() else f".{step}" if step.isalnum() else f"[{json.dumps(step)}]"
+    field, value = field.removeprefix(".") + where, operation.get("value")
+    if operation["op"] == "remove":
+        return f"remove {field}"
+    if operation["path"].endswith("/-"):
+        return f"add to {field}: {json.dumps(value)}"
+    return f"set {field} to {json.dumps(value)}"

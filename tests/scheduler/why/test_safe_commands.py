@@ -1,0 +1,240 @@
+"""No remedy destroys what it does not name, is held back in silence, or promises more than the nodes have."""
+
+import json
+
+import pytest
+
+from gangsched.why.remedies.edits import guarded
+from tests import kueue_manifests as kueue
+from tests.scheduler.why.manifests import (
+    GPU,
+    conf,
+    dumped,
+    loaded,
+    node,
+    obj,
+    owned_by,
+    pod,
+    queue,
+    quota,
+    template,
+    vcjob,
+    with_meta,
+)
+from tests.scheduler.why.offers import add, expect, in_manifest, offer, remedy, remove, replace
+from tests.scheduler.why.situations import app, kinds, pending, plain, running_on
+
+ELSEWHERE = {"nodeSelector": {"pool": "x"}}
+OF_J = owned_by("batch/v1", "Job", "j")
+REMOVE = "remove the nodeSelector pool=x"
+IN_QUEUE = {"kueue.x-k8s.io/queue-name": "x"}
+
+
+def claim(name, meta):
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    return dumped(obj("v1", "PersistentVolumeClaim", name, meta, spec=spec))
+
+
+def stuck_job():
+    return dumped(plain(each=template(**ELSEWHERE)), active=1), pending("j-0", meta=OF_J, **ELSEWHERE)
+
+
+# --- what a deletion takes along --------------------------------------------------------------------------------------
+
+SHARED = {"ownerReferences": [*OF_J["ownerReferences"], {"apiVersion": "v1", "kind": "Pod", "name": "other"}]}
+
+
+@pytest.mark.parametrize(
+    ("owned", "loss"),
+    [
+        ([claim("ckpt", OF_J), dumped(obj("v1", "ConfigMap", "env", OF_J))], "the claim ckpt and ConfigMap env"),
+        ([claim("a", owned_by("v1", "Pod", "j-0")), claim("b", OF_J)], "the claims a, b"),
+        (
+            [dumped(obj("v1", "Secret", "s", OF_J)), claim("a", owned_by("v1", "Secret", "s"))],
+            "the claim a and Secret s",
+        ),
+        ([claim("a", SHARED), claim("b", owned_by("batch.volcano.sh/v1alpha1", "Job", "j")), claim("c", {})], ""),
+    ],
+    ids=["by the job", "by its pod", "by what it owns", "by others"],
+)
+def test_a_deletion_names_what_the_job_owns(owned, loss):
+    again = remedy("remove-selector", node("a"), *stuck_job(), *owned, name="job/j")
+    clause = f"; that also deletes {loss}" * bool(loss)
+    assert (again.text, again.commands) == (f"{REMOVE} (delete the job and submit it again{clause})", ())
+
+    removal = remedy("delete-jobs", node("a"), quota(8), *stuck_job(), *owned, plain("mine"), name="job/mine")
+    assert removal.text.partition("quota)")[2] == f" (that also deletes {loss})" * bool(loss)
+
+
+def test_the_edit_is_shown_and_is_in_the_json():
+    answer = loaded(node("a"), *stuck_job()).why("job/j")
+    edit = in_manifest("job/j", "remove spec.template.spec.nodeSelector.pool")
+    assert f"\n       {edit}" in answer.text()
+    assert answer.document()["remedies"][0]["edits"] == [edit]
+
+
+def test_a_deleted_claim_is_no_longer_named():
+    engine = loaded(node("a"), *stuck_job(), claim("ckpt", OF_J))
+    engine.delete(claim("ckpt", OF_J))
+    assert "ckpt" not in engine.why("job/j").remedies[0].text
+
+
+# --- patches that would be refused or held back -----------------------------------------------------------------------
+
+
+def service(kind, labels=None, **spec):
+    """A workload of a cluster with one pod, which selects no node."""
+    owner = dumped(app(kind, "j", {"labels": labels or {}}, **spec), replicas=1)
+    owner["spec"]["template"]["spec"] |= ELSEWHERE
+    return (
+        node("a"),
+        owner,
+        pending("j-0", meta={"labels": {"app": "a"}, **owned_by("apps/v1", kind, "j")}, **ELSEWHERE),
+    )
+
+
+def test_a_stateful_set_of_kueue_is_submitted_again_and_hears_of_its_claims():
+    spec = {
+        "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"},
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim("data", {})["spec"]}],
+    }
+    assert offer("remove-selector", *service("StatefulSet", IN_QUEUE, **spec), name="sts/j") == [
+        f"{REMOVE} (delete the job and submit it again; that also deletes the claims of its volumeClaimTemplates)",
+        in_manifest("statefulset/j", "remove spec.template.spec.nodeSelector.pool"),
+    ]
+
+
+@pytest.mark.parametrize(("labels", "verbs"), [({}, ["patch"]), (IN_QUEUE, [])])
+def test_a_leader_worker_set_is_patched_unless_kueue_manages_it(labels, verbs):
+    spec = {
+        "replicas": 1,
+        "leaderWorkerTemplate": {"size": 1, "workerTemplate": template(1, 0, restartPolicy="Always")},
+    }
+    manifest = obj("leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet", "j", {"labels": labels}, spec=spec)
+    tainted = node("a", labels={"pool": "a"}, taints=[{"key": "team", "effect": "NoSchedule"}])
+    found = remedy("add-toleration", tainted, kueue.flavor(), *kueue.queue("x", 8), manifest)
+    assert [command[1] for command in found.commands] == verbs
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "condition"),
+    [
+        ("Deployment", {"paused": True}, "you resume the Deployment, which is paused"),
+        (
+            "StatefulSet",
+            {"updateStrategy": {"rollingUpdate": {"partition": 1}}},
+            "you lower its partition, which keeps j-0 on the old template",
+        ),
+    ],
+)
+def test_a_patch_that_is_held_back_says_so_and_stops_no_pod(kind, spec, condition):
+    found = remedy("remove-selector", quota(99), *service(kind, **spec), name=f"{kind.lower()}/j")
+    assert found.text == f"{REMOVE} (this takes effect only when {condition})"
+    assert [command[1] for command in found.commands] == ["patch"]
+
+
+def test_a_daemon_set_that_updates_on_delete_needs_its_pending_pod_deleted():
+    _, owner, waiting = service("DaemonSet", updateStrategy={"type": "OnDelete"})
+    for spec in (owner["spec"]["template"]["spec"], waiting["spec"]):
+        del spec["nodeSelector"]
+    manifests = node("a"), running_on("old"), obj("scheduling.k8s.io/v1", "PriorityClass", "high", value=9)
+    found = remedy("raise-priority", *manifests, owner, waiting, name="ds/j")
+    assert [command[1] for command in found.commands] == ["patch", "delete"]
+
+
+@pytest.mark.parametrize(("parent", "is_offered"), [("root", False), ("team", True)])
+def test_the_capability_of_volcanos_root_queue_is_not_raised(parent, is_offered):
+    queues = [queue(parent, capability={GPU: 4}), queue("a", parent=parent)]
+    config = conf(second="predicates capacity")
+    config["tiers"][1]["plugins"][1]["enableHierarchy"] = True
+    answer = loaded(node("n"), *queues, vcjob("j", 1, queue="a"), config=config).why("j")
+    assert ("raise-queue-limit" in kinds(answer)) == is_offered
+
+
+OLD = {"spec": {"replicas": 1, "rules": ["a"], "tasks": [{"name": "w", "size": 2}]}}
+
+
+@pytest.mark.parametrize(
+    ("operation", "tests"),
+    [
+        (replace("/spec/replicas", 2), []),
+        (add("/spec/rules/-", "b"), []),
+        (remove("/spec/rules"), [expect("/spec/rules", ["a"])]),
+        (add("/spec/gates", ["a"]), [expect("/spec/gates", None)]),
+        (replace("/spec/tasks/0/size", 1), [expect("/spec/tasks/0/name", "w"), expect("/spec/tasks/0/size", 2)]),
+    ],
+)
+def test_a_patch_tests_each_list_that_it_replaces_and_each_item_that_it_edits(operation, tests):
+    assert guarded(OLD, [operation]) == [*tests, operation]
+
+
+@pytest.mark.parametrize(("written", "tested"), [(2, ["2"]), ("2000m", [])])
+def test_the_quota_of_a_manifest_is_tested_as_kueue_stores_it(written, tested):
+    engine = kueue.cluster(kueue.queue("x", written), kueue.job("j", "x", 3))
+    (command,) = engine.why("j").remedies[0].commands
+    assert [each["value"] for each in json.loads(command[-1])] == ["a", GPU, *tested, "3"]
+
+
+# --- quotas that the nodes cannot serve -------------------------------------------------------------------------------
+
+
+def pool(most):
+    spec = {"max": most, "template": {key: kueue.node(gpus=8)[key] for key in ("metadata", "status")}}
+    return obj("gangsched.dev/v1alpha1", "Pool", "p", spec=spec)
+
+
+@pytest.mark.parametrize(
+    ("others", "is_offered"),
+    [
+        (kueue.queue("idle", 4), True),
+        (kueue.queue("idle", 5), False),
+        (
+            [kueue.kueue("Cohort", "c", resourceGroups=kueue.groups({"a": 5})), *kueue.queue("i", 0, cohortName="c")],
+            False,
+        ),
+        ([*kueue.queue("idle", 5), kueue.node("m", pool="b")], False),
+        ([*kueue.queue("idle", {"b": 5}), kueue.flavor("b")], True),
+        ([*kueue.queue("idle", 5), pool(1)], False),
+        ([*kueue.queue("idle", 5), pool(2)], True),
+        ([*kueue.queue("idle", 5), with_meta(kueue.node("m", 1), labels={"pool": "a"})], True),
+        (
+            [
+                *kueue.queue("idle", 9),
+                with_meta(kueue.node("m", 1), labels={"pool": "a", "karpenter.sh/nodepool": "p"}),
+            ],
+            True,
+        ),
+    ],
+    ids=[
+        *("all quotas fit", "another queue", "a cohort", "nodes of another flavor", "quota of another flavor"),
+        *("a full pool", "a pool that can grow", "one more node", "Karpenter"),
+    ],
+)
+def test_a_quota_is_raised_only_if_the_nodes_can_serve_all_quotas_of_its_flavor(others, is_offered):
+    engine = kueue.cluster(*others, kueue.queue("x", 2), kueue.job("j", "x", 4), gpus=8)
+    assert ("raise-nominal-quota" in kinds(engine.why("j"))) == is_offered
+
+
+@pytest.mark.parametrize(("gpus", "others"), [(8, ["add-nodes"]), (12, [])])
+def test_a_borrowing_limit_admits_no_job_onto_full_nodes(gpus, others):
+    queues = *kueue.queue("x", 0, {"borrowingLimit": 0}, cohortName="c"), *kueue.queue("lender", 99, cohortName="c")
+    engine = kueue.cluster(*queues, kueue.job("old", "lender", 8, seconds=60), gpus=gpus)
+    engine.run_ready()
+    engine.apply(kueue.job("j", "x", 4))
+    steps = [[step.kind for step in each.parts] for each in engine.why("j").remedies]
+    assert steps == [["raise-borrowing-limit", *others]]
+
+
+def test_a_quota_is_not_doubled_in_order_to_wait_for_the_job_that_holds_it():
+    engine = kueue.cluster(kueue.queue("x", 8), kueue.job("old", "x", 8, seconds=60), gpus=8)
+    engine.run_ready()
+    engine.apply(kueue.job("j", "x", 8))
+    assert kinds(engine.why("j")) == ["wait-for-jobs"]
+
+
+def test_a_pod_that_kueue_has_not_admitted_is_not_patched():
+    tainted = kueue.kueue("ResourceFlavor", "a", nodeTaints=[{"key": "team", "effect": "NoSchedule"}])
+    found = remedy(
+        "add-toleration", node("a"), tainted, *kueue.queue("x", 8), pod("j", cpu=0, meta={"labels": IN_QUEUE})
+    )
+    assert (found.commands, len(found.edits)) == ((), 1)
