@@ -14,6 +14,7 @@ from gangsched_framework.columns import (
     filter_by_class,
     score_by_class,
 )
+from gangsched_framework.custom_objects import CustomKind, CustomObject
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
@@ -49,8 +50,9 @@ from gangsched_framework.interface import (
     ScorePlugin,
     Sortable,
 )
-from gangsched_framework.objects import CompositePodGroup, Node, Pod, PodGroup
+from gangsched_framework.objects import CompositePodGroup, Node, Pod, PodGroup, PriorityClass
 from gangsched_framework.placement import Assignment, Placement, Progress
+from gangsched_framework.pod_requests import parse_resources
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.preemption.rule import PreemptionUnit
@@ -72,6 +74,8 @@ __all__ = [
     "Columns",
     "CompositePodGroup",
     "ConfigurationError",
+    "CustomKind",
+    "CustomObject",
     "CycleState",
     "DeclaresPreEnqueueScope",
     "EnqueueExtensions",
@@ -111,6 +115,7 @@ __all__ = [
     "PreScorePlugin",
     "Preemption",
     "PreemptionUnit",
+    "PriorityClass",
     "Progress",
     "QueueSortPlugin",
     "ReservePlugin",
@@ -124,6 +129,7 @@ __all__ = [
     "Status",
     "error",
     "filter_by_class",
+    "parse_resources",
     "score_by_class",
     "skip",
     "unresolvable",

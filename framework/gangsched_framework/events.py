@@ -12,6 +12,7 @@ from enum import Enum, IntFlag
 from attrs import Factory, field, frozen
 
 from gangsched_framework.claims.stored import Stored
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.objects import Group, Node, Pod
 
 
@@ -84,9 +85,12 @@ _LABELS = {
 
 @frozen(cache_hash=True)
 class ClusterEvent:
-    """A kind of change, such as ``ClusterEvent(Resource.NODE, Action.ADD)``. Combine actions with ``|``."""
+    """A kind of change, such as ``ClusterEvent(Resource.NODE, Action.ADD)``. Combine actions with ``|``.
 
-    resource: Resource
+    The resource may also be a ``CustomKind``. ``Resource.WILDCARD`` stands for every resource.
+    """
+
+    resource: Resource | CustomKind
     action: Action
     wildcard: bool = field(
         init=False, eq=False, repr=False, default=Factory(lambda e: e.resource is Resource.WILDCARD, takes_self=True)
@@ -94,19 +98,20 @@ class ClusterEvent:
 
     def matches(self, event: ClusterEvent) -> bool:
         """Whether this registration covers ``event``."""
-        return self.resource is event.resource and bool(self.action & event.action)
+        return (self.wildcard or self.resource == event.resource) and bool(self.action & event.action)
 
     @property
     def label(self) -> str:
         """``Node/Add|UpdateNodeLabel``, as the real scheduler prints it."""
+        resource = self.resource.kind if isinstance(self.resource, CustomKind) else self.resource.value
         if self.action == Action.ALL:
-            return f"{self.resource.value}/All"
+            return f"{resource}/All"
         names = [name for bit, name in _LABELS.items() if self.action & bit and not (bit & Action.UPDATE)]
         if self.action & Action.UPDATE_OTHER:
             names.append("Update")
         else:
             names += [name for bit, name in _LABELS.items() if self.action & bit & Action.UPDATE]
-        return f"{self.resource.value}/{'|'.join(names)}"
+        return f"{resource}/{'|'.join(names)}"
 
 
 WILDCARD_EVENT = ClusterEvent(Resource.WILDCARD, Action.ALL)

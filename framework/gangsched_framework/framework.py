@@ -44,18 +44,26 @@ class Framework:
     Raises ConfigurationError when a plugin is unknown, does not serve a point it is named at, or refuses its arguments.
     """
 
-    def __init__(self, profile: Profile, registry: Registry, handle: Handle) -> None:
+    def __init__(
+        self, profile: Profile, registry: Registry, handle: Handle, shared: Mapping[str, Plugin] | None = None
+    ) -> None:
+        """``shared`` holds plugins that another profile has built already, and that this one uses too."""
         self.profile = profile
         self._handle = handle
         self.plugins: dict[str, Plugin] = {}
+        self.own_plugins: dict[str, Plugin] = {}
+        """The plugins that this profile has built, and whose state it therefore saves."""
         for point, refs in profile.points.items():
             for ref in refs:
                 if ref.name not in registry:
                     raise ConfigurationError(f'{_title(point)}Plugin "{ref.name}" does not exist')
                 if not registry.implements(ref.name, point):
                     raise ConfigurationError(f'plugin "{ref.name}" does not extend {_title(point)}Plugin plugin')
-                if ref.name not in self.plugins:
-                    self.plugins[ref.name] = registry.build(ref.name, profile.args.get(ref.name, {}), handle)
+                if shared and ref.name in shared:
+                    self.plugins[ref.name] = shared[ref.name]
+                elif ref.name not in self.plugins:
+                    plugin = registry.build(ref.name, profile.args.get(ref.name, {}), handle)
+                    self.plugins[ref.name] = self.own_plugins[ref.name] = plugin
         self.registrations = run_queueing.registrations_of(list(self.plugins.values()))
         sort = self._at("queueSort")
         tiers = [plugin for plugin in sort if isinstance(plugin, DynamicSortPlugin)]

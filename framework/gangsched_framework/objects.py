@@ -13,6 +13,7 @@ from attrs import Factory, evolve, field, frozen
 
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
 from gangsched_framework.pod_requests import may_be_resized, requests_of_assigned
@@ -404,6 +405,7 @@ ClusterObject = (
     | Pool
     | VolumeObject
     | DeviceObject
+    | CustomObject
 )
 
 __all__ = [

@@ -8,10 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from functools import lru_cache, reduce
-from typing import Protocol
+from typing import Any, Protocol
 
 from gangsched_framework.containers import Container
-from gangsched_framework.quantity import MILLI, UNIT, round_up_to_milli
+from gangsched_framework.errors import InputError
+from gangsched_framework.quantity import MILLI, UNIT, parse_amount, round_up_to_milli
 from gangsched_framework.resources import (
     CPU,
     EPHEMERAL_STORAGE,
@@ -30,6 +31,7 @@ __all__ = [
     "is_scalar",
     "marked_if_repeated",
     "may_be_resized",
+    "parse_resources",
     "pod_level_requests",
     "requests_of_assigned",
     "requests_of_spec",
@@ -170,6 +172,25 @@ def containers_need(spec: SpecAmounts) -> Amounts:
 def resources_from_amounts(amounts: Amounts) -> Resources:
     """Convert a node's capacity or allocatable to milli-CPU and whole units. Unknown resource names are ignored."""
     return _vector(amounts, amounts.get(PODS, 0))
+
+
+def parse_resources(quantities: Mapping[str, Any] | None, field: str = "") -> Resources:
+    """Convert a manifest's map of quantities, such as ``{"cpu": "500m", "memory": "1Gi"}``, to ``Resources``.
+
+    As upstream, this rounds up, and ignores a name that no pod can request. A bad quantity raises InputError, whose
+    message names ``field``, such as ``spec.max``.
+    """
+    path = field.split(".") if field else []
+    if not isinstance(quantities, Mapping | None):
+        raise InputError("", None, f"found {quantities!r:.60}, but expected a map of quantities").under(*path)
+    amounts = {}
+    for name, quantity in (quantities or {}).items():
+        try:
+            amounts[str(name)] = parse_amount("0" if quantity is None else str(quantity), name)
+        except ValueError as problem:
+            text = f"found {quantity!r:.60}, but expected a quantity such as 2, 500m or 1.5Gi ({problem})"
+            raise InputError("", None, text).under(*path, str(name)) from None
+    return resources_from_amounts(amounts)
 
 
 @lru_cache(maxsize=1024)

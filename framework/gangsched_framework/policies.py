@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched_framework.pod_spec import LabelSelector, Requirement
 from gangsched_framework.values import UNSET
@@ -28,6 +28,7 @@ class PriorityClass:
     value: int
     global_default: bool = False
     preemption_policy: str = PREEMPT_LOWER_PRIORITY
+    annotations: Mapping[str, str] = field(default={}, hash=False)
 
 
 @frozen

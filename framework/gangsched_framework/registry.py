@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import inspect
 from collections import UserDict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
 from importlib.metadata import entry_points
 from pkgutil import resolve_name
 from typing import Any
 
 from gangsched_framework import interface
+from gangsched_framework.custom_objects import CustomKind, declared_kinds
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.fair_order import DYNAMIC_SORT
 from gangsched_framework.handle import Handle
@@ -34,6 +35,30 @@ class ControllerPlugin:
 def is_plugin_of(base: type, plugin: object) -> bool:
     """Whether ``plugin`` is a subclass or an instance of ``base``."""
     return isinstance(plugin, base) or (isinstance(plugin, type) and issubclass(plugin, base))
+
+
+def is_also_plugin(controller: object) -> bool:
+    """Return whether a controller's class or instance also serves an extension point of the scheduler.
+
+    A controller may have its own helper named ``score`` or ``bind``. So it counts as a plugin only if all such methods
+    take the arguments that the scheduler would pass.
+    """
+    cls = controller if isinstance(controller, type) else type(controller)
+    method_sets = (*POINTS.values(), *((method,) for method in DYNAMIC_SORT))
+    serves = any(all(callable(getattr(cls, method, None)) for method in methods) for methods in method_sets)
+    return serves and not wrong_signature(cls)
+
+
+def wrong_signature(cls: type[Any]) -> str:
+    """Describe the first plugin method of the class that takes the wrong number of arguments, or return ''."""
+    for method, contract in CONTRACT.items():
+        function = getattr(cls, method, None)
+        if function is None or not callable(function):
+            continue
+        takes = _positional(function, bound=not inspect.isfunction(inspect.getattr_static(cls, method)))
+        if takes is not None and contract.parameters not in takes:
+            return f"{method} takes {_count(takes)}, but is called with {contract.parameters}{_how_to_define(method)}"
+    return ""
 
 
 class _Classes(UserDict[str, Any]):
@@ -88,7 +113,7 @@ class Registry:
         It may leave out ``name`` (the class name is used) and the constructor. Raises like ``register``.
         """
         name = getattr(cls, "name", None)
-        name = name if isinstance(name, str) else cls.__name__
+        name = name if isinstance(name, str) and name else cls.__name__
         if self._classes.get(name) is not cls:
             if name in self.supplied or (name in self._classes and name not in self._guests):
                 raise ConfigurationError(f'plugin name "{name}" is taken: set another name in class {cls.__name__}')
@@ -107,16 +132,8 @@ class Registry:
             raise ConfigurationError(f'plugin "{name}": its class has no name; add name = "{name}" to it')
         if called != name and not hasattr(called, "__get__"):  # a property is checked when the plugin is built
             raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
-        for method, contract in CONTRACT.items():
-            function = getattr(cls, method, None)
-            if function is None or not callable(function):
-                continue
-            takes = _positional(function, bound=not inspect.isfunction(inspect.getattr_static(cls, method)))
-            if takes is not None and contract.parameters not in takes:
-                raise ConfigurationError(
-                    f'plugin "{name}": {method} takes {_count(takes)}, but is called with {contract.parameters}'
-                    + _how_to_define(method)
-                )
+        if problem := wrong_signature(cls):
+            raise ConfigurationError(f'plugin "{name}": {problem}')
         self._classes[name] = cls
 
     def load_entry_points(self) -> None:
@@ -147,6 +164,17 @@ class Registry:
 
     def is_third_party(self, name: str) -> bool:
         return name in self._guests
+
+    def is_controller(self, name: str) -> bool:
+        """Return whether the plugin of this name is also a controller, so that one object serves both roles."""
+        cls = self._classes.data.get(name)  # a deferred plugin is no controller, so do not import it
+        (plugin,) = getattr(cls, INSTANCE, (cls,))
+        return is_plugin_of(ControllerPlugin, plugin)
+
+    def custom_kinds(self, enabled: Iterable[str]) -> tuple[CustomKind, ...]:
+        """Return the custom kinds that the ``enabled`` plugins and all controllers read. Raises ConfigurationError."""
+        classes = (self._classes[name] for name in enabled if name in self._classes)
+        return declared_kinds((*classes, *self.controller_plugins))
 
     def opens_sessions(self, name: str) -> bool:
         """Whether ``name`` is a registered class that serves Volcano sessions."""

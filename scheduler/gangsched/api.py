@@ -129,7 +129,7 @@ class Engine:
         self.host = Host(self.core)
         bindings = self.host.bindings = Bindings()
         self.core.world.on_pod_left.append(bindings.drop)
-        self.decoder = Decoder(kinds=workload_kinds(registry.kind_plugins))
+        self.decoder = Decoder(kinds=workload_kinds(registry.kind_plugins, self.core.custom_kinds))
         self.decoder.heed_gates(self.gates)
         self.decoder.context.profiles = tuple(self.core.frameworks)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)

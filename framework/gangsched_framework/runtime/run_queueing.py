@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from gangsched_framework.custom_objects import CustomKind, declared_kinds, not_declared
+from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Resource
 from gangsched_framework.interface import (
     EnqueueExtensions,
@@ -52,12 +54,18 @@ def run_pre_enqueue(questions: Sequence[Question], pod: Pod, first: str = "") ->
 def registrations_of(plugins: Sequence[Plugin]) -> dict[str, tuple[ClusterEventWithHint, ...]]:
     """The registered events by plugin name.
 
-    As upstream, a plugin that can reject pods but has no ``events_to_register`` gets all events.
+    As upstream, a plugin that can reject pods but has no ``events_to_register`` gets all events. Raises
+    ConfigurationError for an event of a custom kind that no plugin declares.
     """
+    declared = declared_kinds(plugins)
     found: dict[str, tuple[ClusterEventWithHint, ...]] = {}
     for plugin in plugins:
         if isinstance(plugin, EnqueueExtensions):
             found[plugin.name] = tuple(plugin.events_to_register())
         elif isinstance(plugin, _REJECTING):
-            found[plugin.name] = _EVERYTHING
+            of_own_kinds = (ClusterEventWithHint(ClusterEvent(kind, Action.ALL)) for kind in declared_kinds([plugin]))
+            found[plugin.name] = (*_EVERYTHING, *of_own_kinds)
+        for each in found.get(plugin.name, ()):
+            if isinstance(each.event.resource, CustomKind) and each.event.resource not in declared:
+                raise ConfigurationError(f'plugin "{plugin.name}": {not_declared(each.event.resource)}')
     return found

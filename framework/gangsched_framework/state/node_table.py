@@ -217,6 +217,10 @@ class NodeTable:
             self.row_log.entries.append(row)
             self.classes = self.classes.renewed(self.nodes)
 
+    def drop_caches(self) -> None:
+        """Make every cache over the nodes stale, as a change of a Node does."""
+        self.classes = self.classes.renewed(self.nodes)
+
     def _renumber(self, names: list[str]) -> None:
         old = [self.row_of.get(name, -1) for name in names]
         self.epoch += 1

@@ -1,20 +1,44 @@
-"""Volumes, devices and their claims by kind, with the writes that are assumed (upstream's assume cache)."""
+"""Volumes, devices, claims and plugins' custom objects by kind, with assumed writes (upstream's assume cache)."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import Any, Generic, TypeVar, get_args
 
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.claims.writes import ClaimWrite, Target
+from gangsched_framework.custom_objects import CustomKind, CustomObject
 from gangsched_framework.saved_state import State
 from gangsched_framework.state.change_log import ChangeLog
 
 T = TypeVar("T", bound=Stored)
+Listed = TypeVar("Listed")
+
+StoredKind = type[Any] | CustomKind
 
 _MAX_LOGGED = 1 << 16
+
+
+def kind_in_store(obj: Stored) -> StoredKind:
+    """Return the kind under which the store keeps the object."""
+    return CustomKind(obj.api_version, obj.kind) if isinstance(obj, CustomObject) else type(obj)
+
+
+class BasicLister(Generic[Listed]):
+    """The current pods, nodes or PriorityClasses."""
+
+    def __init__(self, objects: Mapping[str, Listed]) -> None:
+        self._objects = objects
+
+    def get(self, key: str) -> Listed | None:
+        """Return the object, or None. ``key`` is ``namespace/name``, or the name of a cluster-wide object."""
+        return self._objects.get(key)
+
+    def all(self) -> Collection[Listed]:
+        """Return every object of the kind."""
+        return self._objects.values()
 
 
 class Lister(Generic[T]):
@@ -63,22 +87,29 @@ class ObjectStore:
     def __init__(self) -> None:
         self.version = 0
         """Counts the changes that the host delivered. Assumed writes do not count."""
-        self._listers: dict[type, Lister[Any]] = {kind: Lister() for kind in get_args(VolumeObject | DeviceObject)}
-        self._delivered: dict[Target, Any] = {}
+        built_in = get_args(VolumeObject | DeviceObject)
+        self._listers: dict[StoredKind, Lister[Any]] = {kind: Lister() for kind in built_in}
+        self._delivered: dict[tuple[StoredKind, str], Any] = {}
         self._by_pod: dict[str, dict[Target, ClaimWrite]] = {}
         self._by_target: dict[Target, dict[str, ClaimWrite]] = {}
 
     def __bool__(self) -> bool:
         return bool(self._delivered)
 
-    def lister(self, kind: type[T]) -> Lister[T]:
+    def lister(self, kind: type[T] | CustomKind) -> Lister[T]:
+        if kind not in self._listers and isinstance(kind, CustomKind):
+            self._listers[kind] = Lister()
         return self._listers[kind]
 
-    def delivered(self, kind: type[T], key: str) -> T | None:
+    def custom_objects(self) -> list[CustomObject]:
+        """Return the objects of all custom kinds."""
+        return [obj for kind, lister in self._listers.items() if isinstance(kind, CustomKind) for obj in lister.all()]
+
+    def delivered(self, kind: type[T] | CustomKind, key: str) -> T | None:
         """The object as the host last delivered it, without assumed writes."""
         return self._delivered.get((kind, key))
 
-    def set(self, target: Target, new: Any) -> None:
+    def set(self, target: tuple[Any, str], new: Any) -> None:
         """An object is added or updated; with None it is deleted."""
         self.version += 1
         if new is None:
@@ -117,13 +148,13 @@ class ObjectStore:
         shown: Any = self._delivered.get(target)
         for write in self._by_target.get(target, {}).values():
             shown = write.applied(shown)
-        self._listers[target[0]]._show(target[1], shown)
+        self.lister(target[0])._show(target[1], shown)
 
     def export_state(self) -> State:
         return {"objects": list(self._delivered.values()), "assumed": {uid: self.assumed(uid) for uid in self._by_pod}}
 
     def restore_state(self, state: State) -> None:
         for obj in state.get("objects", ()):
-            self.set((type(obj), obj.key), obj)
+            self.set((kind_in_store(obj), obj.key), obj)
         for uid, writes in state.get("assumed", {}).items():
             self.assume(uid, writes)

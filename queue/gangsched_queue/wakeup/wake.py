@@ -30,7 +30,7 @@ from gangsched_queue.wakeup.requeue import (
 
 PreCheck = Callable[[Pod], bool]
 
-_RELEASES = {
+_RELEASES: dict[object, Action] = {
     Resource.ASSIGNED_POD: Action.DELETE | Action.UPDATE_POD_SCALE_DOWN,
     Resource.NODE: Action.ALL,
     Resource.QUEUE: Action.ALL,

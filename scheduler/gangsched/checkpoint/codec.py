@@ -15,6 +15,7 @@ import numpy as np
 
 from gangsched.checkpoint.schema import stored_types, unknown_name
 from gangsched.config import FeatureGates
+from gangsched_framework.custom_objects import ReadOnlyDict
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.plain import plain_scalar
@@ -64,7 +65,7 @@ class _Encoder:
             return value
         if kind in (tuple, list):
             return [kind.__name__, *map(self.value, value)]
-        if kind is dict:
+        if kind is dict or kind is ReadOnlyDict:
             if all(type(key) is str for key in value):
                 return {key: self.value(item) for key, item in value.items()}
             return ["dict", *(self.value(part) for pair in value.items() for part in pair)]

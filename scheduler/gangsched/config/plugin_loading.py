@@ -13,7 +13,14 @@ from types import ModuleType
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line, unreadable
-from gangsched_framework.registry import ControllerPlugin, KindPlugin, Registry, class_of_instance, is_plugin_of
+from gangsched_framework.registry import (
+    ControllerPlugin,
+    KindPlugin,
+    Registry,
+    class_of_instance,
+    is_also_plugin,
+    is_plugin_of,
+)
 from gangsched_plugins.default_registry import default_registry
 
 PluginSource = object
@@ -31,9 +38,11 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
         plugin = _load_class(source) if isinstance(source, str) else source
         if is_plugin_of(KindPlugin, plugin):
             registry.kind_plugins.append(plugin)
-        elif is_plugin_of(ControllerPlugin, plugin):
+            continue
+        is_controller = is_plugin_of(ControllerPlugin, plugin)
+        if is_controller:
             registry.controller_plugins.append(plugin)
-        else:
+        if not is_controller or is_also_plugin(plugin):
             registry.supply(plugin if isinstance(plugin, type) else class_of_instance(plugin))
     return registry
 

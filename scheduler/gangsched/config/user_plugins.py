@@ -11,7 +11,7 @@ from attrs import evolve
 from gangsched.config.model import SchedulerConfig
 from gangsched_framework.errors import ConfigurationError, did_you_mean
 from gangsched_framework.profile import POINTS, PluginRef, Profile
-from gangsched_framework.registry import INSTANCE, Registry
+from gangsched_framework.registry import INSTANCE, Registry, wrong_signature
 from gangsched_framework.runtime.guards import CONTRACT
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, PluginOption
 from gangsched_plugins import names
@@ -52,6 +52,8 @@ def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerCon
         if not _points_of(name, registry) and not registry.opens_sessions(name):
             raise ConfigurationError(_serves_nothing(name, registry))
     config = _enable_in_sessions(config, registry)
+    if unused := tuple(_controller_methods_never_called(registry)):
+        config = evolve(config, warnings=tuple(dict.fromkeys((*config.warnings, *unused))))
     added = [name for name in registry.supplied if name not in enabled and _points_of(name, registry)]
     if not added:
         return config
@@ -64,6 +66,14 @@ def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerCon
     }
     warnings = dict.fromkeys((*config.warnings, *never_called(added, profiles, registry)))
     return evolve(config, profiles=profiles, origins={**config.origins, **origins}, warnings=tuple(warnings))
+
+
+def _controller_methods_never_called(registry: Registry) -> Iterator[str]:
+    """Yield a warning for each controller that looks like a plugin too, but has a method of the wrong signature."""
+    for controller in registry.controller_plugins:
+        cls = controller if isinstance(controller, type) else type(controller)
+        if problem := wrong_signature(cls):
+            yield f'the scheduler does not call controller "{cls.__name__}" as a plugin, because its {problem}'
 
 
 def unused_by_sessions(registry: Registry) -> list[str]:
@@ -83,7 +93,8 @@ def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
         if name not in registry and name not in registry.session_plugins:
             raise ConfigurationError(f'needs plugin "{name}"; install it, or pass it as Engine.load(path, plugins=[…])')
     for name in registry.supplied:
-        if name not in enabled:
+        # Until 0.5.0 a controller's plugin methods were not enabled, and its checkpoint still opens without them.
+        if name not in enabled and not registry.is_controller(name):
             raise ConfigurationError(f'was saved without plugin "{name}"; a checkpoint keeps its configuration')
 
 

@@ -25,6 +25,7 @@ from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
 from gangsched.engine.wiring import wire
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.errors import GangschedError, whole
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
@@ -139,6 +140,11 @@ class Scheduler:
             volcano=config.volcano,
             default_volcano=default_volcano,
         )
+
+    @property
+    def custom_kinds(self) -> tuple[CustomKind, ...]:
+        """The kinds of custom resource that the plugins read. Deliver their objects as ``CustomObject``."""
+        return self._handle.custom_kinds
 
     @property
     def volcano(self) -> VolcanoScheduler | None:
@@ -382,7 +388,9 @@ class Scheduler:
             "binding": self._context.submitter.export_state(),
             "outbox": self._context.outbox.peek(),
             "volcano": self._sessions.export_state(),
-            "plugins": {name: export_plugins(each.plugins, self._registry) for name, each in self.frameworks.items()},
+            "plugins": {
+                name: export_plugins(each.own_plugins, self._registry) for name, each in self.frameworks.items()
+            },
         }
 
     def restore_state(self, state: State) -> None:

@@ -37,6 +37,7 @@ from gangsched.engine.slow_paths import unrepeatable
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
+from gangsched_framework.interface import Plugin
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.key_watch import WatchedClock
@@ -87,8 +88,9 @@ def wire(
     snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name, world.store)
     tracer = Tracer(settings.tracing)
     handle = EngineHandle(clock, world, snapshot, world.nominator, gates, tracer, give_up, outbox, settings.oracle)
-    for profile in profiles:
-        handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
+    enabled = [name for profile in profiles for name in profile.plugin_names()]
+    handle.custom_kinds = registry.custom_kinds([*enabled, *(volcano.plugins if volcano else ())])
+    _build_frameworks(profiles, registry, handle)
     queue = _queue(handle, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
     accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
@@ -112,6 +114,24 @@ def wire(
     events = EventHandlers(world, queue, handle.frameworks)
     sessions = Sessions(partial(_volcano, registry, handle) if has_sessions else None, volcano, context.log)
     return Parts(clock, handle, events, BindingCycle(context, events), context, accelerators, retries, sessions)
+
+
+def _build_frameworks(profiles: Sequence[Profile], registry: Registry, handle: EngineHandle) -> None:
+    """Give the handle a framework for each profile.
+
+    Each profile builds its own plugins. A plugin that is also a controller is built only once, because it must hear of
+    each change once and act once.
+    """
+    controllers: dict[str, Plugin] = {}
+    arguments: dict[str, Mapping[str, object]] = {}
+    for profile in profiles:
+        framework = handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle, controllers)
+        for name in filter(registry.is_controller, framework.plugins):
+            controllers[name] = framework.plugins[name]
+            if arguments.setdefault(name, profile.args.get(name, {})) != profile.args.get(name, {}):
+                raise ConfigurationError(
+                    f'plugin "{name}" is also a controller, so all profiles share it; give it the same args in each'
+                )
 
 
 def _volcano(registry: Registry, handle: EngineHandle, config: VolcanoConfig) -> VolcanoScheduler:

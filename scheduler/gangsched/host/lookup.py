@@ -172,6 +172,11 @@ def _others(core: Scheduler, key: str, may_be_cluster_wide: bool) -> dict[str, F
         own: world.store.delivered(kind, key) or (world.store.delivered(kind, name) if may_be_cluster_wide else None)
         for own, kind in _STORED.items()
     }
+    for custom in core.custom_kinds:
+        is_named = custom.namespaced or may_be_cluster_wide
+        others[custom.kind.lower()] = (
+            world.store.delivered(custom, key if custom.namespaced else name) if is_named else None
+        )
     others.update(
         service=world.selector_owners.get(f"Service/{key}"), poddisruptionbudget=world.disruption_budgets.get(key)
     )

@@ -13,6 +13,7 @@ from attrs import astuple, evolve
 from gangsched.documents.errors import describe, invalid
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.job_rules import follows_its_pods
@@ -135,6 +136,8 @@ def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
         return updated_group(current, new)
     if isinstance(current, Queue) and isinstance(new, Queue):
         return _updated_queue(current, new)
+    if isinstance(current, CustomObject) and isinstance(new, CustomObject):
+        return evolve(new, uid=current.uid)
     if isinstance(current, ResourceClaim) and isinstance(new, ResourceClaim):
         status = current if current.allocation else new
         return evolve(new, uid=current.uid, allocation=status.allocation, reserved_for=status.reserved_for)

@@ -24,6 +24,7 @@ from gangsched.traces.cluster import cluster_queues
 from gangsched.traces.events import EventSource, Identity, TraceEvent
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.workload_list import WorkloadList
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import DEFAULT_QUEUE, Namespace, Pod, Queue
 from gangsched_framework.policies import ROOT_QUEUE
 
@@ -51,6 +52,8 @@ class _Given:
     kinds: frozenset[str] = frozenset()
     """Of Kueue's objects."""
     namespaces: frozenset[str] = frozenset()
+    custom: tuple[CustomObject, ...] = ()
+    """The objects that plugins read, such as ElasticQuotas."""
 
 
 class OtherObjects:
@@ -94,6 +97,7 @@ class ReplayQueues:
         self._removed = tuple(options.removed_objects)
         self._is_plain_table = isinstance(source, TableTrace) and not isinstance(source, WorkloadList)
         self._given = self._read(options.queues) if self._is_given else _Given()
+        self._replaced_custom_kinds = {obj.kind for obj in self._given.custom}
         if isinstance(source, WorkloadList):
             self._take_listed(source)
         is_by_weight = self._in_kueue and self._is_given and "ClusterQueue" not in self._given.kinds
@@ -105,12 +109,15 @@ class ReplayQueues:
         if self._in_kueue:  # only the engine's own reader keeps Kueue's objects
             others = apply_queues(engine, queues)
             kinds = frozenset(key.partition("/")[0] for key in engine.decoder.context.facts.get(KUEUE_OBJECTS, ()))
-            given = _Given(dict(engine.core.world.queues), kinds, frozenset(engine.core.world.namespaces))
+            world = engine.core.world
+            given = _Given(dict(world.queues), kinds, frozenset(world.namespaces), tuple(world.store.custom_objects()))
         else:
             others = OtherObjects(self._source.decoder, in_kueue=False)
             with self._source.decoder.leaving_out(others.is_left_out):
                 given = _read_without_kueue(queues, self._source.decoder)
-        if not given.volcano and "ClusterQueue" not in given.kinds:
+        # One file may serve all the policies of a comparison, and only one of them may have CapacityScheduling.
+        has_unread_quotas = any("ElasticQuota" in each.skipped for each in (engine.decoder, self._source.decoder))
+        if not (given.volcano or given.custom or has_unread_quotas or "ClusterQueue" in given.kinds):
             _check_without_queues(given.kinds, os.fspath(queues) if is_path else "")
         for text in others.warnings():
             self._tell(as_warning(text))
@@ -143,6 +150,11 @@ class ReplayQueues:
     def present(self) -> list[Queue]:
         """Volcano's Queues that exist at time 0."""
         return closed_with_parents(self._given.volcano.values())
+
+    @property
+    def custom_objects(self) -> tuple[CustomObject, ...]:
+        """The plugins' objects that exist at time 0. Under Kueue the engine has read the file, and has them already."""
+        return () if self._in_kueue else self._given.custom
 
     @property
     def may_be_the_traces(self) -> bool:
@@ -194,6 +206,8 @@ class ReplayQueues:
         kind, _, name = event.identity
         if event.manifest is not None:
             return not (self._in_kueue and is_of_kueue(event.manifest.content)) or self._keeps_of_kueue(kind)
+        if kind in self._replaced_custom_kinds:
+            return False
         if kind == Namespace.__name__:
             return name not in self._given.namespaces
         return kind != Queue.__name__ or self._keeps_queue(event.identity)
@@ -246,9 +260,11 @@ def _names_a_local_queue(event: TraceEvent) -> bool:
 def _read_without_kueue(queues: Any, decoder: Decoder) -> _Given:
     """Kueue's objects are skipped, with a warning. One file may serve all the policies of a comparison."""
     before = dict(decoder.skipped)
-    volcano = {queue.name: queue for queue in cluster_queues(queues, decoder)}
+    objects = cluster_queues(queues, decoder)
+    volcano = {obj.name: obj for obj in objects if isinstance(obj, Queue)}
+    custom = {(obj.kind, obj.key): obj for obj in objects if isinstance(obj, CustomObject)}
     skipped = {kind for kind, count in decoder.skipped.items() if count > before.get(kind, 0)}
-    return _Given(volcano, frozenset(skipped.intersection((*KINDS, CONFIGURATION))))
+    return _Given(volcano, frozenset(skipped.intersection((*KINDS, CONFIGURATION))), custom=tuple(custom.values()))
 
 
 def _check_without_queues(kinds: frozenset[str], path: str) -> None:

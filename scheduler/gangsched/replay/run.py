@@ -320,7 +320,9 @@ def _play_events(
     notes.watch_retries(complaints.tell)
     engine.api_server.watch(notes)
     causes = _cause_watch(engine, player) if options.causes else None
-    result = player.play(events, [*cluster.pools, *cluster.present, *studies.hypernodes(source)])
+    result = player.play(
+        events, [*queues.custom_objects, *cluster.pools, *cluster.present, *studies.hypernodes(source)]
+    )
     if result.skipped_loops:
         complaints.tell(as_warning(_SKIPPED_LOOPS))
     studies.check_dates(result, options)
@@ -401,6 +403,8 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
 def _cluster(source: EventSource, engine: Engine, options: ReplayOptions, tell: Tell) -> _Cluster:
     decoder = source.decoder
     decoder.heed_gates(engine.gates)
+    if engine.core.custom_kinds:
+        decoder.context.kinds = engine.decoder.context.kinds
     if engine.config.queues_in_kueue:
         note_kueue(decoder.context)
     pools = pools_of(options, source, tell)

@@ -10,8 +10,9 @@ from gangsched.documents.errors import found, invalid
 from gangsched.manifests import Decoder
 from gangsched.notes import Tell
 from gangsched.traces.events import EventSource
-from gangsched.traces.nodes import Present, named_nodes, nodes_from_rows, read_queues
+from gangsched.traces.nodes import Present, named_nodes, nodes_from_rows, read_queues_and_custom_objects
 from gangsched.traces.tables.trace import TableTrace
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import Node, Queue
 
 
@@ -44,18 +45,18 @@ def _given_nodes(given: Any, source: EventSource, tell: Tell) -> list[Node]:
     return nodes_from_rows(given, tell, limit_pods) if is_table else _objects(Node, given, source.decoder)
 
 
-def cluster_queues(given: Any, decoder: Decoder) -> list[Queue]:
-    """The queues of a path, manifests or objects. Raises InputError."""
+def cluster_queues(given: Any, decoder: Decoder) -> list[Queue | CustomObject]:
+    """The queues and the plugins' custom objects of a path, manifests or objects. Raises InputError."""
     if isinstance(given, str | os.PathLike):
-        return read_queues(os.fspath(given), decoder)
-    return [] if given is None else _objects(Queue, given, decoder)
+        return read_queues_and_custom_objects(os.fspath(given), decoder)
+    return [] if given is None else _objects(Queue, given, decoder, also=(CustomObject,))
 
 
-def _objects(kind: type[Present], given: Any, decoder: Decoder) -> list[Present]:
-    objects: list[Present] = []
+def _objects(kind: type[Present], given: Any, decoder: Decoder, also: tuple[type, ...] = ()) -> list[Any]:
+    objects: list[Any] = []
     for item in given if isinstance(given, Iterable) and not isinstance(given, Mapping) else [given]:
         for obj in decoder.decode(item) if isinstance(item, Mapping) else [item]:
-            if not isinstance(obj, kind):
+            if not isinstance(obj, (kind, *also)):
                 allowed = f"a path, manifests or {kind.__name__} objects" + (', or "80x8gpu"' if kind is Node else "")
                 raise found(f"a {type(obj).__name__}", allowed, f"{kind.__name__.lower()}s")
             objects.append(obj)

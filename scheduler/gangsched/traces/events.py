@@ -10,8 +10,9 @@ from attrs import frozen
 from gangsched.documents.errors import Step
 from gangsched.manifests import Decoder
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
+from gangsched.manifests.reading.expansion import identity_of
 from gangsched.manifests.reading.kinds import KINDS
-from gangsched_framework.objects import ClusterObject, SelectorOwner
+from gangsched_framework.objects import ClusterObject
 from gangsched_framework.values import value
 
 CLUSTER_WIDE = frozenset(kind.scope.kind for kind in KINDS if not kind.scope.namespaced) | CLUSTER_WIDE_KINDS
@@ -27,8 +28,7 @@ class Identity(NamedTuple):
 
     @classmethod
     def of(cls, obj: ClusterObject) -> Identity:
-        kind = obj.kind if isinstance(obj, SelectorOwner) else type(obj).__name__
-        return cls(kind, getattr(obj, "namespace", ""), obj.name)
+        return cls(*identity_of(obj))
 
     def __str__(self) -> str:
         return f"{self.kind}/{self.namespace}/{self.name}" if self.namespace else f"{self.kind}/{self.name}"

@@ -62,10 +62,20 @@ class NativeObjects:
         self._expanded: dict[Identity, dict[Identity, None]] = {}
         # The manifests that the engine reads, as far as a deletion needs them, by API group. Two groups have a Job.
         self._passed_on: dict[Identity, dict[str, Raw]] = {}
-        self._kinds = decoder.context.kinds
+
+    @property
+    def _kinds(self) -> WorkloadKinds:
+        """The decoder's kinds. A trace's header may enable a plugin, so its custom kinds are added after opening."""
+        return self._decoder.context.kinds
+
+    def _in_scope(self, identity: Identity) -> Identity:
+        """Return the identity without its namespace if it is of a cluster-wide custom kind."""
+        custom = self._kinds.custom.get(identity.kind)
+        return identity if custom is None or custom.namespaced else identity._replace(namespace="")
 
     def delete(self, time: int, line: int, identity: Identity, api_version: str = "") -> Iterator[TraceEvent]:
         """The events of a deletion. A workload takes its pods and groups with it."""
+        identity = self._in_scope(identity)
         self._decoder.forget(identity.kind, identity.name, identity.namespace)
         if (content := self._take_passed_on(identity, api_version)) is not None:
             # The kinds that 0.1.0 skipped have always taken their pods with them.
@@ -117,7 +127,7 @@ class NativeObjects:
     ) -> Iterator[TraceEvent]:
         identities = [Identity.of(obj) for obj in objects]
         optional = [not was_created(obj, content) for obj in objects]
-        if all(optional) and (named := identity_in(content)) not in identities:
+        if all(optional) and (named := self._in_scope(identity_in(content))) not in identities:
             self._expanded.setdefault(named, {}).update(dict.fromkeys(identities))
         for identity, obj, may_fail in zip(identities, objects, optional, strict=True):
             yield from self._events(TraceEvent(time, line, verb, identity, obj, may_fail))
@@ -163,7 +173,8 @@ class NativeObjects:
         context = self._decoder.context
         context.where, context.label = self._complaints.place(line), ""
         if not is_list(body):
-            return [((), body, self._decode(time, line, body, self._newest.get(identity_in(body)) if update else None))]
+            current = self._newest.get(self._in_scope(identity_in(body))) if update else None
+            return [((), body, self._decode(time, line, body, current))]
         warn_of_partial_page(context, body)
         try:
             items = list_items(body)

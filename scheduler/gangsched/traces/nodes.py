@@ -26,10 +26,11 @@ from gangsched.traces.tables.pools import GPU_MODEL as GPU_MODEL
 from gangsched.traces.tables.pools import partition_label, partition_names
 from gangsched.traces.tables.rows import from_objects
 from gangsched.traces.times import SECOND
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
-from gangsched_framework.objects import HyperNode, Node, Pool, Queue, ResourceQuota
+from gangsched_framework.objects import ClusterObject, HyperNode, Node, Pool, Queue, ResourceQuota
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
@@ -161,19 +162,32 @@ def read_queues(path: str, decoder: Decoder) -> list[Queue]:
     return read_only(Queue, path, decoder, "--queues")
 
 
+def read_queues_and_custom_objects(path: str, decoder: Decoder) -> list[Queue | CustomObject]:
+    """Return the queues of a file or folder, and the objects that plugins read, such as ElasticQuotas."""
+    return [obj for obj in _read_checked(Queue, path, decoder, "--queues") if isinstance(obj, Queue | CustomObject)]
+
+
 def read_only(kind: type[Present], path: str, decoder: Decoder, option: str) -> list[Present]:
+    objects = _read_checked(kind, path, decoder, option)
+    for name in dict.fromkeys(obj.kind for obj in objects if isinstance(obj, CustomObject)):
+        decoder.tell(f"{path}: {option} skips {name} objects; give them with --queues or in a native trace")
+    return [obj for obj in objects if isinstance(obj, kind)]
+
+
+def _read_checked(kind: type[Present], path: str, decoder: Decoder, option: str) -> Sequence[ClusterObject]:
+    """Return the objects of a file or folder. Raises InputError if one does not belong in the file of ``option``."""
     if path == STDIN:
         raise found("standard input", "a file or folder", option)
     loaded = read_files([path], decoder=decoder)
     tolerated = (HyperNode, ResourceQuota)  # 0.1.0 skipped these kinds, so files with them must keep working
     for name in dict.fromkeys(type(obj).__name__ for obj in loaded.objects if isinstance(obj, tolerated)):
         decoder.tell(f"{path}: {option} skips {name} objects; put them among the manifests or in a native trace")
-    others = [obj for obj in loaded.objects if not isinstance(obj, (kind, HyperNode, ResourceQuota))]
+    others = [obj for obj in loaded.objects if not isinstance(obj, (kind, CustomObject, HyperNode, ResourceQuota))]
     if others:
         what = f"{kind.__name__.lower()}s"
         what += " only; give a Pool with --pool or -f" if isinstance(others[0], Pool) else " only"
         raise invalid(f"found {Identity.of(others[0])}, but expected {what}", option, where=path)
-    return [obj for obj in loaded.objects if isinstance(obj, kind)]
+    return loaded.objects
 
 
 def with_shared_gpus(node: Node) -> Node:

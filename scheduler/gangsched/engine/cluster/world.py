@@ -64,7 +64,7 @@ class World:
     accounts: Accounts | None = None
     """What tenants and jobs hold and request. It is None until a plugin asks for it."""
     listed: int = 0
-    """Counts the changes of namespaces, priority classes, budgets, owners and queues."""
+    """Counts the changes of namespaces, priority classes, budgets, owners, queues and custom objects."""
     version: int = 0
     """Rises with every change that could alter a cycle's result, so that caches can tell when they are stale."""
     held: list[tuple[Callable[..., object], tuple[Any, ...]]] | None = None
@@ -356,6 +356,11 @@ class World:
     def draw_ties(self, seed: int | None) -> None:
         """Let ``seed`` decide between tied nodes from the next cycle on."""
         self._on_table(self.table.draw_ties, seed)
+
+    def custom_object_changed(self) -> None:
+        """Drop what the accelerators have cached, because a plugin may now judge any node differently."""
+        self.listed += 1
+        self._on_table(self.table.drop_caches)
 
     def touch(self, name: str) -> None:
         """Note that a node's nominations have changed."""

@@ -9,6 +9,7 @@ from attrs import define
 from gangsched.engine.cluster.store import event_of
 from gangsched.engine.cluster.world import World
 from gangsched_framework.claims.stored import Stored
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.objects import (
@@ -31,6 +32,7 @@ from gangsched_framework.objects import (
     ResourceQuota,
     SelectorOwner,
 )
+from gangsched_framework.state.object_store import kind_in_store
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.wakeup.changes import node_update_events, pod_update_events
 
@@ -134,7 +136,7 @@ class EventHandlers:
         if isinstance(obj, Queue):
             return self.world.queues.get(obj.name)
         if isinstance(obj, Stored):
-            return self.world.store.delivered(type(obj), obj.key)
+            return self.world.store.delivered(kind_in_store(obj), obj.key)
         return self._store(obj).get(_store_key(obj))
 
     def _set_group(self, new: Group) -> None:
@@ -281,12 +283,14 @@ class EventHandlers:
         if self.world.accounts is not None:
             self.queue.move_all(_QUEUE_UPDATE, None, None)
 
-    # --- volumes and devices ----------------------------------------------------------------------------------------
+    # --- volumes, devices and custom objects ------------------------------------------------------------------------
 
     def _set_stored(self, obj: Stored, new: Stored | None) -> None:
-        store, kind = self.world.store, type(obj)
+        store, kind = self.world.store, kind_in_store(obj)
         old, shown = store.delivered(kind, obj.key), store.lister(kind).get(obj.key)
         store.set((kind, obj.key), new)
+        if isinstance(obj, CustomObject) and old != new:
+            self.world.custom_object_changed()
         self._send_event_for(shown, store.lister(kind).get(obj.key))
         self._claims_changed(old, new)
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from gangsched.documents.errors import closest, is_near_miss, printable
 from gangsched.engine.model.report import CycleReport
+from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.sources import Source
@@ -19,6 +20,8 @@ from gangsched.host.view import ClusterView
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, is_timedelta, on_one_line, whole
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
+from gangsched_framework.registry import INSTANCE
+from gangsched_framework.runtime.guards import CONTRACT
 from gangsched_framework.runtime.plugin_state import export_plugin, restore_plugins
 from gangsched_framework.saved_state import State
 
@@ -36,7 +39,10 @@ class UserController(Gate):
     def __init__(self, plugin: Any, api: ApiServer, cluster: ClusterView) -> None:
         self.name = name_of(plugin)
         self._api, self._core, self._client = api, api.jobs.core, _Client(self, api, cluster)
-        self._own = _built(plugin, self.name)
+        in_profile = _built_as_plugin(self._core, self.name)
+        self._is_plugin = in_profile is not None
+        """Whether the scheduler calls the same object. The scheduler then saves its state."""
+        self._own = _built(in_profile if self._is_plugin and isinstance(plugin, type) else plugin, self.name)
         self._holds_pods = inspect.getattr_static(self._own, "holds") is not vars(Controller)["holds"]
         self._key = EntityKey(f"controller/{self.name}")
         self._changes: list[tuple[str, ClusterObject]] = []
@@ -141,12 +147,13 @@ class UserController(Gate):
         return PluginError(on_one_line(f'controller "{self.name}": {text}'))
 
     def export_own_state(self) -> State:
-        own = self._guarded("export_state", lambda: export_plugin(self._own))
+        own = None if self._is_plugin else self._guarded("export_state", lambda: export_plugin(self._own))
         return {"own": own, "changes": self._changes.copy(), "is_due": self._is_due, "timer": self._timer}
 
     def restore_own_state(self, state: State) -> None:
         self._changes, self._is_due, self._timer = list(state["changes"]), state["is_due"], state["timer"]
-        self._guarded("restore_state", lambda: restore_plugins({self.name: self._own}, {self.name: state["own"]}))
+        if (own := state["own"]) is not None:
+            self._guarded("restore_state", lambda: restore_plugins({self.name: self._own}, {self.name: own}))
 
 
 class _Client:
@@ -219,6 +226,16 @@ def name_of(plugin: Any) -> str:
     return name if name and isinstance(name, str) else (plugin if isinstance(plugin, type) else type(plugin)).__name__
 
 
+def _built_as_plugin(core: Scheduler, name: str) -> object | None:
+    """Return the controller of this name that a profile has built as one of its plugins, or None."""
+    for framework in core.frameworks.values():
+        plugin = framework.plugins.get(name)
+        (user_object,) = getattr(plugin, INSTANCE, (plugin,))
+        if isinstance(user_object, Controller):
+            return user_object
+    return None
+
+
 def _built(plugin: Any, name: str) -> Controller:
     try:
         own: Controller = plugin() if isinstance(plugin, type) else plugin
@@ -226,7 +243,8 @@ def _built(plugin: Any, name: str) -> Controller:
         text = f'controller "{name}": its constructor raised {type(failure).__name__}: {failure}'
         raise ConfigurationError(on_one_line(text)) from failure
     for method, _ in inspect.getmembers(type(own), inspect.isroutine):
-        if method[0] != "_" and method not in _METHODS and is_near_miss(method, meant := closest(method, _METHODS)):
+        is_known = method[0] == "_" or method in _METHODS or method in CONTRACT
+        if not is_known and is_near_miss(method, meant := closest(method, _METHODS)):
             fix = f'did you mean "{meant}"? Otherwise start its name with an underscore'
             raise ConfigurationError(f'controller "{name}": {method} is never called; {fix}')
     if hasattr(own, "export_state") != hasattr(own, "restore_state"):

@@ -50,6 +50,9 @@ class Controller(ControllerPlugin):
     The engine calls ``applied``, ``deleted`` and ``succeeded`` for each change, then ``reconcile``, and then ``holds``.
     It does so between cycles.
 
+    The class may also have the methods of a scheduler plugin, such as ``filter`` or ``sort_key``. One object then
+    serves both roles, so these methods are the plugin's event handlers. Its constructor may take ``(args, handle)``.
+
     To carry state to forks and checkpoints, define ``export_state()`` and ``restore_state(state)``, as any plugin does.
     """
 

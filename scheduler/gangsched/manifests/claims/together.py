@@ -20,7 +20,7 @@ from gangsched_framework.claims.stored import Stored
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim, StorageClass
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import VolumeRequest
-from gangsched_framework.state.object_store import T
+from gangsched_framework.state.object_store import T, kind_in_store
 
 _VOLUMES = "pvc,pv,storageclasses,csinodes,csidrivers,csistoragecapacities,volumeattachments"
 _DEVICES = "resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
@@ -31,7 +31,7 @@ def with_claims_first(context: Context, objects: list[ClusterObject]) -> list[Cl
 
     The order matters because the simulated controllers act on each object at once.
     """
-    stored = {(type(obj), obj.key): obj for obj in objects if isinstance(obj, Stored)}
+    stored = {(kind_in_store(obj), obj.key): obj for obj in objects if isinstance(obj, Stored)}
     pods = [obj for obj in objects if isinstance(obj, Pod) and obj.spec.has_claims and not obj.terminal]
     _References(context, list(stored.values())).check(pods)
     if not stored:

@@ -33,6 +33,7 @@ def read_priority_class(context: Context, manifest: Raw, meta: Metadata) -> Prio
         manifest.get("value") or 0,
         bool(manifest.get("globalDefault")),
         manifest.get("preemptionPolicy") or PREEMPT_LOWER_PRIORITY,
+        meta.annotations,
     )
     context.learn_priority_class(known)
     return known

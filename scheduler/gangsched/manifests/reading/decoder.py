@@ -29,7 +29,7 @@ from gangsched.manifests.reading.context import (
 )
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.reading.kinds import CLASS_KINDS, GROUP_WORKLOAD, Kind, kind_names, kind_of
+from gangsched.manifests.reading.kinds import ANY_FIELDS, CLASS_KINDS, GROUP_WORKLOAD, Kind, kind_names, kind_of
 from gangsched.manifests.reading.lists import flattened, is_list
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.reading.own_annotations import not_handed_on, warn_of_unread
@@ -38,6 +38,7 @@ from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, PodSpec, SelectorOwner
 
@@ -314,7 +315,8 @@ class Decoder:
             return [self._pod(kind, manifest, now, current)]
         if self._context.may_be_newer:
             self._context.label = label_of(manifest)
-        self._context.check(kind.shape, manifest)
+        if kind.shape != ANY_FIELDS:
+            self._context.check(kind.shape, manifest)
         meta = read_metadata(self._context, kind.scope, manifest, now, current)
         self._context.label = f"{kind.scope.kind}/{meta.name}"
         if meta.annotations and kind.expand is None:
@@ -356,12 +358,12 @@ class Decoder:
         return objects
 
     def _to_delete(self, kind: Kind, manifest: Raw, expansions: Expansions) -> list[ClusterObject] | None:
-        """The objects to delete for a pod, workload or runtime, found without reading its spec.
+        """The objects to delete for a pod, workload, runtime or custom object, found without reading its spec.
 
         None for other kinds.
         """
         context = self._context
-        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and kind.workload is None:
+        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime", ANY_FIELDS) and kind.workload is None:
             return None
         if dig(manifest, "metadata", "generateName") and not dig(manifest, "metadata", "name"):
             context.tell(f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give its name")
@@ -369,6 +371,9 @@ class Decoder:
         meta = read_metadata(context, kind.scope, manifest, 0, None)
         if kind.shape == "Pod":
             return [Pod(namespace=meta.namespace, name=meta.name, uid=meta.uid, spec=PodSpec())]
+        if kind.shape == ANY_FIELDS:
+            api, name = manifest["apiVersion"], kind.scope.kind
+            return [CustomObject(name=meta.name, namespace=meta.namespace, api_version=api, kind=name, manifest={})]
         if kind.workload is not None:
             expansions.add(Expansion(f"{kind.workload.name}/{meta.namespace}/{meta.name}"))
             return [SelectorOwner(kind.scope.kind, meta.namespace, meta.name, None)] if kind.read else []

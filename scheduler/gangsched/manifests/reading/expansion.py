@@ -9,15 +9,20 @@ from typing import Any, NamedTuple
 from attrs import Factory, define, evolve, frozen
 
 from gangsched.manifests.reading.succeeded import Succeeded, generate_name_of
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, SelectorOwner
 
 Identity = tuple[str, str, str]
 """Kind, namespace and name."""
 
+_WITH_KIND = (SelectorOwner, CustomObject)
+"""The classes that stand for several kinds, and so have the kind as a field."""
+
 
 def identity_of(obj: ClusterObject) -> Identity:
-    return obj.kind if isinstance(obj, SelectorOwner) else type(obj).__name__, getattr(obj, "namespace", ""), obj.name
+    kind = obj.kind if isinstance(obj, _WITH_KIND) else type(obj).__name__
+    return kind, getattr(obj, "namespace", ""), obj.name
 
 
 @frozen(eq=False)

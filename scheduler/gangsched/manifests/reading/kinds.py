@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from attrs import frozen
 
@@ -17,6 +17,7 @@ from gangsched.manifests.objects.cluster import (
     read_runtime_class,
     read_service,
 )
+from gangsched.manifests.objects.custom import read_custom_object
 from gangsched.manifests.objects.groups import read_composite_pod_group, read_coscheduling_pod_group, read_pod_group
 from gangsched.manifests.objects.hypernodes import read_hypernode
 from gangsched.manifests.objects.limit_range import read_limit_range
@@ -36,10 +37,14 @@ from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.train_job import TrainJob
 from gangsched.manifests.workloads.train_job.pods import read_training_runtime
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.objects import ClusterObject
 
 Read = Callable[[Context, Raw, Metadata], ClusterObject | RuntimeClass | None]
 Expand = Callable[[Workload], list[ClusterObject]]
+
+ANY_FIELDS = "any"
+"""The shape of a plugin's custom kind. Only the plugin knows its fields, so the reader checks just its metadata."""
 
 
 @frozen
@@ -86,6 +91,11 @@ def _workload_kind(kind: WorkloadKind) -> Kind:
     read = kind.read if kind.has_selector or not kind.is_expanded else None
     expand = kind.expand if kind.is_expanded else None
     return Kind(kind.group, kind.versions, Scope(kind.kind, namespaced=True), kind.shape, read, expand, kind)
+
+
+def _custom_kind(kind: CustomKind) -> Kind:
+    read = partial(read_custom_object, kind)
+    return _kind(kind.kind, kind.api_version, read, namespaced=kind.namespaced, shape=ANY_FIELDS)
 
 
 def _group_api(kind: str) -> str:
@@ -167,7 +177,7 @@ A kind of these groups that is not here or in ``KINDS`` is a mistake.
 
 @lru_cache(maxsize=8)
 def _by_api(kinds: WorkloadKinds) -> Mapping[tuple[str, str], Kind]:
-    every = (*KINDS, *map(_workload_kind, kinds))
+    every = (*KINDS, *map(_workload_kind, kinds), *map(_custom_kind, kinds.custom.values()))
     return {(api, kind.scope.kind): kind for kind in every for api in kind.api_versions}
 
 

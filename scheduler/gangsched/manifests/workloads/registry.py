@@ -1,4 +1,4 @@
-"""The workload kinds that one engine knows."""
+"""The workload kinds that one engine knows, and the custom kinds that its plugins read."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from gangsched.manifests.dumps.facts import text_at, workload_key
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.objects import Group, Pod
 
 _UNKNOWN = WorkloadKind()
@@ -18,7 +19,9 @@ _UNREAD_SERVICES = ("InferenceService", "Notebook")
 class WorkloadKinds:
     """Finds the kind of a manifest or a key. It never changes, so forks share it."""
 
-    def __init__(self, kinds: Iterable[WorkloadKind]) -> None:
+    def __init__(self, kinds: Iterable[WorkloadKind], custom: Iterable[CustomKind] = ()) -> None:
+        self.custom = {each.kind: each for each in custom}
+        """The kinds that plugins declare in ``custom_kinds``, by name. They are no workloads."""
         self._by_group = {(each.group, each.kind): each for each in kinds}
         self._by_name = {each.name: each for each in self}
         self.expanded = {

@@ -12,6 +12,7 @@ from attrs import evolve, fields
 
 from gangsched.documents.errors import closest, is_near_miss
 from gangsched.manifests.dumps.facts import dig, key_of_manifest, workload_key
+from gangsched.manifests.kueue.store import KINDS as KUEUE_KINDS
 from gangsched.manifests.reading.kinds import KINDS
 from gangsched.manifests.workloads import kind as contract
 from gangsched.manifests.workloads.built_in import BUILT_IN
@@ -19,6 +20,7 @@ from gangsched.manifests.workloads.kind import KueueQuota, NewTemplate, Workload
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, on_one_line
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, SelectorOwner
 
@@ -28,17 +30,30 @@ _SETTINGS = {name: member for name, member in _MEMBERS.items() if isinstance(mem
 _CHOICES = {"new_template": get_args(NewTemplate), "kueue_quota": get_args(KueueQuota)}
 
 
-def workload_kinds(plugins: Sequence[Any]) -> WorkloadKinds:
+def workload_kinds(plugins: Sequence[Any], custom: Sequence[CustomKind] = ()) -> WorkloadKinds:
     """The built-in kinds and ``plugins``. Of two with the same API group and kind, the later one counts.
 
-    Raises ConfigurationError.
+    ``custom`` holds the kinds that the scheduler's plugins read. Raises ConfigurationError.
     """
-    if not plugins:
+    if not plugins and not custom:
         return BUILT_IN
     kinds = [*BUILT_IN]
     for plugin in plugins:
         kinds.append(_registered(plugin, kinds))
-    return WorkloadKinds(kinds)
+    _require_own_names(custom, kinds)
+    return WorkloadKinds(kinds, custom)
+
+
+def _require_own_names(custom: Sequence[CustomKind], workloads: Sequence[WorkloadKind]) -> None:
+    """Raise ConfigurationError if a custom kind has another kind's name, because a trace deletes by that name alone."""
+    taken = {*(each.scope.kind for each in KINDS), *KUEUE_KINDS, *(each.kind for each in workloads)}
+    for name, count in Counter(each.kind for each in custom).items():
+        if name in taken:
+            raise ConfigurationError(
+                f"custom_kinds: gangsched reads a kind named {name} itself, so no plugin can declare it"
+            )
+        if count > 1:
+            raise ConfigurationError(f"custom_kinds: {name} is declared with two values of apiVersion; use only one")
 
 
 def require_kinds(saved: Iterable[str], kinds: WorkloadKinds) -> None:

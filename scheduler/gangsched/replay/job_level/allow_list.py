@@ -70,6 +70,8 @@ def _of_config(engine: Engine) -> Iterator[str]:
     sort = framework.profile.points["queueSort"][0].name if framework.fair_order is None else ""
     if registry.controller_plugins:
         yield "a controller"
+    if engine.core.custom_kinds:
+        yield "a plugin that reads a custom kind"
     if config.retry != "on-release":
         yield "--retry backoff"
     default = default_config(FeatureGates.BASE)

@@ -1,0 +1,119 @@
+"""The custom resources that a plugin reads, such as scheduler-plugins' ElasticQuota."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Mapping
+from typing import Any, NoReturn
+
+from attrs import field, frozen
+
+from gangsched_framework.claims.stored import Stored
+from gangsched_framework.errors import ConfigurationError
+
+
+class ReadOnlyDict(dict[str, Any]):
+    """A dict that refuses every change, because an engine shares its objects with its forks."""
+
+    def _refuse(self, *_arguments: object, **_keywords: object) -> NoReturn:
+        raise TypeError("a lister's objects are read-only; change a copy, such as dict(obj.spec)")
+
+    __setitem__ = __delitem__ = __ior__ = clear = pop = popitem = setdefault = update = _refuse
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ReadOnlyDict, (dict(self),)
+
+
+def read_only(value: Any) -> Any:
+    """Return a copy of a decoded document in which mappings are read-only and lists are tuples."""
+    if isinstance(value, Mapping):
+        return ReadOnlyDict({key: read_only(item) for key, item in value.items()})
+    return tuple(map(read_only, value)) if isinstance(value, list | tuple) else value
+
+
+_EMPTY = ReadOnlyDict()
+
+
+@frozen(kw_only=True)
+class CustomObject(Stored):
+    """One object of a ``CustomKind``. In its read-only ``manifest``, lists are tuples.
+
+    ``namespace`` is empty for a cluster-wide kind. ``key`` is ``namespace/name``, or the name alone.
+    """
+
+    api_version: str
+    kind: str
+    manifest: Mapping[str, Any] = field(converter=read_only, hash=False)
+
+    @property
+    def spec(self) -> Mapping[str, Any]:
+        """The manifest's ``spec``, or an empty mapping."""
+        return self.manifest.get("spec") or _EMPTY
+
+    @property
+    def status(self) -> Mapping[str, Any]:
+        """The manifest's ``status``, or an empty mapping."""
+        return self.manifest.get("status") or _EMPTY
+
+    @property
+    def labels(self) -> Mapping[str, str]:
+        """The labels in its metadata."""
+        return self.manifest.get("metadata", _EMPTY).get("labels") or _EMPTY
+
+    @property
+    def annotations(self) -> Mapping[str, str]:
+        """The annotations in its metadata."""
+        return self.manifest.get("metadata", _EMPTY).get("annotations") or _EMPTY
+
+    def index_keys(self) -> Iterable[Hashable]:
+        """Return its namespace, so that ``Lister.indexed(namespace)`` finds the objects of one namespace."""
+        return (self.namespace,)
+
+
+@frozen
+class CustomKind:
+    """A kind of custom resource. A plugin lists the kinds that it reads in its class attribute ``custom_kinds``.
+
+    The readers then keep objects of that kind, ``handle.lister(kind)`` returns them, and ``ClusterEvent(kind, action)``
+    names their events. Two kinds are equal if their ``api_version`` and ``kind`` are.
+
+    Attributes:
+        api_version: The API group and version, such as ``scheduling.x-k8s.io/v1alpha1``.
+        kind: The kind in a manifest, such as ``ElasticQuota``.
+        plural: The resource's name on the API server. The default is the kind in lower case with an ``s``.
+        namespaced: False for a cluster-wide kind.
+        validate: A function that the readers call with each ``CustomObject``. If it raises ValueError or a
+            GangschedError, the user gets that message with the object's file and line.
+    """
+
+    api_version: str
+    kind: str
+    plural: str = field(default="", eq=False, kw_only=True)
+    namespaced: bool = field(default=True, eq=False, kw_only=True)
+    validate: Callable[[CustomObject], object] | None = field(default=None, eq=False, kw_only=True, repr=False)
+
+    def __attrs_post_init__(self) -> None:
+        group, _, version = str(self.api_version).partition("/")
+        if "." not in group or not version.isalnum():
+            raise ConfigurationError(
+                f"CustomKind: found the apiVersion {self.api_version!r}, but expected the API group and version of a "
+                'custom resource, such as "example.com/v1"'
+            )
+        if not str(self.kind).isalnum():
+            raise ConfigurationError(f'CustomKind: found the kind {self.kind!r}, but expected one such as "Budget"')
+
+
+def declared_kinds(plugins: Iterable[Any]) -> tuple[CustomKind, ...]:
+    """Return the ``custom_kinds`` of these plugin classes or instances, each once. Raises ConfigurationError."""
+    kinds: dict[CustomKind, None] = {}
+    for plugin in plugins:
+        declared = getattr(plugin, "custom_kinds", ())
+        if not isinstance(declared, list | tuple) or not all(isinstance(each, CustomKind) for each in declared):
+            name = (plugin if isinstance(plugin, type) else type(plugin)).__name__
+            raise ConfigurationError(f'plugin "{name}": custom_kinds must be a list of CustomKind')
+        kinds.update(dict.fromkeys(declared))
+    return tuple(kinds)
+
+
+def not_declared(kind: CustomKind) -> ConfigurationError:
+    """Return the error for a plugin that uses a kind without declaring it, because it would see no such object."""
+    return ConfigurationError(f"the kind {kind.kind} is not declared; add it to custom_kinds in the plugin's class")
