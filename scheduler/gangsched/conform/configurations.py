@@ -115,6 +115,4 @@ def _without_empty(value: Any) -> Any:
 
 def _label(registration: ClusterEventWithHint) -> str:
     label = registration.event.label
-    if registration.event.label.rpartition("/")[0] in ("PodGroup", "CompositePodGroup"):
-        label = f"scheduling.k8s.io/{label}"
     return label if registration.hint is not None else f"{label} (always Queue)"

@@ -12,7 +12,7 @@ from gangsched.engine.placing.transaction import START
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.interface import PostFilterResult
-from gangsched_framework.status import FitError, Status, unschedulable
+from gangsched_framework.status import Code, FitError, Status, unschedulable
 
 _FIT = "NodeResourcesFit"
 
@@ -111,8 +111,8 @@ class PodCycle:
             return None, ""
         statuses = fit_error.node_statuses
         refusal = fit_error.pre_filter
-        if refusal is not None and any(judge.name == refusal.plugin for judge in framework.capabilities.pod_judges):
-            # The pod's queue is at its limit, and victims on any node may change that.
+        if refusal is not None and refusal.code is Code.UNSCHEDULABLE:
+            # As upstream, PreFilter's status stands for every node, so victims on any of them may help.
             statuses = dict.fromkeys(self.context.snapshot.table.names, refusal)
         result, answer = framework.run_post_filter(outcome.state, self.entity.pod, statuses)
         message = answer.message if answer is not None else ""
