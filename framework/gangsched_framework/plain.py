@@ -1,4 +1,4 @@
-"""Turns numpy values, such as the cells of a DataFrame, into Python's own.
+"""Turns numpy values, such as the cells of a DataFrame, and the ``kubernetes`` client's objects into Python's own.
 
 The engine computes with unbounded integers. A numpy integer that got in would overflow silently in nano-units.
 """
@@ -6,9 +6,12 @@ The engine computes with unbounded integers. A numpy integer that got in would o
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from typing import Any
 
 import numpy as np
+
+from gangsched_framework.client_models import is_client_model, wire_fields
 
 _MAX_DEPTH = 40
 """No manifest or configuration has a field this deep. The limit ends the walk of a value that contains itself."""
@@ -35,9 +38,19 @@ def plain_document(document: object) -> Any:
             made: Any = {plain_scalar(key): copy(item, depth + 1) for key, item in value.items()}
         elif isinstance(value, list | tuple) or (isinstance(value, np.ndarray) and value.ndim):
             made = [copy(item, depth + 1) for item in value]
-        else:
+        elif isinstance(value, int | float | None):
             return plain_scalar(value)
+        elif is_client_model(value):
+            made = {name: copy(item, depth + 1) for name, item in wire_fields(value).items()}
+        else:
+            return _timestamp(value) if isinstance(value, datetime) else plain_scalar(value)
         copies[id(value)] = value, made
         return made
 
     return copy(document, 0)
+
+
+def _timestamp(time: datetime) -> str:
+    """The time as an API server writes it. A time without a zone counts as UTC."""
+    in_utc = time.astimezone(UTC) if time.tzinfo else time
+    return f"{in_utc.replace(tzinfo=None).isoformat()}Z"

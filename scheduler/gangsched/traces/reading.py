@@ -5,8 +5,9 @@ from __future__ import annotations
 import gzip
 import hashlib
 import io
+import re
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TextIO, cast
@@ -20,7 +21,10 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
 LONGEST_LINE = 16 * 2**20
-"""The most bytes in one line. A longer line is refused before it fills the memory."""
+"""The most bytes in one line. A longer line is refused before it fills the memory.
+
+A JSON document, as from ``jq -c``, may be one line of up to ``LARGEST_TABLE``.
+"""
 
 MOST_BLANK = 2**20
 """The most characters in a run of blank lines."""
@@ -31,6 +35,7 @@ LARGEST_TABLE = 2**30
 PARQUET = b"PAR1\x15"
 """How a Parquet file with rows begins."""
 
+_WITH_LIST_OF_OBJECTS = re.compile(r"\s*(?:\{.*?)?\[\s*\{")
 _GZIP = b"\x1f\x8b"
 _BLOCK = 2**16
 _MARK = 8  # bytes that tell the kind of a file
@@ -52,17 +57,19 @@ class TraceText:
     is empty, or is unreadable up to that line.
     """
 
-    def __init__(self, complaints: Complaints) -> None:
+    def __init__(self, complaints: Complaints, stream: BinaryIO | None = None) -> None:
+        """``stream`` takes the place of the file ``complaints.path``."""
         self.complaints = complaints
+        self._is_native = False
         try:
-            self._bytes = _Digested(_open(complaints.path))
+            self._bytes = _Digested(stream or _open(complaints.path))
         except (OSError, ValueError) as problem:  # ValueError: a path with a null character
             raise invalid(unreadable(problem), where=complaints.name) from None
         self._lines = self._read()
         first = next(self._lines, None)
         if first is None:
             raise complaints.at(1, found("an empty file", "a trace with its header line"))
-        self._first = first
+        self._first, self._is_native = first, '"gangsched_trace"' in first[1][:_BLOCK]
         self.beginning = first[1].strip()
 
     @property
@@ -110,16 +117,21 @@ class TraceText:
         """SHA-256 of the trace's raw bytes. This consumes the rest of the trace."""
         return self._bytes.sha256()
 
+    def _limit_of(self, line: str) -> int:
+        """The most characters of a line that begins like this one."""
+        is_document = not self._is_native and _WITH_LIST_OF_OBJECTS.match(line[:_BLOCK]) is not None
+        return LARGEST_TABLE if is_document else LONGEST_LINE
+
     def _read(self) -> Iterator[tuple[int, str]]:
         complaints = Complaints(self.complaints.path)  # a bad header is never skipped
         number = blank = 0
         try:
             # Keep a reference, or garbage collection closes the byte stream.
             self._stream = _as_text(self._bytes, complaints.name)
-            for number, text in enumerate(_raw_lines(self._stream), start=1):
-                if len(text) > LONGEST_LINE:
+            for number, text in enumerate(_raw_lines(self._stream, self._limit_of), start=1):
+                if len(text) > LONGEST_LINE and len(text) > (limit := self._limit_of(text)):
                     complaints.add(
-                        number, invalid(f"found a line of more than {LONGEST_LINE} bytes; write one record per line")
+                        number, invalid(f"found a line of more than {limit} bytes; write one record per line")
                     )
                 elif not text.isspace():
                     complaints, blank = self.complaints, 0
@@ -188,8 +200,11 @@ def _as_text(raw: _Digested, name: str) -> TextIO:
     return io.TextIOWrapper(stream, encoding, errors="surrogateescape")
 
 
-def _raw_lines(stream: TextIO) -> Iterator[str]:
+def _raw_lines(stream: TextIO, limit_of: Callable[[str], int]) -> Iterator[str]:
+    """Each line. One that is over its limit is cut just after that."""
     while text := stream.readline(LONGEST_LINE + 1):
+        if len(text) > LONGEST_LINE and not text.endswith("\n"):
+            text += stream.readline(limit_of(text) - LONGEST_LINE)
         yield text
         while len(text) > LONGEST_LINE and not text.endswith("\n"):
             text = stream.readline(LONGEST_LINE + 1)
