@@ -53,7 +53,7 @@ class Condition:
 class PodStatus:
     """A pod's status. ``allocated`` maps container names to the amounts that the kubelet reports for a resize.
 
-    The name '' stands for the whole pod.
+    The name '' stands for the whole pod. ``exit_code`` is that of the container which has failed a Failed pod, or 0.
     """
 
     phase: str = "Pending"
@@ -61,6 +61,7 @@ class PodStatus:
     start_time: int | None = None
     conditions: tuple[Condition, ...] = ()
     allocated: Mapping[str, StatusAmounts] = {}
+    exit_code: int = 0
 
 
 @value(eq=False)

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import NamedTuple
+from warnings import warn
 
 from attrs import Factory, field, frozen
+
+from gangsched_framework.errors import GangschedWarning
 
 CPU = "cpu"
 MEMORY = "memory"
@@ -40,7 +43,7 @@ class Resources:
     scalars: Mapping[str, int] = {}
 
     def get(self, name: str) -> int:
-        """The amount of resource ``name`` (0 when absent)."""
+        """The amount of resource ``name`` (0 when absent). A short name such as ``gpu`` causes a warning."""
         if name == CPU:
             return self.milli_cpu
         if name == MEMORY:
@@ -49,7 +52,17 @@ class Resources:
             return self.ephemeral_storage
         if name == PODS:
             return self.pods
-        return self.scalars.get(name, 0)
+        amount = self.scalars.get(name)
+        if amount is None and "/" not in name:
+            self._warn_of_short_name(name)
+        return amount or 0
+
+    def _warn_of_short_name(self, name: str) -> None:
+        stem = name.lower().removesuffix("s")
+        for full in (*REQUESTED, PODS, *self.scalars):
+            if full.rpartition("/")[2].lower().removesuffix("s") == stem or (stem, full) == ("mem", MEMORY):
+                warn(f'no resource is named "{name}", so get() returns 0; use "{full}"', GangschedWarning, stacklevel=3)
+                return
 
     def plus(self, other: Resources, sign: int = 1) -> Resources:
         """``self + sign * other``."""

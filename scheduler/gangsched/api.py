@@ -23,6 +23,7 @@ from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Ev
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host import faults
 from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
@@ -32,6 +33,9 @@ from gangsched.host.loops import EvictionLoop
 from gangsched.host.newer_release import release_caveats
 from gangsched.host.options import KueueOptions
 from gangsched.host.playback import Playback
+from gangsched.host.sources import ClientObject
+from gangsched.host.targets import Target
+from gangsched.host.units import seconds_warning
 from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
 from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
@@ -40,7 +44,7 @@ from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
 from gangsched.manifests.workloads.user_kinds import full_name, require_kinds, workload_kinds
 from gangsched_framework.errors import GangschedError, GangschedWarning, is_timedelta, one_of, whole
-from gangsched_framework.objects import EntityKey, Group, Node, Pod
+from gangsched_framework.objects import EntityKey, Node, Pod
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.saved_state import State
@@ -149,6 +153,9 @@ class Engine:
     def apply(self, *sources: Source | Iterable[Source]) -> None:
         """Add or update objects: files, directories, manifests as dicts, framework objects, or lists of these.
 
+        An object of the official ``kubernetes`` client, such as a ``V1Pod``, counts as its manifest. An event of a
+        watch applies its object, or deletes it.
+
         A manifest updates a known object as ``kubectl apply`` does: its uid, node and status stay. A workload gains or
         loses pods to match its manifest. A framework object replaces the known one whole. An object without a creation
         time is created now. Raises GangschedError for bad input or a forbidden update, and then applies no object.
@@ -163,12 +170,34 @@ class Engine:
         """
         self.api_server.delete((source, *more))
 
-    def finish(self, name: str | Pod | Group) -> None:
+    def finish(self, name: Target) -> None:
         """End a pod, or all pods of a group or workload, as Succeeded. Their resources are free at once.
 
         ``name`` is ``[KIND/][NAMESPACE/]NAME``. Raises GangschedError if it is unknown or ambiguous.
         """
         self.api_server.finish(name)
+
+    def fail(self, name: Target, *, exit_code: int = 1) -> None:
+        """End a running pod, or all running pods of a group or workload, as Failed.
+
+        The workload's own rules, such as ``backoffLimit``, decide whether a pod is replaced. A bare pod stays gone.
+        ``name`` is as for ``finish``. Raises GangschedError if it is unknown or ambiguous, or if no pod of it runs.
+        """
+        faults.fail(self.api_server, name, exit_code)
+
+    def evict(self, name: Target) -> None:
+        """Evict a running pod, or all running pods of a group or workload, as the Eviction API does.
+
+        It differs from ``fail`` in that the pod gets the condition DisruptionTarget, exits with 143 and is deleted.
+        """
+        faults.evict(self.api_server, name)
+
+    def drain(self, node: str | Node | ClientObject) -> None:
+        """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does.
+
+        Apply the node again to uncordon it. Raises GangschedError for an unknown node.
+        """
+        faults.drain(self.api_server, node)
 
     # --- time and cycles ----------------------------------------------------------------------------------------------
 
@@ -227,9 +256,12 @@ class Engine:
 
         ``jump`` runs nothing before ``time``. It is for a caller that stops at each ``next_due()`` itself.
         """
-        time = whole("run_until", time, "nanoseconds")
+        is_number, time = not jump and not is_timedelta(time), whole("run_until", time, "nanoseconds")
         if time < self.now:
-            raise GangschedError(f"run_until: time {time} is in the past; give {self.now} (engine.now) or later")
+            fix = f"give {self.now} (engine.now) or later, in nanoseconds or as a timedelta"
+            raise GangschedError(f"run_until: time {time} is in the past; {fix}")
+        if is_number and (doubt := seconds_warning(time, self.now)) and time != self.next_due():
+            warn(doubt, GangschedWarning, stacklevel=2)
         skipped: list[SkippedRetries] = []
         self.on_skipped.append(skipped.append)
         try:

@@ -26,13 +26,14 @@ from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, KueueOptions
 from gangsched.host.outages import Outages, without_maintenance
-from gangsched.host.owners import belongs_to_node, owner_keys
+from gangsched.host.owners import belongs_to_node, owner_chain, owner_keys
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.sources import Source as Source
-from gangsched.host.sources import flat, form_of, read_sources
+from gangsched.host.sources import deleted_by_watch, flat, form_of, read_sources
 from gangsched.host.suspensions import Suspensions
-from gangsched.host.targets import Deletion, Targets
+from gangsched.host.targets import Deletion, Target, Targets
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
+from gangsched.host.victims import has_controller
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, key_of_manifest, workload_key
 from gangsched.manifests.dumps.observations import observe
@@ -40,7 +41,7 @@ from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.pools import check_pool
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, note_kueue
-from gangsched_framework.errors import GangschedError, InputError
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, Pool, PriorityClass, ResourceQuota
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.saved_state import State
@@ -69,6 +70,7 @@ class ApiServer:
         self.eviction_effects = self.lifecycle.victims.effects
         self.targets = Targets(self._core, decoder, self.workloads, self.admission)
         self.outages = Outages()
+        self._is_history = False
         self._completions: Completions | None = None
         self.lifecycle.start_next_completions = self._end_request
         self.daemon_sets = DaemonSets(self)
@@ -91,6 +93,7 @@ class ApiServer:
     def configure(self, options: HostOptions) -> None:
         """Follow a replay's options from now on, with the clock on."""
         self.lifecycle.configure(options)
+        self._is_history = options.is_history
         if self.kueue is not None and options.kueue is not None:
             self.kueue.configure(options.kueue)
         context = self._decoder.context
@@ -108,6 +111,10 @@ class ApiServer:
 
     def watch(self, observer: Observer) -> None:
         self.lifecycle.observers.append(observer)
+
+    def warn(self, text: str) -> None:
+        """Add a line to ``Engine.warnings``."""
+        self._decoder.tell(text)
 
     def objects(self) -> list[ClusterObject]:
         """The pools, nodes, queues, groups and pods that exist, with the pods that admission holds."""
@@ -228,6 +235,12 @@ class ApiServer:
         self._host.carry_out([Evict(pod.key, pod.uid, by, "", pod.node_name) for pod in pods])
         self._end_request()
 
+    def fail(self, pods: Iterable[Pod]) -> None:
+        """Remove pods that are in the phase Failed. Their workloads' rules decide what follows."""
+        for pod in pods:
+            self.lifecycle.fail(pod)
+        self._end_request()
+
     def drain(self, node: Node) -> list[Pod]:
         """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does. Returns those."""
         self._put(evolve(without_maintenance(node), unschedulable=True), replace=True)
@@ -310,9 +323,16 @@ class ApiServer:
         given = flat(sources)
         if all(isinstance(source, ClusterObject) for source in given):
             for obj in self._read("apply", given):
-                self._put(obj, replace=True)
+                self._put(obj, replace=True, is_own_object=True)
             self._end_request()
             return
+        for is_deletion, run in groupby(given, lambda source: deleted_by_watch(source) is not None):
+            if is_deletion:
+                self.delete([obj for obj in map(deleted_by_watch, run) if obj is not None])
+            else:
+                self._apply_together(list(run))
+
+    def _apply_together(self, given: Sequence[Source]) -> None:
         with self.applying() as batch:
             for form, alike in groupby(given, form_of):
                 batch.add(self._read("apply", list(alike), batch), replace=form == "object")
@@ -406,7 +426,8 @@ class ApiServer:
         if self._idle and (late := self._core.before_update(obj)):
             self._host.carry_out(late)
 
-    def _put(self, obj: ClusterObject, *, replace: bool) -> None:
+    def _put(self, obj: ClusterObject, *, replace: bool, is_own_object: bool = False) -> None:
+        """``is_own_object`` means that the user's program has made the object, and no file or server."""
         core = self._core
         self._catch_up_on(obj)
         known = core.known(obj)
@@ -422,7 +443,28 @@ class ApiServer:
         if isinstance(obj, Pool):
             self._admit_pool(obj)
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
-        self._put_node(obj) if isinstance(obj, Node) else self.lifecycle.put(obj)
+        if isinstance(obj, Node):
+            self._put_node(obj)
+        elif isinstance(obj, Pod) and obj.status.phase == "Failed":
+            self._put_failed_pod(obj, is_own_object=is_own_object)
+        else:
+            self.lifecycle.put(obj)
+
+    def _put_failed_pod(self, pod: Pod, *, is_own_object: bool) -> None:
+        """Let the pod's workload react, unless the pod's real controller does so, or the pod was deleted before."""
+        known, workloads = self.admission.pod(pod.key), self.workloads
+        if known is None or self._is_history:
+            self.lifecycle.put(pod)
+            return
+        owners = owner_chain(known)
+        # A watch, a later dump or a trace that lists a controller's pod will also show what replaces it.
+        is_ours = any(key in workloads.applied or (is_own_object and workloads.manifest(key)) for key in owners)
+        if known.key in self.lifecycle.victims:
+            self.lifecycle.delete(known)  # the victim's containers have stopped, which completes its eviction
+        elif known.deleting or (has_controller(known) and not is_ours):
+            self.lifecycle.put(pod)
+        else:
+            self.lifecycle.fail(evolve(known, status=pod.status, deletion_timestamp=pod.deletion_timestamp))
 
     def _admit_pool(self, pool: Pool) -> None:
         try:
@@ -460,15 +502,8 @@ class ApiServer:
         for observer in self.lifecycle.observers:
             observer.workload_deleted(key)
 
-    def finish(self, target: str | Pod | Group) -> None:
-        if not isinstance(target, str | Pod | Group):
-            raise GangschedError(f"finish takes a pod, a group or a name, not a {type(target).__name__}")
-        name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
-        # If ``name`` is a pod's ``namespace/name``, as in ``Engine.bindings``, it means that pod and never a job.
-        problem = "no pod or job has this name, or it has already ended"
-        found = self.admission.pod(name) or self.targets.find(name, problem)
-        if not isinstance(found, Pod | Group | Expansion):
-            raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can finish")
+    def finish(self, target: Target) -> None:
+        _, found = self.targets.pod_or_job("finish", target)
         for obj in self.targets.with_dependents(found):
             if isinstance(obj, Pod):
                 self._put(obj.with_status(evolve(obj.status, phase="Succeeded")), replace=True)

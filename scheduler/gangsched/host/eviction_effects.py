@@ -8,8 +8,11 @@ from typing import NamedTuple
 from gangsched.host.owners import owner_chain, top_owner_key
 from gangsched.host.reactions import caveat_line
 from gangsched.host.workloads import Workloads
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.saved_state import State
+
+EVICTION_API = EntityKey("api/eviction")
+"""Stands for the preemptor of a pod that the user has evicted."""
 
 
 class Removal(NamedTuple):
@@ -18,7 +21,10 @@ class Removal(NamedTuple):
     time: int
     node: str
     by: str
-    """The preemptor, ``node/NAME`` for a drain, or a LocalQueue. '' if the pod's node has failed."""
+    """The preemptor, ``node/NAME`` for a drain, ``EVICTION_API``, or a LocalQueue.
+
+    It is ``exit/CODE`` if the pod has failed, and '' if its node has.
+    """
     is_suspended: bool
     rule: str = ""
     reaction: str = ""

@@ -25,6 +25,7 @@ from gangsched.host.loops import Loops
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.owners import belongs_to_node
+from gangsched.host.pod_failure import EXIT, PodFailure
 from gangsched.host.victims import Outcome, Victims, has_controller
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
@@ -197,6 +198,13 @@ class Lifecycle:
         for observer in observers:
             observer.deleted(obj)
 
+    def fail(self, pod: Pod) -> None:
+        """Remove a pod that is in the phase Failed. Its workload reacts in ``reconcile``, as it does to a victim."""
+        self._note_request(pod)
+        self.victims.add(pod, PodFailure.of(pod).key)
+        self._remove(pod)
+        self.victims.note_left(pod.key)  # the core reports only a pod that had a node
+
     def _remove(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
             self.admission.drop(obj.key)
@@ -330,9 +338,11 @@ class Lifecycle:
             if not self._host.controllers.enabled or self.admission.pod(victim.key) is not None:
                 continue  # no replacement is needed: the controllers are off, or a pod of that name exists again
             self.clock.recount_job_of(victim)
-            outcome = self.victims.outcome_of(victim, self.clock.job_of(victim.key))
+            has_failed = by.kind == EXIT
+            outcome_of = self.victims.outcome_of_failure if has_failed else self.victims.outcome_of
+            outcome = outcome_of(victim, self.clock.job_of(victim.key))
             self._follow_loss(victim, outcome)
-            if outcome.replaced:
+            if outcome.replaced and not has_failed:
                 self.loops.evicted(victim.key, self.jobs.name_of(victim), by)
 
     def _follow_loss(self, victim: Pod, outcome: Outcome) -> None:

@@ -9,13 +9,15 @@ from typing import get_args
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.names import VOLCANO_JOB, Name, allows_kind, means, names_of, readings
 from gangsched.host.workloads import Workloads
-from gangsched.manifests.dumps.facts import workload_key
+from gangsched.manifests.dumps.facts import text_at, workload_key
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
+from gangsched_framework.client_models import is_client_model
 from gangsched_framework.errors import GangschedError, did_you_mean
-from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, ClusterObject, EntityKey, Group, Pod
+from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, ClusterObject, EntityKey, Group, Node, Pod
+from gangsched_framework.plain import plain_document
 
 _STORED = {kind.__name__.lower(): kind for kind in get_args(VolumeObject | DeviceObject)}
 
@@ -113,6 +115,27 @@ def named_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
             return pod
     key = keys[0] if keys else name
     raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(core.world.pods))}")
+
+
+def name_of_client_object(target: object) -> str:
+    """``kind/[namespace/]name`` of an object of the ``kubernetes`` client. Anything else gives ''."""
+    if not is_client_model(target):
+        return ""
+    manifest = plain_document(target)
+    meta = (text_at(manifest, "metadata", field) for field in ("namespace", "name"))
+    return "/".join(filter(None, (text_at(manifest, "kind").lower(), *meta)))
+
+
+def named_node(core: Scheduler, call: str, node: object) -> Node:
+    """The known node that a ``Node`` or ``[node/]NAME`` means. Raises GangschedError, which begins with ``call``."""
+    node = name_of_client_object(node) or node
+    if not isinstance(node, str | Node):
+        raise GangschedError(f"{call}: found a {type(node).__name__}, but expected a node or its name")
+    name = node.name if isinstance(node, Node) else node
+    known = core.node(name.removeprefix("node/"))
+    if known is None:
+        raise GangschedError(f"{call}: node {name} is not known{did_you_mean(name, core.world.nodes)}")
+    return known
 
 
 def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:

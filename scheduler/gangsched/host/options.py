@@ -79,6 +79,8 @@ class HostOptions:
     """Which victims are replaced: "all", "none", or those with a controller. A trace often names no controllers."""
     jobs_may_fail: bool = True
     """Whether a workload's own rules, such as ``backoffLimit``, may end it after an eviction."""
+    is_history: bool = False
+    """Whether the trace shows what followed each failed pod, so that no controller must react to one."""
     grace: int = 0
     """How long a victim runs on."""
     stops_as_recorded: bool = False

@@ -8,11 +8,13 @@ from functools import cache, partial
 
 from gangsched.documents.columns import listed
 from gangsched.host.owners import owner_chain
+from gangsched.host.pod_failure import PodFailure
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT, LostPod, Reaction
 from gangsched_framework.objects import Pod
 
+_EVICTED = PodFailure(SIGTERM_EXIT, is_disrupted=True, is_deleted=True)
 _ABSENT = "evicted pods are assumed to be replaced; the job may restart or fail instead"
 _UNKNOWN = "the rules of its kind are not known; it may restart or fail when a pod is evicted"
 
@@ -25,8 +27,11 @@ class Reactions:
         self.used: dict[str, dict[str, int]] = {}
         """The counters of each workload, as ``LostPod.used``."""
 
-    def ask(self, pod: Pod, *, node_failed: bool = False, timed_out: bool = False) -> tuple[str, Reaction]:
+    def ask(
+        self, pod: Pod, failure: PodFailure | None = None, *, node_failed: bool = False, timed_out: bool = False
+    ) -> tuple[str, Reaction]:
         """The key of the workload that decides, and its reaction. It is the highest owner whose rules the input has."""
+        end = failure or _EVICTED
         for key in owner_chain(pod):
             kind = self._workloads.kinds.of_key(key)
             if has_rule(kind) and (manifest := self._workloads.manifest(key)) is not None:
@@ -36,8 +41,10 @@ class Reactions:
                         pod=pod,
                         manifest=manifest,
                         used=used.copy(),
-                        exit_code=None if node_failed else SIGTERM_EXIT,
-                        had_finished=pod.terminal,
+                        exit_code=None if node_failed else end.exit_code,
+                        is_disrupted=end.is_disrupted,
+                        is_deleted=end.is_deleted,
+                        had_finished=pod.terminal and failure is None,
                         timed_out=timed_out,
                         find=self._workloads.manifest,
                         pods=cache(partial(self._pods_of, pod, key)),

@@ -7,7 +7,7 @@ from collections import ChainMap
 from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence, ValuesView
 from contextlib import contextmanager
 from types import GeneratorType
-from typing import Any, get_args
+from typing import Any, Protocol, get_args
 
 from attrs import frozen
 
@@ -24,12 +24,20 @@ from gangsched.manifests.reading.sources import Source as Text
 from gangsched.manifests.reading.sources import open_sources
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
+from gangsched_framework.client_models import is_client_model
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import ClusterObject, Node
 from gangsched_framework.plain import plain_document
 
-Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
-"""A file or directory name, a manifest as a dict, or a framework object."""
+
+class ClientObject(Protocol):
+    """An object of the official ``kubernetes`` client, such as a ``V1Pod``."""
+
+    def to_dict(self) -> Mapping[str, Any]: ...
+
+
+Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject | ClientObject
+"""A file or directory name, a manifest as a dict, a framework object, or an object of the ``kubernetes`` client."""
 _MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
 _READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
 """If a call passes one dict of such a kind, its references are not checked: an earlier call may have added them."""
@@ -61,6 +69,8 @@ def read_sources(
     if not form:
         allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
         raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
+    if form == "dict":
+        sources = list(map(_manifest_in, sources))
     if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
         manifest = plain_document(sources[0])
         if is_from_server(manifest):
@@ -82,6 +92,15 @@ def read_sources(
     return read_files(paths, first=dicts, decoder=decoder, now=now, known_nodes=nodes, known_queues=queues).objects
 
 
+def _manifest_in(source: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The dict, without the second copy of its object that the client's watch adds. Raises GangschedError."""
+    if "api_version" in source and "apiVersion" not in source:
+        raise GangschedError("to_dict() gives Python's names, such as api_version; pass the client's object itself")
+    if "raw_object" in source and "type" in source:
+        return {"type": source["type"], "object": source.get("object")}
+    return source
+
+
 def texts_of(call: str, sources: Sequence[Any]) -> list[Text]:
     """Files and dicts as texts, which can be read more than once. Raises GangschedError for any other source."""
     texts: list[Text] = []
@@ -89,7 +108,7 @@ def texts_of(call: str, sources: Sequence[Any]) -> list[Text]:
         if form_of(source) == "file":
             texts += open_sources([os.fspath(source)])
         elif form_of(source) == "dict":
-            texts.append(_Dicts("", "", False, [plain_document(source)]))
+            texts.append(_Dicts("", "", False, [plain_document(_manifest_in(source))]))
         else:
             raise GangschedError(f"{call}: found a {type(source).__name__}, but expected a file name or a manifest")
     return texts
@@ -115,4 +134,12 @@ def form_of(source: object) -> str:
 
 
 def flat(sources: Iterable[Any]) -> list[Source]:
-    return [each for source in sources for each in (source if isinstance(source, _MANY) else (source,))]
+    """The sources in one list, with each of the ``kubernetes`` client's objects as its manifest."""
+    given = (each for source in sources for each in (source if isinstance(source, _MANY) else (source,)))
+    return [each if form_of(each) or not is_client_model(each) else plain_document(each) for each in given]
+
+
+def deleted_by_watch(source: object) -> Source | None:
+    """The object of a watch's event of the type DELETED. None for any other source."""
+    is_deletion = isinstance(source, Mapping) and source.get("type") == "DELETED" and "apiVersion" not in source
+    return source.get("object") if is_deletion and isinstance(source, Mapping) else None

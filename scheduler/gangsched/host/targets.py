@@ -1,4 +1,4 @@
-"""Finds the objects and workloads that a request to delete or to finish means."""
+"""Finds the objects and workloads that a request to delete, finish, fail or evict means."""
 
 from __future__ import annotations
 
@@ -10,14 +10,18 @@ from attrs import Factory, define
 from gangsched.documents.errors import invalid
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
-from gangsched.host.lookup import Found, find, find_of_kueue, suggestion, with_dependents
-from gangsched.host.sources import Source, collecting, flat, read_sources
+from gangsched.host.lookup import Found, find, find_of_kueue, name_of_client_object, suggestion, with_dependents
+from gangsched.host.sources import ClientObject, Source, collecting, flat, read_sources
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched.manifests.kueue import store as kueue_store
 from gangsched.manifests.reading.expansion import Expansion, Expansions
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+Target = str | Pod | Group | ClientObject
+"""A pod or a job, or its name ``[KIND/][NAMESPACE/]NAME``."""
 
 
 @define
@@ -86,6 +90,20 @@ class Targets:
         if found is None:
             raise invalid(problem + suggestion(self._core, self._workloads, name), where=name)
         return found
+
+    def pod_or_job(self, call: str, target: Target) -> tuple[str, Pod | Group | Expansion]:
+        """The name of ``target``, and the pod, group or workload that it means. Raises GangschedError."""
+        target = name_of_client_object(target) or target
+        if not isinstance(target, str | Pod | Group):
+            raise GangschedError(f"{call} takes a pod, a group or a name, not a {type(target).__name__}")
+        name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
+        # If ``name`` is a pod's ``namespace/name``, as in ``Engine.bindings``, it means that pod and never a job.
+        problem = "no pod or job has this name, or it has already ended"
+        found = self._admission.pod(name) or self.find(name, problem)
+        if not isinstance(found, Pod | Group | Expansion):
+            verb = "be evicted" if call == "evict" else call
+            raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can {verb}")
+        return name, found
 
     def with_dependents(self, found: Found) -> list[ClusterObject]:
         return with_dependents(self._core, self._workloads, self._admission.held, found)

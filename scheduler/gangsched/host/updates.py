@@ -40,6 +40,8 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
                 ),
             )
     status = evolve(current.status, phase=new.status.phase, allocated=new.status.allocated)
+    if new.status.phase == "Failed":  # the rules of its workload ask how it has failed
+        status = evolve(status, conditions=new.status.conditions or status.conditions, exit_code=new.status.exit_code)
     return evolve(
         new,
         uid=current.uid,

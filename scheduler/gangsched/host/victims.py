@@ -13,6 +13,7 @@ from gangsched.host.jobs import JobIndex
 from gangsched.host.needs import meets_needs
 from gangsched.host.options import Returning
 from gangsched.host.owners import owner_chain, top_owner_key
+from gangsched.host.pod_failure import PodFailure
 from gangsched.host.reactions import Reactions
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.dumps.facts import OF_DUMPED, stands_for_dumped
@@ -50,6 +51,8 @@ class _Timeout(NamedTuple):
     uid: str
     """The uid of the replacement."""
     node_failed: bool
+    failure: tuple[int, bool, bool] | None = None
+    """The fields of a ``PodFailure``, if the pod has failed."""
 
 
 class Victims:
@@ -129,6 +132,12 @@ class Victims:
             return Outcome(replaced=[victim])
         return self._by_rules(victim, runs_as_a_whole=timed_root is not None)
 
+    def outcome_of_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome when the pod has failed. It is no victim, so a replay's options for victims do not apply."""
+        if not has_controller(pod):
+            return self._without_return(pod, None)
+        return self._by_rules(pod, PodFailure.of(pod), runs_as_a_whole=timed_root is not None)
+
     def outcome_of_node_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
         """The outcome when the pod's node fails. Its whole gang stops, and its workload's rules may stop more."""
         self.count += 1  # the count makes the replacements' uids unique
@@ -144,26 +153,33 @@ class Victims:
         return evolve(outcome, replaced=list(replaced.values()))
 
     def _by_rules(
-        self, victim: Pod, *, runs_as_a_whole: bool, node_failed: bool = False, timed_out: bool = False
+        self,
+        victim: Pod,
+        failure: PodFailure | None = None,
+        *,
+        runs_as_a_whole: bool,
+        node_failed: bool = False,
+        timed_out: bool = False,
     ) -> Outcome:
         """The outcome that the rules of the victim's workload give."""
-        key, reaction = self._reactions.ask(victim, node_failed=node_failed, timed_out=timed_out)
+        key, reaction = self._reactions.ask(victim, failure, node_failed=node_failed, timed_out=timed_out)
+        may_fail = self.jobs_may_fail or failure is not None
         removals = self.effects.removals.get(holder_of(victim), {})
-        if victim.key in removals and (self.jobs_may_fail or not reaction.fails):
+        if victim.key in removals and (may_fail or not reaction.fails):
             removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
         if self.returning == "controlled":  # a trace need not hold the workloads of its pods
             self.effects.caveats.update(self._reactions.unread(victim, key))
-        if reaction.caveat and self.jobs_may_fail:
+        if reaction.caveat and may_fail:
             self.effects.caveats[key] = reaction.caveat
-        cause = f"{key}: the {'loss' if node_failed else 'eviction'} of {victim.name}"
-        if reaction.fails and self.jobs_may_fail:
+        cause = f"{key}: the {'loss' if node_failed else 'failure' if failure else 'eviction'} of {victim.name}"
+        if reaction.fails and may_fail:
             # A job that runs as a whole would never end without its lost pod.
             if reaction.keeps_pods and not runs_as_a_whole:
                 return self._failure_of_one_pod(victim, key, reaction, cause)
             return self._failure(victim, key, reaction, cause)
         if reaction.timeout and not timed_out:
             time = self._jobs.core.now + reaction.timeout
-            self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed)
+            self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed, failure and (*failure,))
         others = [pod for pod in reaction.restarts if pod.key != victim.key]
         if others:
             self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
@@ -258,10 +274,11 @@ class Victims:
         """Yield each replacement whose timeout has passed, with what that causes. Carry it out before the next."""
         while (time := self.next_timeout()) is not None and time <= self._jobs.core.now:
             key = min(key for key, timeout in self._timeouts.items() if timeout.time == time)
-            node_failed, pod = self._timeouts.pop(key).node_failed, self._jobs.pod(key)
+            timeout, pod = self._timeouts.pop(key), self._jobs.pod(key)
             assert pod is not None
             self.count += 1  # the count makes the replacements' uids unique
-            yield pod, self._by_rules(pod, runs_as_a_whole=False, node_failed=node_failed, timed_out=True)
+            failure, node_failed = timeout.failure and PodFailure(*timeout.failure), timeout.node_failed
+            yield pod, self._by_rules(pod, failure, runs_as_a_whole=False, node_failed=node_failed, timed_out=True)
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 

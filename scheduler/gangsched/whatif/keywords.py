@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from numbers import Integral
 from typing import Any
 
 from gangsched.host.sources import Source, flat
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.whatif.result import WhatIf
 from gangsched.whatif.trial import Trial, run_trial
 from gangsched.why.model import Simulator
@@ -30,7 +31,7 @@ def trial_of(
         one_of("fail_on", check, CHECKS)
     trial = Trial(
         add=_several(add),
-        add_nodes=[str(each) if isinstance(each, Integral) else each for each in _several(add_nodes)],
+        add_nodes=list(map(_count_as_text, _several(add_nodes))),
         delete=_several(delete),
         drain=list(map(_node_name, _several(drain))),
         has_other_config=has_other_config,
@@ -47,7 +48,14 @@ def _several(given: Source | Iterable[Source] | None) -> list[Source]:
     return [] if given is None else flat([given])
 
 
+def _count_as_text(nodes: Any) -> Source:
+    given: Source = str(nodes) if isinstance(nodes, Integral) else nodes
+    return given
+
+
 def _node_name(node: object) -> str:
+    if isinstance(node, Mapping) and node.get("kind") == "Node":
+        return text_at(node, "metadata", "name")
     if not isinstance(node, str | Node):
         raise GangschedError(f"drain: found a {type(node).__name__}, but expected the name of a node")
     return node if isinstance(node, str) else node.name

@@ -110,7 +110,7 @@ class Reference:
         if change.verb == "delete":
             engine.delete(self.things.pop(thing.name).manifests(self.story))
         elif change.verb == "drain":
-            engine.api_server.drain(engine.cluster.nodes[thing.name].node)
+            engine.drain(thing.name)
         else:
             engine.apply(thing.manifests(self.story))
         self._look()

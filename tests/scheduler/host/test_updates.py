@@ -268,7 +268,8 @@ def test_a_failed_pod_of_a_job_is_not_a_completion():
     engine = ran(node("a"), once := job("j", 1, completionMode="Indexed", scheduling=None))
     (running,) = engine.cluster.pods.values()
     engine.apply(running.with_status(evolve(running.status, phase="Failed")))
-    assert created(then(engine, once)) == ["j-0-00001"]
+    assert created(then(engine, once)) == [running.name]
+    assert engine.cluster.pods[running.key].uid != running.uid
 
 
 def test_a_resubmitted_job_runs_again_with_all_its_retries():

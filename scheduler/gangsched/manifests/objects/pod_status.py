@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from gangsched.manifests.dumps.facts import dig, items_at
 from gangsched.manifests.dumps.losses import note_pod
 from gangsched.manifests.dumps.observations import note_pod_signs
 from gangsched.manifests.reading.amounts import amounts_of
@@ -45,9 +46,17 @@ def read_status(
             started,
             each(raw, "conditions", lambda condition: read_condition(context, condition)),
             _allocated(raw, pod_level),
+            _exit_code(raw) if raw.get("phase") == "Failed" else 0,
         )
     except InputError as error:
         raise error.under("status") from None
+
+
+def _exit_code(raw: Raw) -> int:
+    """The first exit code of a container that is not 0, or else 0."""
+    containers = (*items_at(raw, "containerStatuses"), *items_at(raw, "initContainerStatuses"))
+    codes = (dig(container, "state", "terminated", "exitCode") for container in containers)
+    return next((code for code in codes if isinstance(code, int) and code), 0)
 
 
 def read_condition(context: Context, raw: Raw) -> Condition:

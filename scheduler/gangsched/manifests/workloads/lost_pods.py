@@ -18,7 +18,7 @@ SIGTERM_EXIT, _SIGKILL_EXIT = 143, 137
 
 @frozen(kw_only=True)
 class LostPod:
-    """A pod that was evicted or whose node has failed, and what its controller knows."""
+    """A pod that has failed, was evicted or has lost its node, and what its controller knows."""
 
     pod: Pod
     manifest: Raw
@@ -74,7 +74,7 @@ class Reaction:
 def for_either_signal(rule: Callable[[LostPod], Reaction], loss: LostPod) -> Reaction:
     """The reaction of a rule that reads exit codes, with a caveat if it depends on how the container stops."""
     reaction = rule(loss)
-    if loss.exit_code is None or reaction == rule(evolve(loss, exit_code=_SIGKILL_EXIT)):
+    if loss.exit_code != SIGTERM_EXIT or not loss.is_deleted or reaction == rule(evolve(loss, exit_code=_SIGKILL_EXIT)):
         return reaction
     caveat = f"an evicted container is assumed to exit with {SIGTERM_EXIT}; with {_SIGKILL_EXIT}, another rule acts"
     return evolve(reaction, caveat=caveat)

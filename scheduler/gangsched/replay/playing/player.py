@@ -169,6 +169,7 @@ class Player(Observer):
             restart_cost=self.restart_cost,
             grace=self.grace,
             listed_pods_exist=True,
+            is_history=self.header.recorded,
             start=self.header.start,
         )
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched.host.eviction_effects import Removal
+from gangsched.host.eviction_effects import EVICTION_API, Removal
+from gangsched.host.pod_failure import EXIT
 from gangsched.why.happened.kueue import SUSPENDS
 from gangsched.why.happened.times import of_engine, written
 from gangsched.why.model import Happened, Loss, LossCause
@@ -35,7 +36,7 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
 def _loss(cluster: Cluster, pod: str, removal: Removal) -> Loss:
     cause, text, _ = _worded(cluster, f"pod/{pod.partition('/')[2]}", removal)
     time = written(of_engine(cluster, removal.time))
-    return Loss(cause, text, pod, removal.node, removal.by, time, simulated=True)
+    return Loss(cause, text, pod, removal.node, "" if cause == "exit" else removal.by, time, simulated=True)
 
 
 def _worded(cluster: Cluster, pod: str, removal: Removal) -> tuple[LossCause, str, str]:
@@ -47,6 +48,10 @@ def _worded(cluster: Cluster, pod: str, removal: Removal) -> tuple[LossCause, st
         return "kueue", f"Kueue evicted {pod} {where}, {motive or f'for {by}'}.", "an eviction by Kueue"
     if not by:
         return "lost-node", f"Node {node} failed, and {pod} with it.", f"the loss of node {node}"
+    if (code := by.removeprefix(f"{EXIT}/")) != by:
+        return "exit", f"A container of {pod} exited with code {code}.", f"an exit with code {code}"
+    if by == EVICTION_API:
+        return "eviction", f"A call of the Eviction API evicted {pod} on {node}.", "an eviction"
     if by.startswith("node/"):
         return "drain", f"A drain of {node} evicted {pod}.", f"a drain of {node}"
     return "preemption", f"The scheduler evicted {pod} on {node} for {by}.", f"a preemption by {by}"

@@ -11,6 +11,7 @@ from functools import partial
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
+from gangsched.host.lookup import named_node
 from gangsched.host.sources import Source
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.documents import amounts_of
@@ -21,7 +22,7 @@ from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.daemons import daemons_for, on_nodes
 from gangsched.why.whatif.finished_pods import FinishedPods
 from gangsched.why.whatif.taints import must_leave, new_taints
-from gangsched_framework.errors import GangschedError, did_you_mean
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Node
 
 _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
@@ -79,7 +80,7 @@ def add_nodes(engine: Simulator, text: Source) -> None:
     if like is None:
         model = _commonest(engine)
     elif like in nodes or not re.search(r"=|^[0-9]+gpu", like):
-        model = _node(engine, like, "--add-nodes")
+        model = named_node(engine.core, "--add-nodes", like)
     else:
         model = evolve(_described(engine, f"1x{like}")[0], name="node")
     copies = copies_of(model, count, nodes)
@@ -110,16 +111,9 @@ def _commonest(engine: Simulator) -> Node:
     return min(kinds, key=lambda node: (-counts[kinds[node]], len(node.taints), node.name))
 
 
-def _node(engine: Simulator, name: str, option: str) -> Node:
-    node = engine.core.node(name.removeprefix("node/"))
-    if node is None:
-        raise GangschedError(f"{option}: node {name} is not known{did_you_mean(name, Inspector(engine.core).nodes)}")
-    return node
-
-
 def drain(engine: Simulator, names: Sequence[str], finished: FinishedPods) -> dict[str, str]:
     """Cordon the nodes and evict their pods. Returns pod key -> reason for each evicted pod."""
-    return _drained(engine, [_node(engine, name, "--drain") for name in names], finished, "drain")
+    return _drained(engine, [named_node(engine.core, "--drain", name) for name in names], finished, "drain")
 
 
 def _drained(engine: Simulator, nodes: Sequence[Node], finished: FinishedPods, noun: str) -> dict[str, str]:

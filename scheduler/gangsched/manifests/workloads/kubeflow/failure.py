@@ -9,6 +9,7 @@ from gangsched.manifests.workloads.job.failure import verdict_of_job
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 
 _ROLE = "training.kubeflow.org/replica-type"
+_FIRST_RETRYABLE_EXIT = 128
 _RESTART_BY_DEFAULT = ("PyTorchJob", "PaddleJob")
 """The kinds whose default restartPolicy is OnFailure. That of the others is Never."""
 _SURVIVED_POLICIES = {"TFJob": (), "XGBoostJob": ("ExitCode",), "MXJob": ("ExitCode",)}
@@ -26,6 +27,10 @@ def on_lost_pod(loss: LostPod) -> Reaction:
     policy = text_at(_replica_spec(spec, role), "restartPolicy")
     policy = policy or ("OnFailure" if kind in _RESTART_BY_DEFAULT else "Never")
     is_dynamic = role == "worker" and dig(spec, "enableDynamicWorker")
+    if not loss.is_deleted and not is_dynamic and _is_fatal(policy, loss.exit_code):
+        keeps_pods = text_at(spec, "runPolicy", "cleanPodPolicy") not in ("All", "Running")
+        text = "The job fails with its pod." + (" Without a cleanPodPolicy, its other pods stay." if keeps_pods else "")
+        return Reaction(rule=f"restartPolicy: {policy}", text=text, fails=True, keeps_pods=keeps_pods)
     caveat = ""
     if not is_dynamic and policy not in _SURVIVED_POLICIES.get(kind, ("OnFailure", "Always", "ExitCode")):
         caveat = (
@@ -35,6 +40,11 @@ def on_lost_pod(loss: LostPod) -> Reaction:
     elif dig(spec, "runPolicy", "backoffLimit") is not None:
         caveat = "the victim is assumed to be replaced, but the job may fail: runPolicy.backoffLimit is not read"
     return Reaction(rule=f"restartPolicy: {policy}", text="The operator creates the missing pod again.", caveat=caveat)
+
+
+def _is_fatal(policy: str, exit_code: int | None) -> bool:
+    """Whether a pod that stays in the phase Failed fails its job (ReconcilePods, IsRetryableExitCode)."""
+    return policy == "Never" or (policy == "ExitCode" and exit_code is not None and exit_code < _FIRST_RETRYABLE_EXIT)
 
 
 def _replica_spec(spec: object, role: str) -> object:

@@ -1,0 +1,29 @@
+"""How a pod has failed, as far as the rules of a workload ask."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from gangsched_framework.objects import EntityKey, Pod
+
+EXIT = "exit"
+"""Where an eviction names its preemptor, a failure has the key ``exit/CODE``."""
+DEFAULT_EXIT_CODE = 1
+
+
+class PodFailure(NamedTuple):
+    """The fields mean what they do in ``LostPod``."""
+
+    exit_code: int
+    is_disrupted: bool
+    is_deleted: bool
+
+    @classmethod
+    def of(cls, pod: Pod) -> PodFailure:
+        """Read the status of a pod in the phase Failed."""
+        is_disrupted = any(each.type == "DisruptionTarget" and each.status == "True" for each in pod.status.conditions)
+        return cls(pod.status.exit_code or DEFAULT_EXIT_CODE, is_disrupted, pod.deleting)
+
+    @property
+    def key(self) -> EntityKey:
+        return EntityKey(f"{EXIT}/{self.exit_code}")

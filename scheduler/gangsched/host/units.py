@@ -1,0 +1,22 @@
+"""Notices a time that was probably meant as seconds, where ``Engine.run_until`` takes nanoseconds."""
+
+from __future__ import annotations
+
+from gangsched_framework.durations import SECOND
+
+_MILLISECOND = SECOND // 1000
+_THREE_YEARS_IN_SECONDS = 100_000_000
+
+
+def seconds_warning(time: int, now: int) -> str:
+    """A warning if ``time`` looks like seconds since the start, or like ``now`` plus seconds. Otherwise ''."""
+    step = time - now
+    if step <= 0 or time % _MILLISECOND == 0:
+        return ""
+    if time < _THREE_YEARS_IN_SECONDS:
+        meant = f"timedelta(seconds={time})"
+    elif now % SECOND == 0 and step < _MILLISECOND:
+        meant = f"engine.now + {step} * 10**9"
+    else:
+        return ""
+    return f"run_until takes nanoseconds, so this call moves the clock by {step:,} ns; for seconds, pass {meant}"
