@@ -57,6 +57,11 @@ class Preview:
             return [job.submit for job in self._source.reader.read()]
         return [job.arrival for job in self._source.submissions()] if isinstance(self._source, JobList) else None
 
+    @property
+    def is_recorded(self) -> bool:
+        """Whether the trace is a cluster's own history."""
+        return self._source.header.recorded
+
     def check_fleet(self, options: ReplayOptions) -> None:
         """Raise what a replay would raise about its added nodes, speeds and prices. This may use up the trace."""
         pools, nodes, fleet = self._given_cluster(options)

@@ -59,8 +59,11 @@ class _History:
     """The queues that a run's trace ends with, and the nodes that the run has at some time."""
 
     def __init__(self, run: ReplayOptions) -> None:
+        self._is_recorded = True
         try:
-            objects, self.nodes = Preview(run).queues_and_nodes(run)
+            preview = Preview(run)
+            objects, self.nodes = preview.queues_and_nodes(run)
+            self._is_recorded = preview.is_recorded
         except GangschedError:  # the replay reports it, or reads the trace with a plugin's help
             objects, self.nodes = [], []
         engine = Engine(on_warning=lambda _text: None)
@@ -71,8 +74,10 @@ class _History:
 
     def completing(self, queues: QueueSet, given_kinds: Container[str]) -> QueueSet:
         """The queues, with the history's objects of each kind that the files leave out, which the cluster still has."""
+        own = self.queues
+        if not self._is_recorded:  # the author of a trace may add Queues to the given ones
+            queues = evolve(queues, volcano={**own.volcano, **queues.volcano})
         if not queues.kueue:
             return queues
-        own = self.queues
         left_out = {key: text for key, text in own.kueue.items() if key.partition("/")[0] not in given_kinds}
         return evolve(queues, kueue={**left_out, **queues.kueue}, namespaces={**own.namespaces, **queues.namespaces})

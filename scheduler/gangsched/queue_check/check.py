@@ -37,7 +37,7 @@ def check_queues(
     problems += kueue_doubts.of_change(before, after)
     problems += volcano.new_problems(before, after, is_applied=kept is not None)
     edited_in_place = set(map(label_of, kept.kueue)) if kept else ()
-    unique = dict.fromkeys(problems)
+    unique = [each for each in dict.fromkeys(problems) if not volcano.is_repaired_on_creation(each, before)]
     return QueueCheck(
         failures=tuple(each for each in unique if _fails(each, edited_in_place)),
         doubts=tuple(each for each in unique if not _fails(each, edited_in_place)),

@@ -21,6 +21,11 @@ def of_queues(queues: QueueSet) -> Iterator[Problem]:
         if reason := _why_nothing_fits(queue):
             yield problem("doubt", cluster_key("ClusterQueue", queue.name), reason)
     yield from _unselected_namespaces(queues)
+    for cohort in queues.catalog.cohorts.values() if "ResourceFlavor" in queues.kinds else ():
+        for flavor, _ in cohort.quotas:
+            if flavor not in queues.catalog.flavors:
+                text = f"has quota in ResourceFlavor {flavor}, which does not exist"
+                yield problem("doubt", cluster_key("Cohort", cohort.name), text)
 
 
 def _why_nothing_fits(queue: ClusterQueue) -> str:

@@ -86,7 +86,12 @@ def _of_dangling(
         return
     names = (key.rpartition("/")[2] for key, _ in after.of_kind(kind))
     hint = did_you_mean(reference.target.split("/", 2)[2], names)
-    fate = "is removed" if reference.target in before.kueue else f"does not exist{hint}"
+    if reference.target in before.kueue:
+        fate = "is removed"
+    elif kind in after.kinds:
+        fate = f"does not exist{hint}"
+    else:
+        fate = "is not in the input; if the cluster has it, add it to the input"
     yield problem("unusable", reference.queue, f"would admit nothing, because {target} {fate}")
 
 

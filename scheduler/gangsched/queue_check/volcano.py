@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from gangsched.documents.columns import listed
-from gangsched.manifests.objects.queues import HIERARCHY
+from gangsched.manifests.objects.queues import HIERARCHY, ZERO_WEIGHT
 from gangsched.queue_check.problems import Problem, ProblemKind, problem, refusal
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue
@@ -45,6 +45,11 @@ def new_problems(before: QueueSet, after: QueueSet, *, is_applied: bool) -> Iter
             yield _of("refused", name, "cannot be deleted, because Volcano's webhook protects it")
 
 
+def is_repaired_on_creation(found: Problem, before: QueueSet) -> bool:
+    """Whether the problem is a new Queue's weight of 0. The mutating webhook replaces that, but not in an update."""
+    return found.message.endswith(ZERO_WEIGHT) and found.object.partition("/")[2] not in before.volcano
+
+
 def _of(kind: ProblemKind, name: str, predicate: str) -> Problem:
     return problem(kind, cluster_key("Queue", name), predicate)
 
@@ -57,7 +62,8 @@ def _ancestors(queues: Queues, queue: Queue) -> list[Queue]:
     """The Queues above this one and below the root, nearest first. In a cycle, each comes once."""
     above: dict[str, Queue] = {}
     while queue.parent in queues and queue.parent != ROOT_QUEUE and queue.parent not in above:
-        queue = above[queue.parent] = queues[queue.parent]
+        queue = queues[queue.parent]
+        above[queue.name] = queue
     return list(above.values())
 
 
@@ -66,7 +72,7 @@ def _children(queues: Queues, name: str) -> list[Queue]:
 
 
 def _broken_parent(queues: Queues, queue: Queue) -> Iterator[str]:
-    if queue.parent and queue.parent not in (*queues, *_BUILT_IN):
+    if queue.parent and queue.parent not in queues and queue.parent not in _BUILT_IN:
         yield f"its parent {queue.parent} does not exist"
     elif queue in _ancestors(queues, queue):
         yield "it is its own parent" if queue.parent == queue.name else f"its parent {queue.parent} is below it"

@@ -343,7 +343,8 @@ def test_the_rules_of_a_running_jobs_next_run_are_named(file):
     owner["spec"]["template"]["spec"]["containers"][0]["newKnob"] = 1
     assert "Job/a: the field newKnob" in not_judged("-f", file(node(), owner, own_pod), "--add-nodes", "1")
     checked = queue("x", 8, admissionChecksStrategy={"admissionChecks": [{"name": "gate"}]})
-    dump = file(node(), flavor(), *queue("x", 8), *admitted_job("a", 4))
+    gate = flavor() | {"kind": "AdmissionCheck", "metadata": {"name": "gate"}, "spec": {"controllerName": "a.io/gate"}}
+    dump = file(node(), flavor(), gate, *queue("x", 8), *admitted_job("a", 4))
     assert "admission checks are not modelled" in not_judged("-f", dump, "--add", file(*checked))
 
 

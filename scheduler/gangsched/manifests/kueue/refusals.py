@@ -23,8 +23,15 @@ Refusals = Iterator[InputError]
 _TRY_NEXT = "TryNextFlavor"
 _MOST_GROUPS, _MOST_IN_A_LIST, _MOST_IN_A_QUEUE, _MOST_QUOTAS_IN_A_GROUP = 16, 64, 256, 512
 _MOST_IN_A_FLAVOR, _LONGEST_DESCRIPTION = 8, 2048
+_MERGE_POLICIES = ("IdenticalPodTemplates", "IdenticalWorkloadSchedulingRequirements")
 _QUANTITIES = ("nominalQuota", "borrowingLimit", "lendingLimit")
-_NEVER_EMPTY = ("cohortName", "cohort", "parentName", "topologyName", "queueingStrategy", "stopPolicy")
+_NEVER_EMPTY = (
+    *((name,) for name in ("cohortName", "cohort", "parentName", "topologyName", "queueingStrategy", "stopPolicy")),
+    *(("flavorFungibility", name) for name in ("whenCanBorrow", "whenCanPreempt", "preference")),
+    *(("preemption", name) for name in ("withinClusterQueue", "reclaimWithinCohort")),
+    ("preemption", "borrowWithinCohort", "policy"),
+)
+"""The fields of a spec for which the reader takes empty text as unset, while the schema refuses it."""
 
 
 def refusals(manifest: Raw) -> list[InputError]:
@@ -38,7 +45,7 @@ def refusals(manifest: Raw) -> list[InputError]:
         return []
     if not isinstance(spec, Mapping):
         return [found(describe(spec), "an object", "spec")]
-    errors = [found("empty text", "a value, or no such field", name) for name in _NEVER_EMPTY if spec.get(name) == ""]
+    errors = [found("empty text", "a value, or no such field", *at) for at in _NEVER_EMPTY if dig(spec, *at) == ""]
     return [error.under("spec") for error in (*errors, *_RULES[kind](spec, version))]
 
 
@@ -215,6 +222,10 @@ def _of_flavor(spec: Raw, _version: str) -> Refusals:
 def _validate_toleration(raw: Raw) -> None:
     one_of(raw, "operator", ("Equal", "Exists"))  # a pod may also use Lt and Gt
     validate_toleration(raw)
+    # The CEL rules ask whether a field is present, so they refuse some that a pod may leave empty.
+    for field in ("operator", "effect", *["value"] * (raw.get("operator") == "Exists")):
+        if raw.get(field) == "":
+            raise found("empty text", "no such field", field)
 
 
 def _of_admission_check(spec: Raw, _version: str) -> Refusals:
@@ -232,10 +243,20 @@ def _validate_parameters(raw: Raw) -> None:
     DNS_LABEL.require(need(raw, "name", "the name of an object"), "name")
 
 
+def _of_request_config(spec: Raw, _version: str) -> Refusals:
+    class_name = text_at(spec, "provisioningClassName")
+    if not class_name:
+        yield missing("provisioningClassName", "the name of a class")
+    else:
+        yield from errors_of(DNS_SUBDOMAIN.require, class_name, "provisioningClassName")
+    yield from errors_of(one_of, spec, "podSetMergePolicy", _MERGE_POLICIES)
+
+
 _RULES: Mapping[str, Callable[[Raw, str], Refusals]] = {
     "ClusterQueue": _of_cluster_queue,
     "Cohort": _of_cohort,
     "LocalQueue": _of_local_queue,
     "ResourceFlavor": _of_flavor,
     "AdmissionCheck": _of_admission_check,
+    "ProvisioningRequestConfig": _of_request_config,
 }

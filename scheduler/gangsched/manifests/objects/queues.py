@@ -27,6 +27,7 @@ from gangsched_framework.policies import NodeGroupAffinity
 
 HIERARCHY = "volcano.sh/hierarchy"
 HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
+ZERO_WEIGHT = "found 0, but expected at least 1; only a new Queue gets 1 in its place"
 _STATES = ("Open", "Closed", "Closing", "Unknown")
 _ROOT = "root"
 _MOST_WEIGHT = 65535
@@ -121,6 +122,8 @@ def _refusals(spec: Raw) -> Iterator[InputError]:
     yield from errors_of(_validate, spec)  # an edited export is read in spite of these rules
     if (spec.get("weight") or 0) > _MOST_WEIGHT:
         yield found(describe(spec["weight"]), f"at most {_MOST_WEIGHT}", "weight")
+    if spec.get("weight") == 0:
+        yield invalid(ZERO_WEIGHT, "weight")
     if (spec.get("priority") or 0) < 0:
         yield found(describe(spec["priority"]), "at least 0", "priority")
     if spec.get("parent"):
