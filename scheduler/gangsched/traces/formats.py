@@ -18,6 +18,7 @@ from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
+from gangsched.traces.in_memory import rows_or_stream
 from gangsched.traces.job_list import JobList, has_pods_of_jobs, is_job_list
 from gangsched.traces.list_text import ListText
 from gangsched.traces.native import NativeTrace
@@ -53,18 +54,19 @@ def open_trace(
 
     ``known`` None = detect the format. Raises InputError.
     """
+    rows, stream = rows_or_stream(rows, complaints)
     allowed = FORMATS if rows is None else tuple(LAYOUTS)
     if known is not None and known not in allowed:
         raise not_one_of(known, allowed, "format")
     given = parse_columns(columns)
     if rows is not None:
         return _open_rows(from_objects(rows, complaints), known, complaints, given, pod_per_gpu)
-    if known != "native" and parquet.is_parquet(complaints.path):
+    if stream is None and known != "native" and parquet.is_parquet(complaints.path):
         table = parquet.table(complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
         digest = partial(parquet.sha256, complaints.path)
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
-    text = TraceText(complaints)
+    text = TraceText(complaints, stream)
     if _is_list(text, known, given):
         listed = ListText(text)
         source = _open_list(listed, known, given, pod_per_gpu, kinds)

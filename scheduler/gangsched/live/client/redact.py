@@ -7,7 +7,7 @@ loses those that are known to hold credentials.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import cache, partial
 from importlib.resources import files
 from typing import Any
@@ -40,7 +40,7 @@ def is_built_in(manifest: Manifest) -> bool:
     return type_name(manifest) in _types()
 
 
-def wanted_fields(name: str, value: Manifest) -> Manifest:
+def wanted_fields(name: str, value: Mapping[str, Any]) -> Manifest:
     """Return the fields of the value that ``wanted_fields.txt`` lists for the type ``name``."""
     kept: Manifest = _types()[name](value)
     return kept

@@ -79,8 +79,8 @@ def snapshot(
     time, dropped = _now(), set[str]()
     if file_filter is not None:
         objects, dropped = without_unrelated_events(objects, resources), file_filter.dropped
-        for index, each in enumerate(objects):  # one by one, so that memory never holds the cluster twice
-            objects[index] = file_filter.filtered(each)
+        for index, listed_object in enumerate(objects):  # one by one, so that memory never holds the cluster twice
+            objects[index] = file_filter.filtered(listed_object)
     item = snapshot_item(time, (resource.kind for resource in resources), objects, unread, version, dropped)
     result = Snapshot(client.name, [item, *objects], namespace, unread)
     for each, error in unread.items():
