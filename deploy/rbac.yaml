@@ -22,7 +22,7 @@ rules:
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses, workloads, podgroups, compositepodgroups]
     verbs: [list, watch]
-  - {apiGroups: [scheduling.x-k8s.io], resources: [podgroups], verbs: [list, watch]}
+  - {apiGroups: [scheduling.x-k8s.io], resources: [podgroups, elasticquotas], verbs: [list, watch]}
   - {apiGroups: [scheduling.volcano.sh], resources: [podgroups, queues], verbs: [list, watch]}
   # Snapshots and `record`.
   - {apiGroups: [kueue.x-k8s.io], resources: [workloads], verbs: [list, watch]}

@@ -35,7 +35,7 @@ def dump(
     values; name those that your plugin needs with --keep.
 
     A warning names each kind that you may not list, and so does the List's first item. With --plugin, your own
-    workload kind is listed too.
+    workload kind and the custom kinds that a plugin reads are listed too.
 
     Exit code 0 even with warnings; 2 for bad input, or if you may not list all nodes and pods.
 

@@ -34,7 +34,7 @@ from gangsched.engine.model.decisions import RecordEvent
 from gangsched.extras import missing_extra
 from gangsched.manifests.reading.names import DNS_LABEL
 from gangsched.notes import as_warning, print_note
-from gangsched_framework.errors import on_one_line
+from gangsched_framework.errors import ConfigurationError, on_one_line
 
 _output_option = click.option("-o", "--output", type=Words(("text", "json")), default="text", show_default=True)
 
@@ -43,16 +43,24 @@ _output_option = click.option("-o", "--output", type=Words(("text", "json")), de
 @kubeconfig_options
 @click.option("--out", required=True, metavar="FILE", help="The trace to create, such as trace.jsonl.")
 @click.option("--duration", metavar="TIME", help="Stop after that long, such as 90s or 1d12h.  [default: at Ctrl-C]")
+@plugin_option
 @keep_option
 @_output_option
 def record(
-    kubeconfig: str | None, kube_context: str | None, out: str, duration: str | None, keep: tuple[str, ...], output: str
+    kubeconfig: str | None,
+    kube_context: str | None,
+    out: str,
+    duration: str | None,
+    plugins: tuple[str, ...],
+    keep: tuple[str, ...],
+    output: str,
 ) -> None:
     """Watch a cluster and write a trace that replay plays under any policy.
 
     Writes nothing to the cluster and never reads Secrets. It keeps only the fields that a replay reads, so no
     environment variables and no commands. Of the annotations that gangsched does not read, it keeps only short plain
-    values; name those that your plugin needs with --keep.
+    values; name those that your plugin needs with --keep. With --plugin, the custom kinds that the plugin reads are
+    recorded too.
 
     Exit code 0, also after Ctrl-C; 2 for bad input, a full disk or a cluster that cannot be read.
 
@@ -67,8 +75,9 @@ def record(
     if out == "-" or out.endswith(".gz"):
         raise click.UsageError("--out needs a plain file, so that a kill loses only the last line; gzip it afterwards")
     limit = None if duration is None else nanoseconds(duration, "--duration")
+    kinds = Engine(plugins=plugins).decoder.context.kinds
     with _stop_on_signal(on_hangup=True) as stop:
-        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, print_note, keep)
+        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, print_note, keep, kinds)
     if output == "json":
         print_document(summary, output)
     else:
@@ -141,14 +150,18 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     selector = () if given["node_selector"] is None else parse_selector(given["node_selector"])
     DNS_LABEL.require(given["lease_namespace"], "--lease-namespace")
     gates, choices = FeatureGates.parse(given["gates"]), parse_choices(given["groups"])
-    config = Engine(
+    engine = Engine(
         given["config"], policy=given["policy"], plugins=plugins, feature_gates=gates, group_scheduling=choices
-    ).config
+    )
     log = ServiceLog(as_json=output == "json")
-    for warning in config.warnings:
+    for warning in engine.config.warnings:
         log(as_warning(warning))
-    config = on_nodes(live_config(config, given["scheduler_name"], allow_preemption), selector)
+    config = on_nodes(live_config(engine.config, given["scheduler_name"], allow_preemption), selector)
+    enabled = config.profiles[0].plugin_names()
+    if controller := next(filter(engine.registry.is_controller, enabled), None):
+        raise ConfigurationError(f'the plugin "{controller}" is also a Controller, and schedule runs no controllers')
     setup = Setup(config, partial(_show, output, dry_run), log, plugins, allow_preemption, selector)
+    setup.custom_kinds = engine.registry.custom_kinds(enabled)
     client = connect_in_cluster() if given["in_cluster"] else connect(given["kubeconfig"], given["kube_context"])
     lease = None if dry_run else Lease(client, given["lease_namespace"], setup.name, given["lease_seconds"])
     with _stop_on_signal() as stop, ExitStack() as stack:

@@ -193,7 +193,7 @@ class Caveats:
 
     def _deciding_kinds(self, keys: Iterable[str], samples: Sequence[Pod]) -> set[str]:
         """The kinds without which the answer on these pods is incomplete, apart from the shared ones."""
-        kinds = {*_FOR_EVERY_POD, *(real_kind(key.partition("/")[0]) for key in keys)}
+        kinds = {*_FOR_EVERY_POD, *self._context.kinds.custom, *(real_kind(key.partition("/")[0]) for key in keys)}
         if any(map(self._is_held, samples)):
             kinds.update(_OF_KUEUE)
         return kinds

@@ -198,6 +198,7 @@ def test_a_users_kind_keeps_what_its_plugin_reads():
         "rules": [{"key": "pool", "operator": "In", "values": ["a"], "topologyKey": "example.com/rack"}],
         "roles": {"token-server": {"replicas": 2, **template()["spec"]}},
         "wrapped": job("j"),
+        "policies": [{"containers": ["main"]}, {"containers": [{"name": "main", "maxAllowed": {"cpu": "2"}}]}],
     }
     manifest = obj("example.com/v1", "Run", "r", spec=spec, status={"used": {"cpu": "1"}}, zones=[{"name": "a"}])
     file_filter = FileFilter()

@@ -184,7 +184,7 @@ def test_the_reader_role_grants_exactly_what_is_read():
     assert by_name == [{"apiGroups": [""], **status}]
     rules = [rule for rule in role["rules"] if rule not in by_name]
     granted = {(verb, *r["apiGroups"], name) for r in rules for verb in r["verbs"] for name in r["resources"]}
-    read = {"list": SNAPSHOT, "watch": RECORDED}
+    read = {"list": SNAPSHOT, "watch": (*RECORDED, *(each for each in SNAPSHOT if each.kind == "ElasticQuota"))}
     assert granted == {(verb, each.group, each.plural) for verb in read for each in read[verb]}
     assert not {"secrets", "configmaps"} & {name for *_, name in granted}
 

@@ -50,7 +50,7 @@ KEPT_TEXT = {
     "amounts": "completedIndexes failedIndexes memory memoryOverhead memoryOverheadFactor coreRequest coreLimit",
 }
 NAMES_AND_NUMBERS_ONLY = re.compile(
-    "PodGroup|Queue|Cohort|HyperNode|ResourceQuota|LimitRange|Budget|Device|ResourceSlice|ResourceClaim|Flavor|Topology"
+    "PodGroup|Queue|Cohort|HyperNode|Quota|LimitRange|Budget|Device|ResourceSlice|ResourceClaim|Flavor|Topology"
 )
 """The kinds of groups, queues, quotas and devices, whose spec is kept whole."""
 

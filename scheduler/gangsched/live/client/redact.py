@@ -128,12 +128,20 @@ _USER_KEYS = re.compile("(labels|selector|annotations|metadata|parameters)$", re
 """Maps whose keys the user chooses. They are left as they are, since ``env`` is a common label."""
 
 
+def is_pod_spec(value: Manifest) -> bool:
+    """Whether this part of a user's kind is a pod's spec. A policy may have other entries under ``containers``."""
+    containers, known = value.get("containers"), known_fields("Container")
+    return isinstance(containers, list) and all(
+        isinstance(each, dict) and ("image" in each or all(name in known for name in each)) for each in containers
+    )
+
+
 def _redact_users_spec(value: object) -> None:
     """Search the whole spec, since each operator keeps templates and commands elsewhere."""
     if isinstance(value, list):
         for each in value:
             _redact_users_spec(each)
-    elif isinstance(value, dict) and isinstance(value.get("containers"), list):
+    elif isinstance(value, dict) and is_pod_spec(value):
         _redact_pod_spec(value)
     elif isinstance(value, dict):
         _redact_metadata(value)
@@ -158,7 +166,7 @@ def _redact_pod_spec(spec: Manifest) -> None:
     for field in ("containers", "initContainers"):
         if spec.get(field):
             spec[field] = [{name: each[name] for name in _CONTAINER if name in each} for each in spec[field]]
-    for volume in spec.get("volumes") or ():
+    for volume in (each for each in spec.get("volumes") or () if isinstance(each, dict)):
         volume.pop("gitRepo", None)
         (volume.get("csi") or {}).pop("volumeAttributes", None)
         (volume.get("flexVolume") or {}).pop("options", None)

@@ -1,7 +1,8 @@
-"""The only resources that are ever read. deploy/rbac.yaml grants exactly these, except users' kinds."""
+"""The only resources that are ever read. deploy/rbac.yaml grants exactly these, except the kinds of users' plugins."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from attrs import evolve, frozen
@@ -16,11 +17,13 @@ from gangsched.manifests.dumps.autoscalers import (
     REQUEST_GROUP,
     STATUS_NAME,
 )
+from gangsched.manifests.dumps.snapshots import plural_of
 from gangsched.manifests.reading.releases import DEVICE_TAINT_RULE_VERSIONS, versions_of
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.train_job import TrainJob
+from gangsched_framework.custom_objects import CustomKind
 
 _CLUSTER_WIDE = {
     *("Node", "Namespace", "PriorityClass", "RuntimeClass", "DeviceClass", "ResourceSlice", "Queue", "HyperNode"),
@@ -45,10 +48,12 @@ class Resource:
     field_selector: str = ""
     if_unread: str = ""
     """If set, a failure to list it is only a warning, which ends with these words."""
+    declared: CustomKind | None = None
+    """A plugin's declaration of the kind, if it is a custom kind."""
 
     @property
     def namespaced(self) -> bool:
-        return self.kind not in _CLUSTER_WIDE
+        return self.declared.namespaced if self.declared else self.kind not in _CLUSTER_WIDE
 
     @property
     def api_versions(self) -> list[str]:
@@ -60,6 +65,18 @@ class Resource:
 
 def _resource_of(kind: WorkloadKind) -> Resource:
     return Resource(kind.kind, kind.resource, kind.group, kind.versions)
+
+
+def with_custom_kinds(
+    resources: Sequence[Resource], kinds: Iterable[CustomKind], *, required: bool = False
+) -> tuple[Resource, ...]:
+    """Return the resources with those of the plugins' kinds, which come before the last one, the pods."""
+    added = {}
+    for kind in kinds:
+        group, _, version = kind.api_version.partition("/")
+        added[group, kind.kind] = Resource(kind.kind, plural_of(kind), group, (version,), required, declared=kind)
+    *others, pods = (each for each in resources if (each.group, each.kind) not in added)
+    return *others, *added.values(), pods
 
 
 NATIVE = "scheduling.k8s.io"
@@ -117,6 +134,7 @@ _BEFORE_WORKLOADS = (
     Resource("ResourceClaimTemplate", "resourceclaimtemplates", *_DEVICES),
     Resource("HyperNode", "hypernodes", "topology.volcano.sh", ("v1alpha1",)),
     Resource("ResourceQuota", "resourcequotas"),
+    Resource("ElasticQuota", "elasticquotas", "scheduling.x-k8s.io", ("v1alpha1",)),
     Resource("LimitRange", "limitranges"),
     Resource("Topology", "topologies", *_KUEUE),
     Resource("ResourceFlavor", "resourceflavors", *_KUEUE),
@@ -138,7 +156,8 @@ _BEFORE_WORKLOADS = (
 def snapshot_resources(kinds: WorkloadKinds) -> tuple[Resource, ...]:
     """What a snapshot reads. It adds classes, admission objects, workloads, events and finished pods to ``WATCHED``."""
     workloads = (_resource_of(kind) for kind in kinds if not kind.has_selector)
-    return *_BEFORE_WORKLOADS, *workloads, Resource("Event", "events"), Resource("Pod", "pods", required=True)
+    resources = *_BEFORE_WORKLOADS, *workloads, Resource("Event", "events"), Resource("Pod", "pods", required=True)
+    return with_custom_kinds(resources, kinds.custom.values())
 
 
 SNAPSHOT = snapshot_resources(BUILT_IN)

@@ -29,6 +29,7 @@ from gangsched.manifests.reading.own_annotations import (
     TIME_TO_STOP,
 )
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.annotations import check_group, duration_of
 from gangsched.traces.events import Identity
@@ -47,7 +48,7 @@ _STATUS = {
     "Pod": ("resourceClaimStatuses",),
     "Node": ("allocatable", "capacity", "images", "declaredFeatures", "nodeInfo"),
     "Queue": ("state",),
-    **dict.fromkeys(("PodGroup", "CompositePodGroup", "ResourceClaim"), ()),
+    **dict.fromkeys(("PodGroup", "CompositePodGroup", "ResourceClaim", "ElasticQuota"), ()),
     **dict.fromkeys(("Service", *BUILT_IN.selector_owners), ()),
 }
 """The status fields that are recorded for these kinds. Other kinds keep their whole status."""
@@ -79,9 +80,9 @@ def _annotated(manifest: Manifest, annotations: dict[str, str]) -> Manifest:
 class Demand:
     """Converts changes to trace events. Times are in milliseconds since the first list."""
 
-    def __init__(self, tell: Tell) -> None:
+    def __init__(self, tell: Tell, kinds: WorkloadKinds = BUILT_IN) -> None:
         self._tell = tell
-        self._decoder = Decoder()
+        self._decoder = Decoder(kinds=kinds)
         self._decoder.context.has_cluster_pods = True
         self._recorded: dict[Key, _Recorded] = {}
         self._undeleted: set[Key] = set()

@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from gangsched.live.client.api import Manifest
-from gangsched.live.client.redact import COMMANDS, is_built_in, type_name, wanted_fields
+from gangsched.live.client.redact import COMMANDS, is_built_in, is_pod_spec, type_name, wanted_fields
 from gangsched.live.recording.annotations import is_key_read, is_value_read
 from gangsched.live.recording.secrets import is_named_as_secret, is_number, is_plain, is_setting, without_log
 from gangsched.manifests.reading.shapes import known_fields
@@ -94,7 +94,7 @@ class FileFilter:
 
     def _users_object(self, value: Manifest) -> Manifest:
         known: Manifest = {}
-        if isinstance(value.get("containers"), list):
+        if is_pod_spec(value):
             # An operator may put fields of its own beside those of a pod's spec.
             of_pod = known_fields("PodSpec")
             known = wanted_fields("PodSpec", {name: each for name, each in value.items() if name in of_pod})
@@ -158,5 +158,5 @@ def _has_free_text(value: Any) -> bool:
 def _has_pods(value: Any) -> bool:
     """Whether the value holds a pod's spec. It then stays under any name, such as a role called ``token-server``."""
     if isinstance(value, dict):
-        return isinstance(value.get("containers"), list) or any(map(_has_pods, value.values()))
+        return is_pod_spec(value) or any(map(_has_pods, value.values()))
     return isinstance(value, list) and any(map(_has_pods, value))

@@ -15,10 +15,12 @@ from gangsched.live.client.clock import Clock
 from gangsched.live.client.inbox import Inbox
 from gangsched.live.client.informer import Informer
 from gangsched.live.client.reflector import Change
-from gangsched.live.client.resources import RECORDED
+from gangsched.live.client.resources import RECORDED, with_custom_kinds
 from gangsched.live.recording.demand import Demand
 from gangsched.live.recording.file_filter import FileFilter
 from gangsched.manifests.dumps.snapshots import dropped_item
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.native import VERSION
 from gangsched_framework.errors import GangschedError
@@ -27,8 +29,10 @@ from gangsched_framework.errors import GangschedError
 class Recorder:
     """Owns a new trace file."""
 
-    def __init__(self, path: Path, name: str, start: str, tell: Tell, keep: Sequence[str] = ()) -> None:
-        self._path, self.demand, self.events = path, Demand(tell), 0
+    def __init__(
+        self, path: Path, name: str, start: str, tell: Tell, keep: Sequence[str] = (), kinds: WorkloadKinds = BUILT_IN
+    ) -> None:
+        self._path, self.demand, self.events = path, Demand(tell, kinds), 0
         self._tell, self._filter = tell, FileFilter(keep)
         self._named_as_dropped: set[str] = set()
         try:
@@ -68,14 +72,24 @@ class Recorder:
 
 
 def record(
-    client: Client, path: Path, limit: int | None, stop: threading.Event, tell: Tell, keep: Sequence[str] = ()
+    client: Client,
+    path: Path,
+    limit: int | None,
+    stop: threading.Event,
+    tell: Tell,
+    keep: Sequence[str] = (),
+    kinds: WorkloadKinds = BUILT_IN,
 ) -> dict[str, Any]:
-    """Record until ``stop``, or for ``limit`` nanoseconds. Returns a summary. ``keep`` has the values of ``--keep``."""
+    """Record until ``stop``, or for ``limit`` nanoseconds. Returns a summary.
+
+    ``keep`` has the values of ``--keep``. The custom kinds among ``kinds`` are recorded too.
+    """
     client.tell = tell
-    informer, inbox = Informer(client, RECORDED, tell), Inbox()
+    resources = with_custom_kinds(RECORDED, kinds.custom.values(), required=True)
+    informer, inbox = Informer(client, resources, tell), Inbox()
     present = list(informer.listed())  # first, so that a failed login leaves no file
     clock = Clock()
-    with closing(Recorder(path, client.name, clock.timestamp(0), tell, keep)) as recorder, closing(informer):
+    with closing(Recorder(path, client.name, clock.timestamp(0), tell, keep, kinds)) as recorder, closing(informer):
         for change in present:
             recorder.write(change, 0)
         del present

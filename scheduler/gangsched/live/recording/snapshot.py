@@ -114,7 +114,8 @@ def _list(client: Client, resource: Resource, namespace: str, unread: dict[Unrea
         except ApiError as error:
             if error.code in (0, 401) or (resource.required and error.code != 403):
                 raise
-            if error.code == 404 and not isinstance(error, UnknownVersion):
+            # A plugin's kind counts as unread if the server lacks it, because its declaration may be wrong.
+            if error.code == 404 and not isinstance(error, UnknownVersion) and resource.declared is None:
                 return {}
             failure = error
             if error.code != 403:

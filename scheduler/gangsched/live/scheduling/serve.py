@@ -18,7 +18,7 @@ from gangsched.live.client.clock import Clock
 from gangsched.live.client.inbox import Inbox
 from gangsched.live.client.informer import Informer
 from gangsched.live.client.pacing import RateLimit, backoff
-from gangsched.live.client.resources import SCHEDULED
+from gangsched.live.client.resources import SCHEDULED, with_custom_kinds
 from gangsched.live.scheduling.host import LiveHost
 from gangsched.live.scheduling.lease import Lease
 from gangsched.live.scheduling.setup import Setup
@@ -46,7 +46,8 @@ _PRIORITIES = ("PriorityClass", "PodGroup", "CompositePodGroup")
 def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, stop: threading.Event) -> None:
     """Schedule until ``stop``. Without a Lease it is a dry run. An ApiError is raised only at the start."""
     needed = ["Node", "Pod", *(["PodDisruptionBudget"] if setup.allow_preemption else [])]
-    resources = [evolve(resource, required=resource.kind in needed) for resource in SCHEDULED]
+    built_in = [evolve(resource, required=resource.kind in needed) for resource in SCHEDULED]
+    resources = with_custom_kinds(built_in, setup.custom_kinds, required=True)
     started, failures, client.tell = False, 0, setup.tell
     setup.metrics.leader.labels(setup.name).set(0)
     setup.health.seconds_out_of_reach = client.seconds_out_of_reach

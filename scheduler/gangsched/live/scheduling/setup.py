@@ -14,6 +14,7 @@ from gangsched.live.client.resources import Resource
 from gangsched.live.scheduling.health import Health
 from gangsched.live.scheduling.metrics import Metrics
 from gangsched.notes import Tell
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.pod_spec import Requirement
 
 
@@ -35,6 +36,8 @@ class Setup:
     """Uids of the pods and groups for which a plugin raised."""
     preemptions: Counter[str] = field(factory=Counter)
     """How often each pod or group has evicted since it last got a node, by uid."""
+    custom_kinds: Sequence[CustomKind] = ()
+    """The kinds that the profile's plugins read."""
 
     @property
     def name(self) -> str:

@@ -16,6 +16,7 @@ from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
 from gangsched.manifests.dumps.facts import Facts, text_at
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched_framework.custom_objects import CustomKind
 
 SNAPSHOT_API, SNAPSHOT_KIND = "gangsched.dev/v1alpha1", "Snapshot"
 
@@ -32,6 +33,11 @@ class Unread:
 
 def is_snapshot_item(manifest: Raw) -> bool:
     return manifest.get("kind") == SNAPSHOT_KIND and text_at(manifest, "apiVersion").startswith("gangsched.dev/")
+
+
+def plural_of(kind: CustomKind) -> str:
+    """Return the name under which an API server lists a plugin's kind."""
+    return kind.plural or f"{kind.kind.lower()}s"
 
 
 def snapshot_item(
@@ -103,6 +109,9 @@ class Snapshots:
         # A kind that a plugin adds now may have been unknown to the command that took the snapshot.
         never_asked = (kind for kind in self._context.kinds if kind.kind not in spec["counts"])
         self._unread += (Unread(kind.kind, f"{kind.resource}.{kind.group}") for kind in never_asked)
+        for custom in self._context.kinds.custom.values():
+            if custom.kind not in spec["counts"]:
+                self._unread.append(Unread(custom.kind, f"{plural_of(custom)}.{custom.api_version.partition('/')[0]}"))
 
     def count(self, file: str, manifest: Raw) -> None:
         """Call it for each object that came from a server."""
