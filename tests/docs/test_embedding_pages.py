@@ -98,17 +98,17 @@ def job(name, pods, zone=None):
     builder = make_pod(name) if pods == 1 else make_pods(pods, name).in_group(name)
     builder = builder.node_selector("zone", zone) if zone else builder
     objects = builder.requests(gpu=8 // pods).obj()
-    return [objects] if pods == 1 else [make_pod_group(name).min_count(pods).obj(), *objects]
+    return [objects] if pods == 1 else [make_pod_group(name).min_count(pods).disruption("all").obj(), *objects]
 
 
 @pytest.fixture
-def evict_longest(read):
-    return read("guides/preemption").EvictLongest
+def hourly(read):
+    return read("guides/preemption").EvictAfterAnHour
 
 
 @pytest.mark.parametrize("pods", [1, 2])
-def test_the_policy_spares_a_job_of_higher_priority(evict_longest, pods):
-    engine = Engine(policy="fifo", plugins=[evict_longest])
+def test_the_policy_spares_a_job_of_higher_priority(hourly, pods):
+    engine = Engine(policy="fifo", plugins=[hourly])
     engine.apply(make_node("a").capacity(gpu=8, pods=110).obj(), make_pod("high").priority(1).requests(gpu=8).obj())
     engine.run_until(timedelta(hours=2))
     engine.apply(job("waiter", pods, None))
@@ -116,15 +116,15 @@ def test_the_policy_spares_a_job_of_higher_priority(evict_longest, pods):
     assert (list(engine.bindings), engine.evicted) == (["default/high"], {})
 
 
-def test_the_replay_without_the_policy(evict_longest):
+def test_the_replay_without_the_policy(hourly):
     assert mean_of("waiting", "--nodes", "2x8gpu") == "4h 30m"
 
 
 @pytest.mark.parametrize("policy", ["fifo", "kube"])
 @pytest.mark.parametrize("pods", [1, 2])
-@pytest.mark.parametrize(("minute", "zone", "victim"), [(50, None, None), (90, None, "older"), (90, "a", "newer")])
-def test_the_policy_evicts_the_oldest_job_that_makes_room(evict_longest, policy, pods, minute, zone, victim):
-    engine = Engine(policy=policy, plugins=[evict_longest])
+@pytest.mark.parametrize(("minute", "zone", "victim"), [(50, None, None), (65, None, "older"), (90, "a", "newer")])
+def test_the_policy_evicts_an_old_enough_job_that_makes_room(hourly, policy, pods, minute, zone, victim):
+    engine = Engine(policy=policy, plugins=[hourly])
     engine.apply(make_node(name).capacity(gpu=8, pods=110).label("zone", name).obj() for name in "ab")
     engine.apply(job("older", 2, "b"))
     engine.run_until(timedelta(minutes=10))
@@ -137,16 +137,16 @@ def test_the_policy_evicts_the_oldest_job_that_makes_room(evict_longest, policy,
 
 
 @pytest.mark.parametrize("pods", [1, 2])
-def test_why_does_not_blame_priorities_for_a_policy_that_ignores_them(evict_longest, pods):
-    engine = Engine(plugins=[evict_longest])
+def test_why_does_not_blame_priorities_for_a_policy_that_ignores_them(hourly, pods):
+    engine = Engine(plugins=[hourly])
     engine.apply(make_node("n").capacity(gpu=8, pods=110).obj(), job("young", 1))
     engine.run()
     engine.apply(job("waiter", pods))
-    assert "Preemption does not help: no victims were chosen for it by EvictLongest." in str(engine.why("waiter"))
+    assert "Preemption does not help: no victims were chosen for it by EvictAfterAnHour." in str(engine.why("waiter"))
 
 
-def test_a_gang_that_grows_does_not_evict_itself(evict_longest):
-    engine = Engine(policy="fifo", plugins=[evict_longest])
+def test_a_gang_that_grows_does_not_evict_itself(hourly):
+    engine = Engine(policy="fifo", plugins=[hourly])
     engine.apply(make_node("n").capacity(gpu=8, pods=110).obj(), job("gang", 2))
     engine.run_until(timedelta(hours=2))
     engine.apply(make_pods(2, "more").requests(gpu=4).in_group("gang").obj())

@@ -1,0 +1,163 @@
+"""Subclasses of ``Preemption``: one rule for victims serves a single pod and a gang."""
+
+from random import Random
+
+import pytest
+
+from gangsched import PluginError
+from gangsched_framework.api import Preemption, unschedulable
+from tests.plugins.ported import bound, config, engine_of, evicted, gang, manifest, named, node, play, pod, waiter
+
+ALONE = config({"multiPoint": {"disabled": named("DefaultPreemption")}})
+both_points = pytest.mark.parametrize("size", [1, 2], ids=["pod", "gang"])
+
+
+class Anyone(Preemption):
+    def victims(self, preemptor, running):
+        return running
+
+
+def small(count, on="n", prefix="p", gpu=2):
+    """Running pods whose priorities rise from 10."""
+    return [pod(f"{prefix}{index}", gpu, on=on, priority=10 + index) for index in range(count)]
+
+
+@both_points
+def test_a_rule_may_take_higher_priorities_and_only_those_in_the_way_go(size):
+    engine = engine_of(ALONE, [node("n"), *small(4)], waiter("w", size, 4), plugins=[Anyone])
+    assert (evicted(engine), len(bound(engine, "w"))) == (["p0", "p1"], size)
+
+
+@both_points
+def test_the_last_units_that_a_rule_returns_are_spared_first(size):
+    class ImportantFirst(Preemption):
+        def victims(self, preemptor, running):
+            return reversed(running)
+
+    engine = engine_of(ALONE, [node("n"), *small(4)], waiter("w", size, 4), plugins=[ImportantFirst])
+    assert evicted(engine) == ["p2", "p3"]
+
+
+@both_points
+def test_a_disruption_budget_comes_before_the_rules_order(size):
+    spec = {"selector": {"matchLabels": {"app": "db"}}, "maxUnavailable": 0}
+    budget = manifest("policy/v1", "PodDisruptionBudget", "b", spec=spec, status={"disruptionsAllowed": 0})
+    guarded = pod("db", 2, on="n", meta={"labels": {"app": "db"}})
+    engine = engine_of(ALONE, [node("n"), budget, guarded, *small(3)], waiter("w", size, 4), plugins=[Anyone])
+    assert evicted(engine) == ["p0", "p1"]
+
+
+class AtMostTwo(Preemption):
+    def victims(self, preemptor, running):
+        return running[:2]
+
+
+@both_points
+@pytest.mark.parametrize(("gpus", "victims"), [(4, ["p0", "p1"]), (6, [])])
+def test_a_rule_can_count_its_victims(size, gpus, victims):
+    assert evicted(engine_of(ALONE, [node("n"), *small(4)], waiter("w", size, gpus), plugins=[AtMostTwo])) == victims
+
+
+@pytest.mark.parametrize(("size", "victims"), [(1, ["a0", "a1"]), (2, [])])
+def test_a_gang_finds_the_node_that_a_counting_rule_can_free_but_no_more(size, victims):
+    cluster = [node("a"), node("b"), *small(2, "a", "a", 4), *small(2, "b", "b", 4)]  # the first two are a0 and b0
+    assert evicted(engine_of(ALONE, cluster, gang("w", size, 8), plugins=[AtMostTwo])) == victims
+
+
+@both_points
+def test_a_plugins_own_limit_is_checked_again_through_add_pod_remove_pod_and_filter(size):
+    class FourPods(Anyone):
+        def pre_filter(self, state, pod, nodes):
+            state.write("FourPods", sum(each.pod_count for each in nodes))
+            return None, None
+
+        def add_pod(self, state, pod, other, node):
+            state.write("FourPods", state.read("FourPods") + 1)
+
+        def remove_pod(self, state, pod, other, node):
+            state.write("FourPods", state.read("FourPods") - 1)
+
+        def filter(self, state, pod, node):
+            return unschedulable("four pods run") if state.read("FourPods") >= 4 else None
+
+    engine = engine_of(ALONE, [node("n", 64), *small(4)], waiter("w", size, 2), plugins=[FourPods])
+    assert (evicted(engine), len(bound(engine, "w"))) == (["p0", "p1"][:size], size)
+
+
+@both_points
+def test_a_preemptor_that_is_not_eligible_is_told_why(size):
+    class Picky(Anyone):
+        def why_not_eligible(self, preemptor):
+            return f"{len(preemptor.pods)} of {preemptor.namespace} are too few"
+
+    engine = engine_of(ALONE, [node("n"), *small(4)], waiter("team/w", size, 4), plugins=[Picky])
+    told = engine.core.pod("team/w-0").condition("PodScheduled").message + str(engine.explain("team/w-0"))
+    assert evicted(engine) == []
+    assert f"not eligible, as {size} of team are too few." in told
+
+
+@both_points
+def test_a_pod_that_never_preempts_does_not(size):
+    engine = engine_of(ALONE, [node("n"), *small(4)], waiter("w", size, 4, preemptionPolicy="Never"), plugins=[Anyone])
+    assert evicted(engine) == []
+
+
+@both_points
+def test_a_preemptor_waits_for_its_terminating_victims_of_any_priority(size):
+    engine = engine_of(ALONE, [node("n"), *small(4)], plugins=[Anyone])
+    asked = []
+    engine.host.evict = asked.append  # the victims stay
+    for name in ("p2", "p3"):
+        leaving = engine.core.pod(f"default/{name}")
+        status = {"conditions": [{"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}]}
+        meta = {"deletionTimestamp": "2100-01-01T00:00:00Z"}
+        engine.delete(leaving)
+        engine.apply(pod(f"old-{name}", 2, on="n", priority=20, meta=meta) | {"status": status})
+    pods = [
+        each | {"status": {"nominatedNodeName": "n"}} if each["kind"] == "Pod" else each
+        for each in waiter("w", size, 4)
+    ]
+    play(engine, pods)
+    assert (asked, evicted(engine)) == ([], [])
+
+
+@both_points
+@pytest.mark.parametrize("order", [("DefaultPreemption", "Anyone"), ("Anyone", "DefaultPreemption")])
+@pytest.mark.parametrize("priority", [0, 99])
+def test_a_rule_without_victims_leaves_the_job_to_the_next_rule(size, order, priority):
+    class Equals(Preemption):
+        name = "Anyone"
+
+        def victims(self, preemptor, running):
+            return [unit for unit in running if unit.priority == preemptor.priority]
+
+    plugins = {"multiPoint": {"enabled": named(*order), "disabled": named("DefaultPreemption")}}
+    cluster = [node("n"), pod("old", 8, on="n")]
+    assert evicted(engine_of(config(plugins), cluster, waiter("w", size, 8, priority=priority), plugins=[Equals])) == [
+        "old"
+    ]
+
+
+def test_returning_pods_in_place_of_units_is_one_clear_error():
+    class Wrong(Preemption):
+        def victims(self, preemptor, running):
+            return running[0].pods
+
+    with pytest.raises(PluginError, match=r"plugin Wrong: .*victims\(\) must return items of running.*another Pod"):
+        engine_of(ALONE, [node("n"), *small(4)], pod("w", 4), plugins=[Wrong])
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_the_default_rule_written_out_decides_as_default_preemption(seed):
+    class Lower(Preemption):
+        def victims(self, preemptor, running):
+            return [unit for unit in running if unit.priority < preemptor.priority]
+
+    draw = Random(seed)
+    steps = [[node(f"n{index}") for index in range(3)]]
+    steps += [
+        waiter(f"j{n}", draw.choice((1, 1, 2)), draw.choice((2, 4, 8)), priority=draw.randrange(4)) for n in range(12)
+    ]
+    default, custom = engine_of(None, *steps), engine_of(ALONE, *steps, plugins=[Lower])
+    assert default.evicted
+    assert (dict(custom.bindings), custom.evicted) == (dict(default.bindings), default.evicted)
