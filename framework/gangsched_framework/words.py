@@ -14,6 +14,9 @@ Protocol = Literal["TCP", "UDP", "SCTP"]
 Phase = Literal["Pending", "Running", "Succeeded", "Failed", "Unknown"]
 ConditionStatus = Literal["True", "False", "Unknown"]
 
+COSCHEDULING_API = "scheduling.x-k8s.io"
+"""The API group of the PodGroups of scheduler-plugins."""
+
 EFFECTS: tuple[Effect, ...] = get_args(Effect)
 TOLERATION_OPERATORS: tuple[TolerationOperator, ...] = get_args(TolerationOperator)
 LABEL_OPERATORS: tuple[LabelOperator, ...] = get_args(LabelOperator)

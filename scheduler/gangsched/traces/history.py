@@ -26,6 +26,7 @@ from gangsched.traces.lives import EVICTED, Life, note_interruption, own_annotat
 from gangsched.traces.owners import CONTROLLER_DELAY, controller_key, is_service, kueues_job_of, submission_of
 from gangsched.traces.pod_work import Evidence, PodWork, work_of_pods
 from gangsched.traces.timeline import Assumptions
+from gangsched.traces.waiting_groups import reserves_for_admission
 from gangsched_framework.durations import SECOND
 from gangsched_framework.gpus import GPU
 from gangsched_framework.job_rules import is_created_on_admission
@@ -276,5 +277,5 @@ def _caveats(story: Sequence[TraceEvent | Life], works: Mapping[Life, PodWork], 
         yield f"evicted pods without a replacement count only with the time that they ran: {count:,}"
     with_pods = {life.pod.group_key for life in lives}
     groups = {group.key: group for group in _groups_in(story)}
-    if count := sum(bool(group.min_resources) and key not in with_pods for key, group in groups.items()):
+    if count := sum(reserves_for_admission(group) and key not in with_pods for key, group in groups.items()):
         yield f"jobs that Volcano never admitted have no pods in the history, so they cannot start: {count:,}"

@@ -5,18 +5,24 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from gangsched.manifests.objects.groups import VOLCANO_API
 from gangsched.manifests.reading.fields import Raw
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.podless import pods_of_group
 from gangsched.traces.timeline import CONTROL_PLANE_DELAY
-from gangsched_framework.objects import Pod, PodGroup
+from gangsched_framework.objects import Group, Pod, PodGroup
 
 _NOT_STARTED = ("", "Pending", "Inqueue")
 _GUESSED_PODS = (
     "jobs that Volcano never admitted have no pods in the history, so they get pods that may run on any node "
     "and together ask for their minResources: {:,}"
 )
+
+
+def reserves_for_admission(group: Group) -> bool:
+    """Whether Volcano admits the group by its ``minResources``. Coscheduling's groups have that field too."""
+    return bool(group.min_resources) and group.api_group == VOLCANO_API
 
 
 class WaitingGroups:
@@ -27,7 +33,7 @@ class WaitingGroups:
         self._existing: dict[Identity, tuple[TraceEvent, Raw]] = {}
 
     def note(self, event: TraceEvent, manifest: Raw) -> None:
-        if isinstance(event.obj, PodGroup) and event.verb == "add" and event.obj.min_resources:
+        if isinstance(event.obj, PodGroup) and event.verb == "add" and reserves_for_admission(event.obj):
             self._existing[event.identity] = event, manifest
 
     def delete(self, identity: Identity) -> None:

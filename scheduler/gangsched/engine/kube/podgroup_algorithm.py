@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 from attrs import define, field
 
+from gangsched.engine.kube.min_resources import min_resources_refusal
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, PlacementSearch, infeasible
 from gangsched.engine.model.results import GroupResult, Leaves, PodOutcome
 from gangsched.engine.model.settings import GroupScheduling
@@ -56,6 +57,10 @@ class PodGroupAlgorithm:
 
         Upstream always reverts at the end, and assumes the pods again to bind them. Here they stay assumed.
         """
+        if tree.group.min_resources is not None and (
+            refusal := min_resources_refusal(tree.group, self.transaction.snapshot)
+        ):
+            return GroupResult(tree, refusal)
         self._leaves = leaves
         self._begin_pass(self.choices.evaluation == "doubleRun")
         mark = self.transaction.snapshot.mark() if self._minimum_only else START

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, Literal
 
 from attrs import evolve
@@ -11,15 +12,16 @@ from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.pod_status import read_condition
+from gangsched.manifests.reading.amounts import amounts_of
 from gangsched.manifests.reading.context import GROUPS, Context
 from gangsched.manifests.reading.fields import Raw, each, one_of, part
 from gangsched.manifests.reading.releases import ENGINE_CONDITION, V1ALPHA2, V1BETA1, GroupVersion, group_version
 from gangsched.manifests.validation.groups import validate_group
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
+from gangsched_framework.words import COSCHEDULING_API as COSCHEDULING_API
 
 VOLCANO_API = "scheduling.volcano.sh"
-COSCHEDULING_API = "scheduling.x-k8s.io"
 
 
 def gang_policy(minimum: int) -> Raw:
@@ -66,10 +68,9 @@ def read_coscheduling_pod_group(context: Context, manifest: Raw, meta: Metadata)
     minimum = spec.get("minMember") or 0
     if minimum < 0:
         raise found(describe(minimum), "at least 0", "spec", "minMember")
-    if spec.get("minResources"):
-        context.warn_once("coscheduling minResources", "spec.minResources: is not modelled and decides nothing here")
+    needs = part(manifest, "spec", lambda raw: part(raw, "minResources", partial(amounts_of, round_up=True)))
     group = {"apiVersion": manifest["apiVersion"], "spec": {"schedulingPolicy": gang_policy(minimum)}}
-    return evolve(read_pod_group(context, group, meta), api_group=COSCHEDULING_API)
+    return evolve(read_pod_group(context, group, meta), api_group=COSCHEDULING_API, min_resources=needs)
 
 
 def read_composite_pod_group(context: Context, manifest: Raw, meta: Metadata) -> CompositePodGroup:

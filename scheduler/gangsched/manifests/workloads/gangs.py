@@ -18,7 +18,8 @@ from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_
 from gangsched_framework.pod_requests import amounts_of_pod
 
 VOLCANO = "volcano"
-_GANG_SCHEDULERS = (VOLCANO, "scheduler-plugins", "coscheduling", "kai-scheduler", "koord-scheduler", "yunikorn")
+_COSCHEDULERS = ("scheduler-plugins", "coscheduling")
+_GANG_SCHEDULERS = (VOLCANO, *_COSCHEDULERS, "kai-scheduler", "koord-scheduler", "yunikorn")
 """A ``schedulerName`` that contains one of these words is taken to be a gang scheduler."""
 
 
@@ -80,16 +81,20 @@ def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Cluster
     except InputError as error:
         error.path = gang.priority_path
         raise
+    needs = total_requests(pods[:minimum]) if gang.min_resources is None else gang.min_resources
     if VOLCANO in scheduler:
         group = evolve(
             group,
             api_group=VOLCANO_API,
             annotations={**group.annotations, **({QUEUE_NAME: gang.queue} if gang.queue else {})},
-            min_resources=total_requests(pods[:minimum]) if gang.min_resources is None else gang.min_resources,
+            min_resources=needs,
         )
     else:  # coscheduling's PodGroup has no priority of its own
         priority = group.priority if gang.priority_class else max((pod.priority for pod in pods), default=0)
-        group = evolve(group, api_group=COSCHEDULING_API, priority=priority)
+        is_checked = any(word in scheduler for word in _COSCHEDULERS)  # other schedulers' groups are read as its too
+        group = evolve(
+            group, api_group=COSCHEDULING_API, priority=priority, min_resources=needs if is_checked else None
+        )
     members = [
         evolve(
             pod,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator
 
+from gangsched.engine.kube.min_resources import COSCHEDULING
 from gangsched.engine.volcano.actions.eviction import NO_VICTIMS
 from gangsched.why.evidence.victims import victims_of
 from gangsched.why.state.cluster import Cluster, Finding
@@ -35,6 +36,8 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     plugins = profile.points.get("postFilter" if root is None else "podGroupPostFilter", ())
     if all(plugin.name == "DynamicResources" for plugin in plugins):  # its PostFilter only frees claims
         return "the profile has no preemption plugin"
+    if finding.attempt.plugin == COSCHEDULING:
+        return "Coscheduling refuses a group whose minResources are not free, whatever its priority"
     if "Never" in (pod.preemption_policy, (root or pod).preemption_policy):
         return "its preemptionPolicy is Never"
     if nominated := sorted({each.status.nominated_node_name for each in goal.pending} - {""}):

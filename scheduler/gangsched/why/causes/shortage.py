@@ -6,6 +6,7 @@ hide that the cluster is too small.
 
 from __future__ import annotations
 
+from gangsched.engine.kube.min_resources import COSCHEDULING
 from gangsched.why.causes.hypernodes import with_sub_groups
 from gangsched.why.causes.requests import handled_elsewhere
 from gangsched.why.evidence.new_nodes import unlisted_devices
@@ -238,7 +239,7 @@ class Shortage:
         if self.filtered:
             return "constraint", f"{self._fit()} {self.filtered_text()}"
         if self.attempt.refusal:
-            return "constraint", f"{self.attempt.refusal}."
+            return "capacity" if self.attempt.plugin == COSCHEDULING else "constraint", f"{self.attempt.refusal}."
         if self.attempt.pipelined and (action := self.cluster.evicts_first) and not self.cluster.terminating:
             return "no-scheduler", f"{action} runs before allocate and pipelines it in each session, so none binds it."
         if not placed:

@@ -61,7 +61,7 @@ def of_cycle(evaluation: Evaluation, goal: Goal) -> Attempt:
     results = evaluation.by_key()
     failed = _failed(results.get(goal.group or evaluation.info.key, evaluation), {p.group_key for p in goal.pending})
     outcome = next((each for each in failed.pods if not each.placed), None)
-    attempt = Attempt(refusal=failed.status.message) if outcome is None else _refused(outcome)
+    attempt = _refused(outcome) if outcome else Attempt(refusal=failed.status.message, plugin=failed.status.plugin)
     placed = {key: sum(each.placed for each in result.pods) for key, result in results.items()}
     attempt.group, attempt.placed = failed.info.key, placed.pop(failed.info.key)
     attempt.rolled_back = {key: count for key, count in placed.items() if count and results[key].ok}
