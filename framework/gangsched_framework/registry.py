@@ -81,6 +81,7 @@ class Registry:
     def __init__(self, plugins: Mapping[str, type[Any]] | None = None) -> None:
         self._classes = _Classes()
         self._guests: set[str] = set()
+        self._replaceable: set[str] = set()
         self.supplied: dict[str, type[Any]] = {}
         """The plugins added by ``supply``, in order."""
         self.session_plugins = _Classes()
@@ -100,12 +101,20 @@ class Registry:
         Raises ConfigurationError if the name is taken or differs from the class's ``name``, if ``cls`` is not a class,
         or if a method has the wrong signature.
         """
+        if name in self._replaceable:
+            self._replaceable.remove(name)
+            self._classes.pop(name, None)
         self._add(name, cls)
         self._guests.add(name)
 
-    def defer(self, name: str, path: str) -> None:
-        """Add a trusted kube plugin as ``"module:Class"``. It is imported on first use, and not checked."""
+    def defer(self, name: str, path: str, *, replaceable: bool = False) -> None:
+        """Add a trusted kube plugin as ``"module:Class"``. It is imported on first use, and not checked.
+
+        A ``replaceable`` one gives way to a user's plugin of the same name.
+        """
         self._classes[name] = path
+        if replaceable:
+            self._replaceable.add(name)
 
     def supply(self, cls: type[Any]) -> None:
         """Add a class that a user passes directly. It replaces an installed plugin of its name.
@@ -115,7 +124,7 @@ class Registry:
         name = getattr(cls, "name", None)
         name = name if isinstance(name, str) and name else cls.__name__
         if self._classes.get(name) is not cls:
-            if name in self.supplied or (name in self._classes and name not in self._guests):
+            if name in self.supplied or (name in self._classes and name not in self._guests | self._replaceable):
                 raise ConfigurationError(f'plugin name "{name}" is taken: set another name in class {cls.__name__}')
             self._classes.pop(name, None)
             self.register(name, _completed(cls, name))

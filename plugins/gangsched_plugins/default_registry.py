@@ -80,6 +80,13 @@ _BATCH = {
 # Not in the default profile: for pods that request part of a GPU.
 _DEVICES = {"GPUSharing": "gpu_sharing"}
 
+# Not in the default profile: plugins of kubernetes-sigs/scheduler-plugins. Users have their own ports of these names.
+_SCHEDULER_PLUGINS = {
+    "CapacityScheduling": "capacity_scheduling",
+    "NodeResourcesAllocatable": "node_resources_allocatable",
+    "PreemptionToleration": "preemption_toleration",
+}
+
 # Session plugins, in the package volcano. Each has the name of its module, with hyphens.
 _VOLCANO = {
     "Priority": "priority",
@@ -106,6 +113,8 @@ def default_registry() -> Registry:
     registry = Registry({plugin.name: plugin for plugin in _PLUGINS})
     for name, module in (_FAIR_SHARE | _BATCH | _DEVICES).items():
         registry.defer(name, f"gangsched_plugins.{module}:{name}")
+    for name, module in _SCHEDULER_PLUGINS.items():
+        registry.defer(name, f"gangsched_plugins.{module}:{name}", replaceable=True)
     for name, module in _VOLCANO.items():
         registry.session_plugins[module.replace("_", "-")] = f"gangsched_plugins.volcano.{module}:{name}"
     return registry

@@ -39,6 +39,7 @@ FAIR_SHARE = {
     names.DECAYED_USAGE,
 }
 """Tiers of a dynamic queueSort: kube-scheduler has none."""
+PORTED = {names.CAPACITY_SCHEDULING, names.NODE_RESOURCES_ALLOCATABLE, names.PREEMPTION_TOLERATION}
 BATCH = {
     names.ARRIVAL_SORT,
     names.DURATION_SORT,
@@ -72,7 +73,7 @@ def test_every_plugin_serves_the_recorded_points(facts: dict[str, Any]) -> None:
         for point, entries in facts["profiles"]["default-scheduler"].items()
         if isinstance(entries, list)
     }
-    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH | {names.GPU_SHARING}]
+    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH | PORTED | {names.GPU_SHARING}]
     got = {point: {name for name in upstream if registry.implements(name, point)} for point in points}
     assert got == {point: plugins - NO_PERMIT.get(point, set()) for point, plugins in points.items()}
 
@@ -95,4 +96,5 @@ def test_deferred_plugins_keep_the_contract_and_their_names() -> None:
 def test_a_default_engine_imports_no_optional_plugin() -> None:
     program = "import sys, gangsched.cli.run as run; run.Engine().run(); print(*sys.modules)"
     modules = set(subprocess.check_output([sys.executable, "-c", program], text=True).split())
-    assert not modules & {f"gangsched_plugins.{name}" for name in ("volcano", "fairshare", "backfill")}
+    ported = ("capacity_scheduling", "node_resources_allocatable", "preemption_toleration")
+    assert not modules & {f"gangsched_plugins.{name}" for name in ("volcano", "fairshare", "backfill", *ported)}

@@ -12,8 +12,10 @@ from collections.abc import Sequence
 from gangsched_framework.claims.writes import ClaimWrite
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.resources import Resources
 from gangsched_framework.state.change_log import Mark
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.namespace_requests import NamespaceRequests
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_order import NodeOrder, by_name
 from gangsched_framework.state.node_rows import Vacancy
@@ -51,6 +53,7 @@ class Snapshot:
         self._claim_steps: list[tuple[int, str]] = []  # (length of the undo log, pod UID) of each `assume_claims`
         self._group_delta: dict[EntityKey, int] = {}
         self._nodes: Sequence[NodeInfo] | None = None
+        self._by_namespace: NamespaceRequests | None = None
 
     # --- reading --------------------------------------------------------------------------------------------------
 
@@ -104,6 +107,15 @@ class Snapshot:
     def scheduled(self, leaf: EntityKey) -> int:
         """How many pods of a PodGroup are bound or assumed, including those that this cycle may still revert."""
         return self.forest.scheduled_count(leaf) + self._group_delta.get(leaf, 0)
+
+    def requested_by(self, namespace: str) -> Resources:
+        """The total requests of a namespace's bound, assumed and terminating pods, with this cycle's changes.
+
+        The sums are kept up to date from the first call on, so a call does not count the pods again.
+        """
+        if self._by_namespace is None:
+            self._by_namespace = NamespaceRequests(self.table)
+        return self._by_namespace.of(namespace)
 
     # --- tentative steps ------------------------------------------------------------------------------------------
 

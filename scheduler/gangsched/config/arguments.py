@@ -15,12 +15,14 @@ from gangsched.config.schema import Bool, Fields, Int, ListOf, Text, TextMap
 from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.durations import parse_duration
 from gangsched_framework.matching.labels import label_key_errors
+from gangsched_framework.registry import Registry
 from gangsched_plugins import names
 
 _STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
 _ACTIONS = ("DoNotSchedule", "ScheduleAnyway")
 _MAX_SHAPE_SCORE = 10
 _HDRF_MODES = ("upstream", "paper")
+_ALLOCATABLE_MODES = ("Least", "Most")
 
 Args = Mapping[str, Any]
 
@@ -211,6 +213,21 @@ def _preemption_problems(args: Args) -> Iterator[Problem]:
         yield invalid((absolute,), 0, f"cannot be zero at the same time as {percentage}")
 
 
+def _allocatable(args: Args) -> dict[str, Any]:
+    resources = args.get("resources") or [{"name": "cpu", "weight": 1 << 20}, {"name": "memory", "weight": 1}]
+    filled = [{"name": each.get("name", ""), "weight": each.get("weight", 0)} for each in resources]
+    return {"mode": args.get("mode") or _ALLOCATABLE_MODES[0], "resources": filled}
+
+
+def _allocatable_problems(args: Args) -> Iterator[Problem]:
+    for index, resource in enumerate(args["resources"]):
+        if (weight := resource["weight"]) <= 0:
+            why = f"resource weight of {resource['name']} should be a positive value"
+            yield invalid(("resources", index, "weight"), weight, why)
+    if args["mode"] not in _ALLOCATABLE_MODES:
+        yield unsupported(("mode",), args["mode"], _ALLOCATABLE_MODES)
+
+
 def _volume(args: Args) -> dict[str, Any]:
     default = [{"utilization": 0, "score": 10}, {"utilization": 100, "score": 0}]
     return {"bindTimeoutSeconds": 600, **args, "shape": _points(args.get("shape") or default)}
@@ -274,6 +291,11 @@ def _sound(_args: Args) -> Iterator[Problem]:
 
 
 _NO_ARGUMENTS = Arguments(Fields({}), dict, _sound)
+_PREEMPTION = Arguments(
+    Fields({"minCandidateNodesPercentage": Int(32), "minCandidateNodesAbsolute": Int(32)}),
+    _preemption,
+    _preemption_problems,
+)
 
 ARGUMENTS: Mapping[str, Arguments] = {
     **dict.fromkeys((names.PRIORITY, names.GANG, names.DRF, names.PROPORTION), _NO_ARGUMENTS),
@@ -282,10 +304,10 @@ ARGUMENTS: Mapping[str, Arguments] = {
     names.DECAYED_USAGE: Arguments(Fields({"halfLife": Text()}), dict, _half_life_problems),
     names.HDRF: Arguments(Fields({"mode": Text()}), _hdrf, _hdrf_problems),
     names.CAPACITY: Arguments(Fields({"hierarchical": Bool()}), _capacity, _sound),
-    names.DEFAULT_PREEMPTION: Arguments(
-        Fields({"minCandidateNodesPercentage": Int(32), "minCandidateNodesAbsolute": Int(32)}),
-        _preemption,
-        _preemption_problems,
+    names.DEFAULT_PREEMPTION: _PREEMPTION,
+    names.PREEMPTION_TOLERATION: _PREEMPTION,
+    names.NODE_RESOURCES_ALLOCATABLE: Arguments(
+        Fields({"mode": Text(), "resources": _RESOURCES}), _allocatable, _allocatable_problems
     ),
     names.DYNAMIC_RESOURCES: Arguments(
         Fields({"filterTimeout": Text(), "bindingTimeout": Text()}), _claims, _claims_problems
@@ -326,3 +348,8 @@ ARGUMENTS: Mapping[str, Arguments] = {
         Fields({"bindTimeoutSeconds": Int(64), "shape": _SHAPE}), _volume, _volume_problems
     ),
 }
+
+
+def arguments_of(plugin: str, registry: Registry) -> Arguments | None:
+    """The arguments of an in-tree plugin. None for any other, including a user's that replaces an in-tree plugin."""
+    return None if registry.is_third_party(plugin) else ARGUMENTS.get(plugin)

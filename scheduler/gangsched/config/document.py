@@ -7,7 +7,7 @@ from typing import Any, get_args
 
 from attrs import frozen
 
-from gangsched.config.arguments import ARGUMENTS
+from gangsched.config.arguments import arguments_of
 from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION
 from gangsched.config.model import NodeOrder
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
@@ -17,6 +17,7 @@ from gangsched.documents.yaml_lines import ValuePath, line_of
 from gangsched.engine.model.settings import Retry
 from gangsched_framework.errors import InputError
 from gangsched_framework.profile import POINTS
+from gangsched_framework.registry import Registry
 
 GROUP = "kubescheduler.config.k8s.io"
 API_VERSION = f"{GROUP}/v1"
@@ -123,7 +124,7 @@ class Document:
     extenders: Sequence[Mapping[str, Any]] = ()
 
 
-def read_document(content: object, source: Source, *, allow_extenders: bool = False) -> Document:
+def read_document(content: object, source: Source, registry: Registry, *, allow_extenders: bool = False) -> Document:
     """Decode strictly. Raises ConfigFileError of stage ``decode``."""
     _check_kind(content, source)
     problems: list[Problem] = []
@@ -133,7 +134,7 @@ def read_document(content: object, source: Source, *, allow_extenders: bool = Fa
     if problems:
         raise ConfigFileError(source, "decode", problems)
     profiles = tuple(
-        _profile(item, ("profiles", index), source) for index, item in enumerate(values.get("profiles", ()))
+        _profile(item, ("profiles", index), source, registry) for index, item in enumerate(values.get("profiles", ()))
     )
     settings = {key: value for key, value in values.items() if isinstance(_DOCUMENT.fields[key], Int)}
     order, retry = values.get("nodeOrder"), values.get("retry")
@@ -172,7 +173,7 @@ def _check_kind(content: object, source: Source) -> None:
         raise ConfigFileError(source, "decode", [Problem((wrong,), text, f"; allowed: kind {KIND} of {API_VERSION}")])
 
 
-def _profile(values: Mapping[str, Any], path: ValuePath, source: Source) -> WrittenProfile:
+def _profile(values: Mapping[str, Any], path: ValuePath, source: Source, registry: Registry) -> WrittenProfile:
     plugins = {
         point: PluginSet(
             _entries(lists.get("enabled", ()), (*path, "plugins", point, "enabled")),
@@ -181,7 +182,7 @@ def _profile(values: Mapping[str, Any], path: ValuePath, source: Source) -> Writ
         for point, lists in values.get("plugins", {}).items()
     }
     config = tuple(
-        _plugin_args(item, (*path, "pluginConfig", index), source)
+        _plugin_args(item, (*path, "pluginConfig", index), source, registry)
         for index, item in enumerate(values.get("pluginConfig", ()))
     )
     nodes, placements = values.get("percentageOfNodesToScore"), values.get("percentageOfPlacementsToScore")
@@ -192,11 +193,12 @@ def _entries(items: Sequence[Mapping[str, Any]], path: ValuePath) -> tuple[Entry
     return tuple(Entry(item.get("name", ""), item.get("weight", 0), (*path, index)) for index, item in enumerate(items))
 
 
-def _plugin_args(item: Mapping[str, Any], path: ValuePath, source: Source) -> PluginArgs:
+def _plugin_args(item: Mapping[str, Any], path: ValuePath, source: Source, registry: Registry) -> PluginArgs:
     """Decode the arguments of an in-tree plugin; those of others pass unread."""
     name, args = item.get("name", ""), item.get("args", {})
     here = (*path, "args")
-    if name not in ARGUMENTS:
+    arguments = arguments_of(name, registry)
+    if arguments is None:
         return PluginArgs(name, args, path)
     version, kind = args.get("apiVersion") or API_VERSION, args.get("kind") or f"{name}Args"
     if kind != f"{name}Args" or version != API_VERSION:
@@ -206,7 +208,7 @@ def _plugin_args(item: Mapping[str, Any], path: ValuePath, source: Source) -> Pl
             text = f'decoding args for plugin {name}: no kind "{kind}" is registered for version "{version}"'
         raise ConfigFileError(source, "decode", [Problem(here, f"decoding .{dotted(path)}: {text}")])
     problems: list[Problem] = []
-    shape: Shape = ARGUMENTS[name].shape
+    shape: Shape = arguments.shape
     values = read({k: v for k, v in args.items() if k not in ("apiVersion", "kind")}, shape, here, problems)
     if problems:
         raise ConfigFileError(source, "decode", problems)

@@ -9,7 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.config.arguments import ARGUMENTS
+from gangsched.config.arguments import arguments_of
 from gangsched.config.config_maps import embedded
 from gangsched.config.defaults import DEFAULT_SCHEDULER_NAME, KNOWN_PLUGINS, SETTINGS, default_origin, default_plugins
 from gangsched.config.document import Document, Entry, PluginSet, WrittenProfile, parse_document, read_document
@@ -23,7 +23,7 @@ from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import PRESET_PLUGINS
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
-from gangsched.config.scheduler_plugins import left_out_text, without_scheduler_plugins
+from gangsched.config.scheduler_plugins import left_out_text, with_group_preemption, without_scheduler_plugins
 from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.config.volcano import VolcanoReader, is_volcano
@@ -90,7 +90,7 @@ def load_config(
             warnings.append(f"{earlier[0].name} is not used: {place.name} configures the same scheduler")
         found[scheduler] = place, content
     if (kube := found.get("kube")) is not None:
-        document = read_document(kube[1], kube[0], allow_extenders=skip_extenders)
+        document = read_document(kube[1], kube[0], registry, allow_extenders=skip_extenders)
         config = _kube_config(document, FeatureGates(gates), registry, node_order)
         left_out = (name for profile in config.profiles for name in profile.not_modelled)
         warnings += dict.fromkeys(f"{kube[0].name}: {left_out_text(name)}" for name in left_out)
@@ -113,7 +113,7 @@ def _kube_config(
     written: Document, gates: FeatureGates, registry: Registry, node_order: NodeOrder | None
 ) -> SchedulerConfig:
     """Each profile's ``not_modelled`` names what was left out of it."""
-    document, left_out = without_scheduler_plugins(written, registry)
+    document, left_out = without_scheduler_plugins(with_group_preemption(written, registry), registry)
     config = _Builder(document, gates, registry).config(node_order)
     if left_out:
         pairs = zip(config.profiles, left_out, strict=True)
@@ -256,7 +256,7 @@ class _Builder:
         given = {item.name: item for item in written.plugin_config}
         result: dict[str, Mapping[str, Any]] = {}
         for plugin in sorted(needed):
-            arguments, item = ARGUMENTS.get(plugin), given.get(plugin)
+            arguments, item = arguments_of(plugin, self._registry), given.get(plugin)
             own = item.args if item else {}
             if arguments is None:
                 if item:

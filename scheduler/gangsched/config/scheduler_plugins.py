@@ -8,20 +8,48 @@ from attrs import evolve
 
 from gangsched.config.document import Document, Entry, PluginSet, WrittenProfile
 from gangsched.config.extenders import EXTENDERS, NOT_CALLED
+from gangsched.engine.kube.min_resources import COSCHEDULING as COSCHEDULING
 from gangsched_framework.registry import Registry
 from gangsched_plugins import names
 
-COSCHEDULING = "Coscheduling"
 _SORTING = (COSCHEDULING, "QOSSort", "TopologicalSort")
+_PREEMPTING = (names.CAPACITY_SCHEDULING, names.PREEMPTION_TOLERATION)
 _OTHERS = (
-    *("CapacityScheduling", "LoadVariationRiskBalancing", "LowRiskOverCommitment", "NetworkOverhead", "Peaks"),
-    *("NodeResourceTopologyMatch", "NodeResourcesAllocatable", "PodState", "PreemptionToleration", "SySched"),
-    "TargetLoadPacking",
+    *_PREEMPTING,
+    *("LoadVariationRiskBalancing", "LowRiskOverCommitment", "NetworkOverhead", "Peaks", "NodeResourceTopologyMatch"),
+    *(names.NODE_RESOURCES_ALLOCATABLE, "PodState", "SySched", "TargetLoadPacking"),
 )
 
 
+def with_group_preemption(document: Document, registry: Registry) -> Document:
+    """Repeat at podGroupPostFilter what a profile with one of that project's preempting plugins says of postFilter.
+
+    Its configurations predate podGroupPostFilter. Without this, gangs would still preempt by DefaultPreemption's rule.
+    """
+    built_in = [name for name in _PREEMPTING if name in registry and not registry.is_third_party(name)]
+
+    def serves_groups(entry: Entry) -> bool:
+        return entry.name in registry and registry.implements(entry.name, "podGroupPostFilter")
+
+    def completed(profile: WrittenProfile) -> WrittenProfile:
+        written = profile.plugins.get("postFilter")
+        if (
+            written is None
+            or "podGroupPostFilter" in profile.plugins
+            or not any(_enables(profile, n) for n in built_in)
+        ):
+            return profile
+        repeated = PluginSet(tuple(filter(serves_groups, written.enabled)), written.disabled)
+        return evolve(profile, plugins={**profile.plugins, "podGroupPostFilter": repeated})
+
+    return evolve(document, profiles=tuple(map(completed, document.profiles)))
+
+
 def without_scheduler_plugins(document: Document, registered: Registry) -> tuple[Document, list[tuple[str, ...]]]:
-    """Remove that project's plugins. Also returns which of them each profile enabled, or [] if none did."""
+    """Remove that project's plugins that are not registered.
+
+    Also returns which of them each profile enabled, or [] if none did.
+    """
     absent = [name for name in (*_SORTING, *_OTHERS) if name not in registered]
     enabled = [tuple(name for name in absent if _enables(profile, name)) for profile in document.profiles]
     if not any(enabled):
@@ -35,7 +63,7 @@ def left_out_text(plugin: str) -> str:
         return NOT_CALLED
     text = f"plugin {plugin} is not modelled"
     if plugin == COSCHEDULING:
-        text += ": its PodGroups are scheduled whole, without its Permit wait, backoff and minResources check"
+        text += ": its PodGroups are scheduled whole, without its Permit wait and backoff"
     return text
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.config.arguments import ARGUMENTS
+from gangsched.config.arguments import arguments_of
 from gangsched.config.defaults import REMOVED_PLUGINS
 from gangsched.config.document import API_VERSION, Document, Entry, PluginSet, WrittenProfile
 from gangsched.config.problems import Problem, duplicate, invalid, required
@@ -27,7 +27,7 @@ def problems(document: Document, settings: Mapping[str, int], registry: Registry
         yield invalid(("parallelism",), settings["parallelism"], "should be an integer value greater than zero")
     taken: dict[str, int] = {}
     for index, profile in enumerate(document.profiles):
-        yield from _profile_problems(profile, len(document.profiles))
+        yield from _profile_problems(profile, len(document.profiles), registry)
         name = profile.scheduler_name
         if name and name in taken:
             # Upstream's message has an empty struct in place of the name, so the hint names the other profile.
@@ -62,7 +62,7 @@ def _percentage_problems(path: ValuePath, value: int | None) -> Iterator[Problem
         yield invalid(path, value, "not in valid range [0-100]")
 
 
-def _profile_problems(profile: WrittenProfile, count: int) -> Iterator[Problem]:
+def _profile_problems(profile: WrittenProfile, count: int, registry: Registry) -> Iterator[Problem]:
     # Only a single profile without the field gets the default name
     if profile.scheduler_name == "" or (profile.scheduler_name is None and count > 1):
         yield required((*profile.path, "schedulerName"))
@@ -80,7 +80,7 @@ def _profile_problems(profile: WrittenProfile, count: int) -> Iterator[Problem]:
         seen.add(item.name)
         if item.name in REMOVED_PLUGINS:
             yield _removed(Entry(item.name, path=item.path))
-        arguments = ARGUMENTS.get(item.name)
+        arguments = arguments_of(item.name, registry)
         if arguments is not None and not arguments.checked_when_built:
             found = arguments.problems(arguments.with_defaults(item.args))
             yield from (problem.under((*item.path, "args")) for problem in found)

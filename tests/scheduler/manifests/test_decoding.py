@@ -575,7 +575,8 @@ class TestTheRest:
             assert decoder.decode({"apiVersion": api, "kind": kind, "metadata": {"name": "x"}, "any": "thing"}) == []
         assert decoder.skipped == {"ConfigMap": 2, "ElasticQuota": 2}
         assert decoder.warnings == [
-            "ElasticQuota of scheduling.x-k8s.io/v1alpha1 is not read, its objects are skipped (1 more)"
+            "ElasticQuota of scheduling.x-k8s.io/v1alpha1 is not read, its objects are skipped: no profile of the "
+            "configuration enables the plugin CapacityScheduling (1 more)"
         ]
 
     def test_deciding_fields_that_are_not_modelled_are_named_once(self) -> None:

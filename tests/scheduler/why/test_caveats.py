@@ -96,7 +96,7 @@ def test_no_advice_to_leave_a_scheduler_whose_marks_the_pod_has():
 
 @pytest.mark.filterwarnings("ignore:.*is not modelled")
 def test_left_out_plugins_are_caveats_for_the_pods_that_they_judge(tmp_path):
-    enabled = [{"name": "Coscheduling"}, {"name": "CapacityScheduling"}]
+    enabled = [{"name": "Coscheduling"}, {"name": "NodeResourceTopologyMatch"}]
     profiles = [
         {"schedulerName": "default-scheduler"},
         {"schedulerName": "co", "plugins": {"multiPoint": {"enabled": enabled}}},
@@ -109,7 +109,7 @@ def test_left_out_plugins_are_caveats_for_the_pods_that_they_judge(tmp_path):
     loaded(*coscheduled("co"), pod("lone", schedulerName="co"), pod("other"), config=config).save(tmp_path / "saved")
     engine = Engine.load(tmp_path / "saved")
     named = [[rule.split()[1] for rule in engine.why(name).not_modelled] for name in ("g", "lone", "other")]
-    assert named == [["Coscheduling", "CapacityScheduling", "preemption"], ["CapacityScheduling"], []]
+    assert named == [["Coscheduling", "NodeResourceTopologyMatch", "preemption"], ["NodeResourceTopologyMatch"], []]
 
 
 def test_a_coscheduler_that_has_refused_the_gang_exists():

@@ -66,7 +66,7 @@ class LiveHost:
             if isinstance(plugin, preemption_base.Preemption):
                 plugin._set_guard(guard)
         engine.host.controllers.enabled = False
-        self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False)
+        self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False, kinds=engine.decoder.context.kinds)
         self._decoder.heed_gates(engine.gates)
         self._decoder.context.has_cluster_pods = True
         self._cache = Cache(engine, self._decoder, setup.name, setup.skipped, setup.tell)

@@ -39,7 +39,9 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     if is_known or name in _CREATE_PODS or (name != "Workload" and _holds_pod_template(manifest)):
         context.skip_workload(manifest, f"{name} of {api} {why}")
     elif not warn_of_project(context, api, name) and name in _DECIDING:
-        context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, its objects are skipped")
+        lacks_plugin = name == "ElasticQuota" and name not in context.kinds.custom
+        because = ": no profile of the configuration enables the plugin CapacityScheduling" if lacks_plugin else ""
+        context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, its objects are skipped{because}")
 
 
 def _holds_pod_template(manifest: Raw) -> bool:

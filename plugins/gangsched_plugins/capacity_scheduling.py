@@ -1,0 +1,179 @@
+"""CapacityScheduling of scheduler-plugins: a namespace is guaranteed a minimum, and may borrow up to a maximum."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import reduce
+from typing import Any, NamedTuple
+
+from gangsched_framework.api import (
+    Action,
+    ClusterEvent,
+    ClusterEventWithHint,
+    CustomKind,
+    CustomObject,
+    CycleState,
+    Handle,
+    NodeInfo,
+    Pod,
+    Preemption,
+    PreemptionUnit,
+    Resource,
+    Resources,
+    Status,
+    parse_resources,
+    unschedulable,
+)
+
+
+class Quota(NamedTuple):
+    """An ElasticQuota. Without a ``max`` there is no limit."""
+
+    name: str
+    min: Resources
+    max: Resources | None
+
+
+class Excess(NamedTuple):
+    """``wanted`` of a resource is above ``allowed``, which is the ``max`` of a quota or the sum of every ``min``."""
+
+    limit: str
+    resource: str
+    wanted: int
+    allowed: int
+
+
+def read_quota(obj: CustomObject) -> Quota:
+    low, high = obj.spec.get("min"), obj.spec.get("max")
+    return Quota(
+        obj.name, parse_resources(low, "spec.min"), None if high is None else parse_resources(high, "spec.max")
+    )
+
+
+ELASTIC_QUOTA = CustomKind("scheduling.x-k8s.io/v1alpha1", "ElasticQuota", validate=read_quota)
+
+
+class CapacityScheduling(Preemption):
+    """Refuses a pod that exceeds the ElasticQuotas, and evicts pods to take back what other namespaces borrowed."""
+
+    name = "CapacityScheduling"
+    custom_kinds = (ELASTIC_QUOTA,)
+    judges_pod_alone = True  # so preemption runs pre_filter again whenever it removes a victim or puts one back
+    inert = ("reserve",)
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        super().__init__({"minCandidateNodesPercentage": 100}, handle)
+        self._lister = handle.lister(ELASTIC_QUOTA)
+        self._read_at = -1
+        self._quotas: dict[str, Quota] = {}
+
+    @property
+    def quotas(self) -> Mapping[str, Quota]:
+        """The quota of each namespace that has one. Of several, the first by name counts."""
+        if self._read_at != self._lister.version:
+            last_first = sorted(self._lister.all(), key=lambda obj: obj.key, reverse=True)
+            self._read_at, self._quotas = self._lister.version, {obj.namespace: read_quota(obj) for obj in last_first}
+        return self._quotas
+
+    def events_to_register(self) -> Iterator[ClusterEventWithHint]:
+        yield ClusterEventWithHint(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE))
+        yield ClusterEventWithHint(ClusterEvent(Resource.UNSCHEDULED_POD, Action.DELETE))  # it may have been nominated
+        yield ClusterEventWithHint(ClusterEvent(ELASTIC_QUOTA, Action.ALL))
+
+    # --- the limits ---------------------------------------------------------------------------------------------------
+
+    def pre_filter(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> tuple[None, Status | None]:
+        excess = self.excess([pod])
+        if excess is None:
+            return None, None
+        why = f"ElasticQuota {pod.namespace} is more than Max"
+        if excess.limit == "min":
+            why = "total ElasticQuota used is more than min"
+        return None, unschedulable(f"Pod {pod.key} is rejected in PreFilter because {why}")
+
+    def excess(self, pods: Sequence[Pod]) -> Excess | None:
+        """The first limit that these waiting pods of one job would exceed together, or None."""
+        quota = self.quotas.get(pods[0].namespace)
+        if quota is None:
+            return None
+        own, of_others = self._requests_with_nominated(pods)
+        if quota.max is not None:
+            limited = [name for name in own.scalars if name in quota.max.scalars]  # the others have no limit
+            if excess := _excess("max", own.plus(self._used(pods[0].namespace)), quota.max, limited):
+                return excess
+        total = _sum([own, of_others, *map(self._used, self.quotas)])
+        return _excess("min", total, _sum(each.min for each in self.quotas.values()), total.scalars)
+
+    def _requests_with_nominated(self, pods: Sequence[Pod]) -> tuple[Resources, Resources]:
+        """What the pods and the nominated pods ahead of them request: in their namespace, and in the others."""
+        own, of_others = [pod.incoming.requested for pod in pods], list[Resources]()
+        pod, nominations = pods[0], self.handle.nominations
+        for other in (each for node in nominations.nodes() for each in nominations.nominated_pods(node)):
+            if other.namespace == pod.namespace:
+                if other.priority >= pod.priority and self._job_of(other) != self._job_of(pod):
+                    own.append(other.incoming.requested)
+            elif other.namespace in self.quotas and not self._borrows(other.namespace, self._used(other.namespace)):
+                of_others.append(other.incoming.requested)
+        return _sum(own), _sum(of_others)
+
+    def _job_of(self, pod: Pod) -> str:
+        return (pod.group_key and self.handle.forest.root(pod.group_key)) or pod.key
+
+    def _used(self, namespace: str) -> Resources:
+        return self.handle.snapshot.requested_by(namespace)
+
+    def _borrows(self, namespace: str, used: Resources) -> bool:
+        return _excess("min", used, self.quotas[namespace].min, used.scalars) is not None
+
+    # --- the victims --------------------------------------------------------------------------------------------------
+
+    def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterable[PreemptionUnit]:
+        namespace, lower = preemptor.namespace, super().victims(preemptor, running)
+        if namespace not in self.quotas:
+            return [unit for unit in lower if unit.namespace not in self.quotas]
+        own, _ = self._requests_with_nominated(preemptor.pods)
+        if _excess("min", own.plus(self._used(namespace)), self.quotas[namespace].min, own.scalars):
+            return [unit for unit in lower if unit.namespace == namespace]
+        return self._borrowed(unit for unit in running if unit.namespace != namespace and unit.namespace in self.quotas)
+
+    def _borrowed(self, units: Iterable[PreemptionUnit]) -> Iterator[PreemptionUnit]:
+        """The first units of each namespace, for as long as what it has left is above its minimum."""
+        left: dict[str, Resources] = {}
+        for unit in units:
+            used = left.get(unit.namespace) or self._used(unit.namespace)
+            if self._borrows(unit.namespace, used):
+                left[unit.namespace] = used.plus(_sum(pod.usage.requested for pod in unit.pods), -1)
+                yield unit
+
+    # --- declarations -------------------------------------------------------------------------------------------------
+
+    def reserve(self, state: CycleState, pod: Pod, node_name: str) -> None:
+        """Do nothing, because the snapshot counts reserved pods. Upstream's configurations enable this point."""
+
+    def unreserve(self, state: CycleState, pod: Pod, node_name: str) -> None: ...
+
+    def clears(self, pod: Pod) -> bool:
+        return pod.namespace not in self.quotas
+
+    def rests_on(self, pods: Sequence[Pod]) -> Hashable:
+        """All that the answers depend on. A refusal names its pod."""
+        if self.clears(pods[0]):
+            return pods[0].namespace, self._lister.version
+        amounts = (*self._requests_with_nominated(pods), *map(self._used, self.quotas))
+        return tuple(pod.key for pod in pods), self._lister.version, repr(amounts)
+
+    def powerless(self, priority: int) -> bool:
+        """Never, as it evicts any priority. Defining this lets a replay skip the retries on an unchanged cluster."""
+        return False
+
+
+def _sum(amounts: Iterable[Resources]) -> Resources:
+    return reduce(Resources.plus, amounts, Resources())
+
+
+def _excess(limit: str, wanted: Resources, allowed: Resources, extended: Iterable[str]) -> Excess | None:
+    """Compare cpu, memory, storage and the ``extended`` resources. One that ``allowed`` does not list counts as 0."""
+    for name in ("cpu", "memory", "ephemeral-storage", *sorted(extended)):
+        if wanted.get(name) > allowed.get(name):
+            return Excess(limit, name, wanted.get(name), allowed.get(name))
+    return None

@@ -1,0 +1,51 @@
+"""PreemptionToleration of scheduler-plugins: DefaultPreemption, except that a PriorityClass can exempt its pods."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from gangsched_framework.api import Pod, Preemption, PreemptionUnit, PriorityClass
+
+_PREFIX = "preemption-toleration.scheduling.x-k8s.io/"
+_SECOND = 10**9
+
+
+class PreemptionToleration(Preemption):
+    """Takes DefaultPreemption's arguments. A group that is evicted as a whole is exempt if one of its pods is."""
+
+    name = "PreemptionToleration"
+
+    def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterator[PreemptionUnit]:
+        for unit in super().victims(preemptor, running):
+            if not any(self._is_exempt(pod, preemptor.priority) for pod in unit.pods):
+                yield unit
+
+    def _is_exempt(self, pod: Pod, preemptor_priority: int) -> bool:
+        priority_class = self.handle.lister(PriorityClass).get(pod.priority_class_name)
+        if priority_class is None:
+            return False
+        minimum = _number(priority_class, "minimum-preemptable-priority", priority_class.value + 1, bits=32)
+        seconds = _number(priority_class, "toleration-seconds", 0, bits=64)
+        if minimum is None or seconds is None or preemptor_priority >= minimum:
+            return False
+        return seconds < 0 or self.handle.clock.time < self._scheduled_at(pod) + seconds * _SECOND
+
+    def _scheduled_at(self, pod: Pod) -> int:
+        condition = pod.condition("PodScheduled")
+        if condition is not None and condition.status == "True":
+            return condition.last_transition_time
+        # Only a real cluster writes that condition. A simulated pod starts when it is bound.
+        if pod.status.start_time is not None:
+            return pod.status.start_time
+        return pod.creation_timestamp if pod.node_name else self.handle.clock.time
+
+
+def _number(priority_class: PriorityClass, annotation: str, default: int, bits: int) -> int | None:
+    """The annotation's value, or None if it is not a signed integer of that many bits."""
+    text = priority_class.annotations.get(_PREFIX + annotation)
+    if text is None:
+        return default
+    if not re.fullmatch(r"[+-]?[0-9]{1,30}", text):
+        return None
+    return int(text) if -(1 << (bits - 1)) <= int(text) < 1 << (bits - 1) else None
