@@ -40,12 +40,7 @@ class Preemption:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.handle = handle
-        # The names are mangled, so that a subclass may choose any names for its own attributes.
-        self.__percentage: int = args.get("minCandidateNodesPercentage", 10)
-        self.__absolute: int = args.get("minCandidateNodesAbsolute", 100)
-        self.__guard: Guard | None = None
-        self.__dry_runs: RowMemo[DryRun] | None = None if handle.oracle else RowMemo(handle)
-        self.__lower = LowerPriorityUnits(handle)
+        self._victim_search = _Search(args, handle)
 
     # --- the policy ---------------------------------------------------------------------------------------------------
 
@@ -74,61 +69,84 @@ class Preemption:
         self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
     ) -> tuple[PostFilterResult | None, Status | None]:
         """Choose the node with the cheapest victims for a pod without a group."""
-        prefix, newest = pod_preemption.PREFIX, self.handle.newest(pod)
-        if newest is None:
-            return None, error(f'{prefix}pod "{pod.name}" not found')
-        preemptor = PreemptionUnit(newest.entity_key, newest.priority, (newest,))
-        if reason := self.why_not_eligible(preemptor):
-            return None, unschedulable(_not_eligible(prefix, reason))
-        framework, rules = self.__framework(pod), self.__rules()
-        limits, custom = Limits(framework, self), self.__custom_rule(preemptor)
-        attempt = PodPreemption(
-            self.handle, framework, state, pod, newest, statuses, limits, self.__dry_runs, rules, custom
-        )
-        result, status = attempt.run(self.__percentage, self.__absolute)
-        if result is not None and (reason := self.__guard_refusal(pod.uid, result.victims)):
-            return PostFilterResult(nominated_node=""), unresolvable(_not_eligible(prefix, reason))
-        return result, status
+        return self._victim_search.for_pod(self, state, pod, statuses)
 
     def pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
     ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
         """Find victims and nodes for a whole tree of groups, or evict nothing."""
+        return self._victim_search.for_group(self, state, root, schedule)
+
+
+def guard_preemption(plugins: Iterable[object], guard: Guard) -> None:
+    """Make each ``Preemption`` among the plugins obey the stricter rules of a host that deletes real pods."""
+    for plugin in plugins:
+        if isinstance(plugin, Preemption):
+            plugin._victim_search.guard = guard
+
+
+class _Search:
+    """The settings and caches of one ``Preemption``. It starts each attempt, and applies the guard to the result."""
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        self.guard: Guard | None = None
+        self._handle = handle
+        self._percentage: int = args.get("minCandidateNodesPercentage", 10)
+        self._absolute: int = args.get("minCandidateNodesAbsolute", 100)
+        self._dry_runs: RowMemo[DryRun] | None = None if handle.oracle else RowMemo(handle)
+        self._lower = LowerPriorityUnits(handle)
+
+    def for_pod(
+        self, plugin: Preemption, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
+    ) -> tuple[PostFilterResult | None, Status | None]:
+        prefix, newest = pod_preemption.PREFIX, self._handle.newest(pod)
+        if newest is None:
+            return None, error(f'{prefix}pod "{pod.name}" not found')
+        preemptor = PreemptionUnit(newest.entity_key, newest.priority, (newest,))
+        if reason := plugin.why_not_eligible(preemptor):
+            return None, unschedulable(_not_eligible(prefix, reason))
+        framework, rules = self._framework(pod), self._rules()
+        limits, custom = Limits(framework, plugin), self._custom_rule(plugin, preemptor)
+        attempt = PodPreemption(
+            self._handle, framework, state, pod, newest, statuses, limits, self._dry_runs, rules, custom
+        )
+        result, status = attempt.run(self._percentage, self._absolute)
+        if result is not None and (reason := self._guard_refusal(pod.uid, result.victims)):
+            return PostFilterResult(nominated_node=""), unresolvable(_not_eligible(prefix, reason))
+        return result, status
+
+    def for_group(
+        self, plugin: Preemption, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
+    ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
         preemptor = PreemptionUnit(root.key, root.priority, tuple([info.pod for info in root.members()]))
-        if reason := self.why_not_eligible(preemptor):
+        if reason := plugin.why_not_eligible(preemptor):
             return None, unschedulable(_not_eligible(group_preemption.PREFIX, reason))
-        framework = self.__framework(preemptor.pods[0])
-        limits, custom = Limits(framework, self), self.__custom_rule(preemptor)
-        attempt = GroupPreemption(self.handle, framework, root, limits, self.__lower, self.__rules(), custom)
+        framework = self._framework(preemptor.pods[0])
+        limits, custom = Limits(framework, plugin), self._custom_rule(plugin, preemptor)
+        attempt = GroupPreemption(self._handle, framework, root, limits, self._lower, self._rules(), custom)
         result, status = attempt.run(state, schedule)
-        if result is not None and (reason := self.__guard_refusal(root.tree.group.uid, result.victims)):
+        if result is not None and (reason := self._guard_refusal(root.tree.group.uid, result.victims)):
             return NOT_CACHED, unresolvable(_not_eligible(pod_preemption.PREFIX, reason))
         return result, status
 
-    def __custom_rule(self, preemptor: PreemptionUnit) -> CustomRule | None:
+    def _custom_rule(self, plugin: Preemption, preemptor: PreemptionUnit) -> CustomRule | None:
         """None if ``victims`` is not overridden. The search may then use what it has cached by priority."""
-        if type(self).victims is Preemption.victims:
+        if type(plugin).victims is Preemption.victims:
             return None
-        return CustomRule(self.victims, preemptor, self.handle.forest)
+        return CustomRule(plugin.victims, preemptor, self._handle.forest)
 
-    def __framework(self, pod: Pod) -> PluginRunner:
-        framework = self.handle.framework_for(pod.scheduler_name)
+    def _framework(self, pod: Pod) -> PluginRunner:
+        framework = self._handle.framework_for(pod.scheduler_name)
         assert framework is not None
         return framework
 
-    # --- a real cluster -----------------------------------------------------------------------------------------------
+    def _rules(self) -> VictimRules | None:
+        return None if self.guard is None else VictimRules(self.guard, self._handle)
 
-    def _set_guard(self, guard: Guard) -> None:
-        """Obey the stricter rules of a host whose evictions delete real pods."""
-        self.__guard = guard
-
-    def __rules(self) -> VictimRules | None:
-        return None if self.__guard is None else VictimRules(self.__guard, self.handle)
-
-    def __guard_refusal(self, uid: str, victims: Iterable[Pod]) -> str:
-        if self.__guard is None or all(victim.deleting for victim in victims):
+    def _guard_refusal(self, uid: str, victims: Iterable[Pod]) -> str:
+        if self.guard is None or all(victim.deleting for victim in victims):
             return ""
-        return self.__guard.refusal(uid)
+        return self.guard.refusal(uid)
 
 
 def _not_eligible(prefix: str, reason: str) -> str:

@@ -48,7 +48,7 @@ from gangsched.manifests.reading.releases import ENGINE_CONDITION, group_version
 from gangsched.notes import as_warning
 from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import CompositePodGroup, Condition, EntityKey, Node, Pod, PodGroup
-from gangsched_framework.preemption import base as preemption_base
+from gangsched_framework.preemption.base import guard_preemption
 
 _SLICE = SECOND // 20
 """How long cycles may run before the watches are read again."""
@@ -62,9 +62,6 @@ class LiveHost:
         self._setup, self._writer, self._clock = setup, writer, clock
         self._guard = guard = EvictionGuard(setup.preemptions)
         engine = Engine(setup.config, plugins=setup.plugins)
-        for plugin in engine.core.frameworks[setup.name].plugins.values():
-            if isinstance(plugin, preemption_base.Preemption):
-                plugin._set_guard(guard)
         engine.host.controllers.enabled = False
         self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False, kinds=engine.decoder.context.kinds)
         self._decoder.heed_gates(engine.gates)
@@ -160,6 +157,8 @@ class LiveHost:
         """Move the engine's clock to now and run cycles for a moment. True if more may be ready."""
         self._cache.compact()
         core, now = self._core, self._clock.now()
+        # A compacted engine has new plugins, so they get the guard before every round of cycles.
+        guard_preemption(core.frameworks[self._setup.name].plugins.values(), self._guard)
         self._withdraw_from_full_nodes()
         if self._writer.paused():
             return False
