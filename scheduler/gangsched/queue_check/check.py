@@ -7,9 +7,11 @@ from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager
 
 from gangsched.manifests.kueue.store import KINDS
+from gangsched.manifests.objects.queues import ZERO_WEIGHT
+from gangsched.manifests.reading.amounts import INT_OR_TEXT
 from gangsched.queue_check import capacity, kueue_doubts, kueue_objects, kueue_references, volcano
 from gangsched.queue_check.problems import Problem, QueueCheck, label_of, refusal
-from gangsched.queue_check.queue_set import QueueSet
+from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Node
 
@@ -37,7 +39,7 @@ def check_queues(
     problems += kueue_doubts.of_change(before, after)
     problems += volcano.new_problems(before, after, is_applied=kept is not None)
     edited_in_place = set(map(label_of, kept.kueue)) if kept else ()
-    unique = [each for each in dict.fromkeys(problems) if not volcano.is_repaired_on_creation(each, before)]
+    unique = [each for each in dict.fromkeys(problems) if not _is_repaired_on_creation(each, before)]
     return QueueCheck(
         failures=tuple(each for each in unique if _fails(each, edited_in_place)),
         doubts=tuple(each for each in unique if not _fails(each, edited_in_place)),
@@ -57,6 +59,15 @@ def _of_one_side(queues: QueueSet, nodes: Sequence[Node]) -> Iterator[Problem]:
 def _identity(problem: Problem) -> str:
     """A fault stays the same one when its entry moves in a list."""
     return _INDEX.sub("", problem.message)
+
+
+def _is_repaired_on_creation(problem: Problem, before: QueueSet) -> bool:
+    """Whether a mutating webhook removes the fault. Those of Volcano and Kueue see only a new object, not an update."""
+    kind, _, name = problem.object.partition("/")
+    if kind == "Queue":
+        return ZERO_WEIGHT in problem.message and name not in before.volcano
+    is_new_cluster_queue = kind == "ClusterQueue" and cluster_key(kind, name) not in before.kueue
+    return is_new_cluster_queue and INT_OR_TEXT in problem.message
 
 
 def _fails(problem: Problem, edited_in_place: Container[str]) -> bool:

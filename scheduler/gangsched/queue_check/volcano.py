@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from gangsched.documents.columns import listed
-from gangsched.manifests.objects.queues import HIERARCHY, ZERO_WEIGHT
+from gangsched.manifests.objects.queues import HIERARCHY
 from gangsched.queue_check.problems import Problem, ProblemKind, problem, refusal
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue
@@ -43,11 +43,6 @@ def new_problems(before: QueueSet, after: QueueSet, *, is_applied: bool) -> Iter
     for name in _BUILT_IN if is_applied else ():
         if name in old and name not in new:
             yield _of("refused", name, "cannot be deleted, because Volcano's webhook protects it")
-
-
-def is_repaired_on_creation(found: Problem, before: QueueSet) -> bool:
-    """Whether the problem is a new Queue's weight of 0. The mutating webhook replaces that, but not in an update."""
-    return found.message.endswith(ZERO_WEIGHT) and found.object.partition("/")[2] not in before.volcano
 
 
 def _of(kind: ProblemKind, name: str, predicate: str) -> Problem:

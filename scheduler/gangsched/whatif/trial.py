@@ -91,8 +91,8 @@ def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[d
             with failing_on_refusal(is_check=bool(trial.fail_on)):
                 evicted |= changes.add(changed, trial.add, finished)
     after, world = QueueSet.of(changed.decoder, changed.core), changed.core.world
-    nodes = grown_to("max", world.pools.values(), world.nodes.values()) if after != before else ()
-    return evicted, check_queues(before, after, nodes, kept=kept)
+    largest = grown_to("max", world.pools.values(), world.nodes.values()) if after != before else ()
+    return evicted, check_queues(before, after, largest, kept=kept)
 
 
 def _run(unchanged: Simulator, changed: Simulator, evicted: dict[str, str]) -> tuple[list[Effect], list[str]]:

@@ -67,6 +67,14 @@ def test_a_refused_object_fails_with_the_reason(step, reason):
     assert any(reason in each.message and each.object == step[0] for each in check_of(step).failures)
 
 
+def test_only_a_new_cluster_queue_may_have_a_fraction_without_quotes():
+    fraction = (FINANCE, "spec fairSharing weight", 0.5)
+    assert found(check_of(fraction).failures) == [("refused", FINANCE)]
+    assert not check_queues(
+        queue_set(edited((FINANCE, "", None)).values()), queue_set(edited(fraction).values())
+    ).failures
+
+
 def test_v1beta1_keeps_its_own_words():
     fields = {"cohort": "research", "admissionChecks": ["scale-up"], "flavorFungibility": {"whenCanBorrow": "Borrow"}}
     steps = [(FINANCE, f"spec {name}", value) for name, value in fields.items()]

@@ -78,6 +78,7 @@ def _of_cluster_queue(spec: Raw, version: str) -> Refusals:
     yield from _of_resource_groups(spec)
     yield from _of_totals(items_at(spec, "resourceGroups"))
     yield from _of_weight(spec)
+    yield from _of_fractions(spec)
     yield from errors_of(validate_label_selector, spec.get("namespaceSelector") or {}, at=("namespaceSelector",))
     yield from (error.under("flavorFungibility") for error in _of_fungibility(spec, version))
     yield from _of_checks(spec, version)
@@ -94,16 +95,19 @@ def _of_cohort(spec: Raw, version: str) -> Refusals:
         yield invalid(f"is no field of {version}, which calls it parentName", "parent")
     yield from _of_resource_groups(spec)
     yield from _of_weight(spec)
-    # A webhook rewrites a ClusterQueue's quantities as text before the schema sees them. None does so for a Cohort.
-    yield from errors_of(require_int_or_text, dig(spec, "fairSharing", "weight"), at=("fairSharing", "weight"))
-    for path, quota in _quotas(spec):
-        for name in _QUANTITIES:
-            yield from errors_of(require_int_or_text, quota.get(name), at=(*path, name))
+    yield from _of_fractions(spec)
 
 
 def _of_local_queue(spec: Raw, _version: str) -> Refusals:
     yield from errors_of(DNS_SUBDOMAIN.require, spec["clusterQueue"], "clusterQueue")
+    yield from _of_fractions(spec)
+
+
+def _of_fractions(spec: Raw) -> Refusals:
     yield from errors_of(require_int_or_text, dig(spec, "fairSharing", "weight"), at=("fairSharing", "weight"))
+    for path, quota in _quotas(spec):
+        for name in _QUANTITIES:
+            yield from errors_of(require_int_or_text, quota.get(name), at=(*path, name))
 
 
 def _quotas(spec: Raw) -> Iterator[tuple[tuple[Step, ...], Raw]]:
@@ -221,8 +225,8 @@ def _of_flavor(spec: Raw, _version: str) -> Refusals:
 
 def _validate_toleration(raw: Raw) -> None:
     one_of(raw, "operator", ("Equal", "Exists"))  # a pod may also use Lt and Gt
-    validate_toleration(raw)
-    # The CEL rules ask whether a field is present, so they refuse some that a pod may leave empty.
+    # The CEL rules ask whether a field is present. So an empty key counts as a key, and other empty fields are refused.
+    validate_toleration({**raw, "key": "any"} if raw.get("key") == "" else raw)
     for field in ("operator", "effect", *["value"] * (raw.get("operator") == "Exists")):
         if raw.get(field) == "":
             raise found("empty text", "no such field", field)

@@ -10,6 +10,7 @@ from gangsched.documents.errors import describe, found
 from gangsched_framework.errors import InputError
 from gangsched_framework.quantity import parse_amount, round_up_to_milli
 
+INT_OR_TEXT = "a whole number, or a quantity as text"
 _ALLOWED = "a quantity such as 2, 500m or 1.5Gi"
 
 
@@ -39,7 +40,7 @@ def amounts_of(raw: object, *, round_up: bool) -> dict[str, int]:
 def require_int_or_text(value: object) -> None:
     """Raise InputError for a fraction without quotes, which the schema of a CRD does not take for a quantity."""
     if isinstance(value, float) and not value.is_integer():
-        raise found(describe(value), "a whole number or text", hint=f'"{value}" in quotes')
+        raise found(describe(value), INT_OR_TEXT, hint=f'"{value}" in quotes')
 
 
 def _amount(value: object, resource: str) -> int:
