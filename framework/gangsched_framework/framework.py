@@ -73,7 +73,7 @@ class Framework:
         enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
         post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
         preempts = enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
-        self.key_watch = KeyWatch(handle.clock) if isinstance(handle.clock, WatchedClock) else None
+        self.key_watch = KeyWatch(handle.clock, handle.gpu_seconds) if isinstance(handle.clock, WatchedClock) else None
         """Knows whether a user's queue order reads the clock; None for the in-tree orders."""
         self.fair_order = FairOrder(handle.accounts, tiers, preempts, self.key_watch) if tiers else None
         """The dynamic form of queueSort; None if the profile uses the static form."""

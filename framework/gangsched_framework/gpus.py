@@ -1,5 +1,6 @@
 """The resources that count GPUs and parts of a GPU."""
 
+from collections.abc import Mapping
 from typing import Final
 
 GPU: Final = "nvidia.com/gpu"
@@ -17,3 +18,9 @@ NO_GPU: Final = "cpu"
 """In speeds and prices, this model stands for the nodes without GPUs."""
 UNNAMED_GPU: Final = "gpu"
 """In speeds and prices, this model stands for the nodes that have GPUs but no label for their model."""
+
+
+def milli_gpus_in(requests: Mapping[str, int]) -> int:
+    """The thousandths of a GPU, of any vendor, among the amounts of some extended resources."""
+    whole = sum([amount for name, amount in requests.items() if name.endswith("/gpu")])
+    return whole * WHOLE_GPU + requests.get(GPU_MILLI, 0)

@@ -6,7 +6,7 @@ PodGroups. The queue holds ``QueuedPodInfo`` and ``QueuedPodGroupInfo``, which c
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import reduce
 
 from attrs import Factory, define, field
@@ -91,6 +91,8 @@ class QueueingParams:
     """Under ``retry: on-release``: it was rejected, and nothing has been released since."""
     set_aside: bool = field(default=False, init=False)
     """True if a Backfill plugin saw it fail on an empty cluster. It then holds no other job back."""
+    gpu_meter: Callable[[Pod], float] = field(init=False, repr=False)
+    """``Handle.gpu_seconds``. It is set only before a third-party key is computed, and is not saved."""
 
     def members(self) -> Iterable[QueuedPodInfo]:
         raise NotImplementedError
@@ -117,6 +119,10 @@ class QueueingParams:
     @property
     def time_limit(self) -> int:
         return max(map(estimate_of, self.pods))
+
+    @property
+    def gpu_seconds(self) -> float:
+        return self.gpu_meter(next(iter(self.members())).pod) if hasattr(self, "gpu_meter") else 0.0
 
     @property
     def columns(self) -> Mapping[str, str]:

@@ -84,6 +84,11 @@ class Sortable(Protocol):
         ...
 
     @property
+    def gpu_seconds(self) -> float:
+        """The GPU time that it has had so far, also before it was evicted. Two GPUs for a minute are 120."""
+        ...
+
+    @property
     def columns(self) -> Mapping[str, str]:
         """Its cells in the columns of its CSV that the replay does not use, such as a user.
 

@@ -16,7 +16,7 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.stores.entity_heap import EntityHeap, SortKey
 from gangsched_queue.waiting import ACTIVE, BACKOFF, Place, WaitingEntities
 
-_TREE_FIELDS = tuple(field.name for field in fields(QueueingParams))
+_TREE_FIELDS = tuple(field.name for field in fields(QueueingParams) if field.name != "gpu_meter")
 _POD_FIELDS = (*_TREE_FIELDS, "pod", "unschedulable_plugins", "pending_plugins")
 
 

@@ -16,6 +16,7 @@ from attrs import evolve
 from gangsched.checkpoint.user_objects import copied_attributes, copied_plugin, picklable_attributes
 from gangsched.config import SchedulerConfig
 from gangsched.config.effective import GivenConfig, effective_config
+from gangsched.config.plugin_arguments import PluginArguments
 from gangsched.config.plugin_loading import PluginSource, is_instance, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.user_plugins import require_same_plugins, unused_by_sessions
@@ -28,6 +29,7 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
+from gangsched.host.idle_plugins import watch_users_plugins
 from gangsched.host.lookup import named_pod
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.newer_release import release_caveats
@@ -39,10 +41,12 @@ from gangsched.host.units import seconds_warning
 from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
 from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.dropped import dropped_keys
 from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
 from gangsched.manifests.workloads.user_kinds import full_name, require_kinds, workload_kinds
+from gangsched.why.input_notes import dropped_for_plugins
 from gangsched_framework.errors import GangschedError, GangschedWarning, is_timedelta, one_of, whole
 from gangsched_framework.objects import EntityKey, Node, Pod
 from gangsched_framework.queue_state import QueueState
@@ -74,6 +78,7 @@ class Engine:
     - ``policy``: a preset such as ``fifo``. ``retry``: ``backoff`` or ``on-release``.
     - ``plugins``: classes, instances or ``file.py:Class``. Each runs at every extension point that it serves, unless
       ``config`` enables it. A ``WorkloadKind`` adds a kind of workload, and a ``Controller`` a controller.
+    - ``plugin_args``: arguments of plugins and controllers, such as ``{"DecayedUsage.halfLife": "24h"}``.
     - ``feature_gates``, ``node_order`` and ``group_scheduling`` (such as ``{"childOrder": "smallest"}``) override the
       configuration.
     - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
@@ -109,12 +114,13 @@ class Engine:
         operator_gangs: OperatorGangs = "auto",
         on_warning: Callable[[str], object] | None = None,
         finish_by_duration: bool = False,
+        plugin_args: PluginArguments = None,
     ) -> None:
         one_of("operator_gangs", operator_gangs, get_args(OperatorGangs))
         one_of("node_order", node_order or "name", ("name", "upstream"))
         self._plugins = plugin_sources(plugins)
         registry = plugin_registry(self._plugins)
-        config = effective_config(config, registry, policy, retry, feature_gates, group_scheduling)
+        config = effective_config(config, registry, policy, retry, feature_gates, group_scheduling, plugin_args)
         tell = on_warning or partial(warn, category=GangschedWarning, stacklevel=2)
         for warning in config.warnings:
             tell(warning)
@@ -144,6 +150,7 @@ class Engine:
         self.lifecycle.clock.resumes = _expects_victims_to_resume(config)
         self.cluster = ClusterView(self)
         self._controllers = start_controllers(registry.controller_plugins, self.api_server, self.cluster)
+        watch_users_plugins(self.api_server, config, registry)
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
         self.on_skipped: list[Callable[[SkippedRetries], None]] = []
@@ -573,7 +580,8 @@ class Engine:
     def warnings(self) -> list[str]:
         """The settings, plugins and manifest fields that have no effect, followed by ``surprises``."""
         unused = [] if self.core.volcano is None else unused_by_sessions(self.registry)
-        return [*self.config.warnings, *self.decoder.warnings, *unused, *self.surprises]
+        dropped = dropped_for_plugins(self, dropped_keys(self.decoder.context.facts))
+        return [*self.config.warnings, *self.decoder.warnings, *dropped, *unused, *self.surprises]
 
     @property
     def surprises(self) -> list[str]:
@@ -651,6 +659,7 @@ class Engine:
         add_nodes: int | Source | Iterable[int | Source] | None = None,
         delete: Source | Iterable[Source] | None = None,
         drain: str | Node | Iterable[str | Node] | None = None,
+        with_config: GivenConfig = None,
         fit: Source | Iterable[Source] | None = None,
         fail_on: str | Iterable[str] | None = None,
         namespace: str | None = None,
@@ -661,11 +670,17 @@ class Engine:
         takes a file, they also take manifests. ``add_nodes`` may be a number. Raises GangschedError for bad input.
         """
         from gangsched.whatif.keywords import trial_of, whatif
+        from gangsched.whatif.other_config import under_config
 
         changes = {"add": add, "add_nodes": add_nodes, "delete": delete, "drain": drain}
-        trial = trial_of(**changes, has_other_config=False, fit=fit, fail_on=fail_on, namespace=namespace)
+        has_config = with_config is not None
+        trial = trial_of(**changes, has_other_config=has_config, fit=fit, fail_on=fail_on, namespace=namespace)
         self.core.require_closed("whatif")
-        return whatif(trial, self.fork(), self.fork())
+        changed = self.fork()
+        if has_config:
+            state = under_config(changed, changed._export("whatif"), with_config)
+            changed._restore(state, changed._plugins, changed.registry)
+        return whatif(trial, self.fork(), changed)
 
     def recent_failures(self, *, namespace: str | None = None) -> list[Answer]:
         """The answer of ``why`` for each job that has failed, the latest first. Changes nothing.

@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+from gangsched_framework.infos import QueueingParams
 from gangsched_framework.interface import Plugin
+from gangsched_framework.objects import Pod
 
 _Subject = TypeVar("_Subject")
 _Key = TypeVar("_Key")
@@ -41,21 +43,23 @@ class KeyWatch:
     Once one does, ``timed`` is True, and every change of the time calls ``on_expiry``.
     """
 
-    def __init__(self, clock: WatchedClock) -> None:
+    def __init__(self, clock: WatchedClock, gpu_seconds: Callable[[Pod], float]) -> None:
         self.timed = False
         self.on_expiry: list[Callable[[], None]] = []
         self._frozen: dict[str, None] = {}
         """The plugins whose keys read the clock, but are not asked again because they declare ``stable_key``."""
-        self._clock = clock
+        self._clock, self._gpu_seconds = clock, gpu_seconds
 
     def watched(self, key_of: Callable[[_Subject], _Key], plugin: Plugin | None = None) -> Callable[[_Subject], _Key]:
         """Wrap ``key_of`` to detect reads of the clock.
 
-        For a job's key, pass ``plugin``, so that its ``stable_key`` counts.
+        For a job's key, pass ``plugin``, so that its ``stable_key`` counts. The job then gets its ``gpu_seconds``.
         """
         clock = self._clock
 
         def ask(subject: _Subject) -> _Key:
+            if isinstance(subject, QueueingParams):
+                subject.gpu_meter = self._gpu_seconds
             reads = clock.reads
             key = key_of(subject)
             if clock.reads != reads:

@@ -80,6 +80,7 @@ STATE = _keys(
         queue=_keys("arrivals", entities=[(_ENTITY, None, None)], incomplete=[(None, _QUEUED_POD)]),
         world=_keys(
             "assumed forest succeeded nominations",
+            gpu_times=_keys("records most_records"),
             objects=_keys(
                 "Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner HyperNode ResourceQuota Pool"
             ),
@@ -95,7 +96,7 @@ STATE = _keys(
         volcano=_keys("finished phases disruptions binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
-    workloads=_keys("applied held first_pods succeeded"),
+    workloads=_keys("applied held first_pods succeeded finished_pods"),
     lifecycle=_keys(
         "quotas routing",
         victims=_keys(

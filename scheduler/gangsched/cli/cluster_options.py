@@ -42,13 +42,27 @@ class ClusterCommand(GroupedHelp):
     headings = _GROUPS
 
 
+def plugin_args_option(command: Command) -> Command:
+    """``--plugin-arg``, any number of times, as a tuple for ``Engine(plugin_args=…)``."""
+    text = "An argument of a plugin or controller, such as DecayedUsage.halfLife=24h. May be repeated."
+    return click.option("--plugin-arg", "plugin_args", multiple=True, metavar="PLUGIN.NAME=VALUE", help=text)(command)
+
+
 def cluster_options(command: Command) -> Command:
     """Adds a parameter for each field of ``ClusterOptions``."""
     text = "File, directory or - (standard input)."
     files = click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help=text)
     more = click.argument("more", nargs=-1, metavar="[FILE]…")
     inputs = (gangs_option, nodes_option, kubeconfig_options, more, files)
-    for option in (groups_option, gates_option, plugin_option, policy_option, config_option, *inputs):
+    for option in (
+        groups_option,
+        gates_option,
+        plugin_args_option,
+        plugin_option,
+        policy_option,
+        config_option,
+        *inputs,
+    ):
         command = option(command)
     return command
 
@@ -66,6 +80,7 @@ class ClusterOptions:
     kubeconfig: str | None = None
     kube_context: str | None = None
     policy: str | None = None
+    plugin_args: tuple[str, ...] = ()
     namespace: str | None = None
     """The value of ``-n``. Without it, ``load`` fills in the namespace of the kubeconfig context."""
 
@@ -79,6 +94,7 @@ class ClusterOptions:
             config,
             policy=self.policy,
             plugins=self.plugins,
+            plugin_args=self.plugin_args,
             feature_gates=gates,
             group_scheduling=choices,
             tracing=tracing,

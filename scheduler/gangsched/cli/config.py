@@ -9,6 +9,7 @@ import click
 from attrs import asdict
 
 from gangsched.api import plugin_registry
+from gangsched.cli.cluster_options import plugin_args_option
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, config_option, gates_option, groups_option, plugin_option, policy_option
 from gangsched.cli.output import print_document
@@ -52,6 +53,7 @@ def config(context: click.Context) -> None:
 @config_option
 @policy_option
 @plugin_option
+@plugin_args_option
 @gates_option
 @groups_option
 @click.option("--nodes", metavar="SHAPE|FILE", help="With --policy kueue: the nodes whose resources the queues share.")
@@ -68,6 +70,7 @@ def view(
     nodes: str | None = None,
     queues: str | None = None,
     topology: str | None = None,
+    plugin_args: tuple[str, ...] = (),
 ) -> None:
     """Print the settings, feature gates and plugins in force.
 
@@ -80,7 +83,7 @@ def view(
     """
     registry = plugin_registry(plugins)
     switched = FeatureGates.parse(gates)
-    effective = effective_config(config, registry, policy, None, switched.changes(), parse_choices(groups))
+    effective = effective_config(config, registry, policy, None, switched.changes(), parse_choices(groups), plugin_args)
     warn(effective.warnings)
     description = describe(effective, registry)
     slow = _slow_paths(effective, registry)

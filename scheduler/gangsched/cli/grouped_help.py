@@ -7,7 +7,7 @@ from typing import ClassVar
 
 import click
 
-SCHEDULING = "--policy --retry --config --plugin --feature-gates --group-scheduling"
+SCHEDULING = "--policy --retry --config --plugin --plugin-arg --feature-gates --group-scheduling"
 
 
 class GroupedHelp(click.Command):

@@ -8,7 +8,9 @@ from collections.abc import Mapping, Sequence
 from attrs import evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
+from gangsched.config.idle_plugins import idle_behind_kueue, replaced_by_preset
 from gangsched.config.load import ConfigSource
+from gangsched.config.plugin_arguments import PluginArguments, with_arguments
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied
 from gangsched_framework.errors import GangschedError
@@ -24,6 +26,7 @@ def effective_config(
     retry: str | None,
     feature_gates: Mapping[str, bool] | None,
     group_scheduling: Mapping[str, str | bool] | None,
+    plugin_args: PluginArguments = None,
 ) -> SchedulerConfig:
     """The arguments are those of ``Engine``. Raises GangschedError."""
     if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
@@ -36,6 +39,11 @@ def effective_config(
         config = default_config(gates)
     elif not isinstance(config, SchedulerConfig):
         config = load_config(config, gates, registry)
-    config = with_policy(config, policy, retry, registry)
+    as_written, config = config, with_policy(config, policy, retry, registry)
     config = enable_supplied(evolve(config, gates=gates), registry)
+    config = with_arguments(config, registry, plugin_args)
+    idle = [*replaced_by_preset(as_written, config, registry)]
+    idle += idle_behind_kueue(config, registry) if config.queues_in_kueue else ()
+    if idle:
+        config = evolve(config, warnings=tuple(dict.fromkeys((*config.warnings, *idle))))
     return override(config, check_choices(group_scheduling or {}))

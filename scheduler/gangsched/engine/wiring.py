@@ -37,6 +37,7 @@ from gangsched.engine.slow_paths import unrepeatable
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
+from gangsched_framework.handle import Clock
 from gangsched_framework.interface import Plugin
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
@@ -83,7 +84,7 @@ def wire(
     names = {profile.scheduler_name for profile in profiles}
     wants_volcano = default_volcano or volcano is not None
     has_sessions = wants_volcano and VOLCANO not in names and bool(registry.session_plugins)
-    world = _world(names | {VOLCANO} if has_sessions else names, settings, gates)
+    world = _world(names | {VOLCANO} if has_sessions else names, settings, gates, clock)
     upstream = settings.node_order == "upstream"
     snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name, world.store)
     tracer = Tracer(settings.tracing)
@@ -145,11 +146,11 @@ def _volcano(registry: Registry, handle: EngineHandle, config: VolcanoConfig) ->
     return VolcanoScheduler(config, registry, handle, search)
 
 
-def _world(schedulers: set[str], settings: Settings, gates: Mapping[str, bool]) -> World:
+def _world(schedulers: set[str], settings: Settings, gates: Mapping[str, bool], clock: Clock) -> World:
     composite = all(gates[g] for g in ("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup"))
     by_creation = settings.groups.child_order == "creation"
     forest = Forest(composite=composite, child_order="creation" if by_creation else "name")
-    return World(forest, frozenset(schedulers))
+    return World(forest, frozenset(schedulers), clock=clock)
 
 
 def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:

@@ -8,9 +8,11 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.config.plugin_arguments import ASSIGNMENT, argument_texts
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
+from gangsched.experiments.varied_arguments import with_each_argument
 from gangsched.notes import as_warning
 from gangsched.replay.options import DEFAULTS, ROWS, ReplayOptions
 from gangsched.replay.pools import POOL_TIMES
@@ -51,7 +53,9 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
     named = {}
     for name, changes in changes_of.items():
         changes["plugins"] = (*listed(common.plugins), *listed(changes.get("plugins")))
-        named[str(name)] = evolve(evolve(common, **changes), on_note=None, quiet=False)
+        own_arguments = argument_texts(changes.pop("plugin_args", ()))
+        named[str(name)] = evolve(evolve(common, **changes), plugin_args=own_arguments, on_note=None, quiet=False)
+    named = with_each_argument(named, argument_texts(common.plugin_args))
     if common.policy and all(each.policy != common.policy for each in named.values()):
         common.note(as_warning(f"policy {common.policy} is not replayed, as each of the policies names its own preset"))
     return named
@@ -68,7 +72,10 @@ def _keep_times_to_pools(policies: list[Options], common: ReplayOptions) -> None
 
 
 def parse_policy(given: object) -> Options:
-    """A preset, a retry mode, configuration files, plugins and options, joined by ``+``: ``fifo+mine.py:Pack``."""
+    """A preset, a retry mode, configuration files, plugins, their arguments and options, joined by ``+``.
+
+    An example is ``fifo+mine.py:Pack+Pack.limit=4``.
+    """
     text = str(given)
     options: Options = {}
     for part in [text] if os.path.isfile(text) else text.split("+"):
@@ -82,6 +89,8 @@ def parse_policy(given: object) -> Options:
                 options[option] = [*listed(options[option]), value]
             else:
                 options[option] = value or DEFAULTS[option]
+        elif ASSIGNMENT.fullmatch(part) and not os.path.isfile(part):
+            options.setdefault("plugin_args", []).append(part)
         elif part in POLICIES or part in RETRIES:
             kind = "policy" if part in POLICIES else "retry"
             if options.setdefault(kind, part) != part:

@@ -310,7 +310,9 @@ class ApiServer:
             self.lifecycle.put(self.outages.with_cordon(node))
 
     def _delete(self, obj: ClusterObject) -> None:
-        if isinstance(obj, Node):
+        if isinstance(obj, Pod):
+            self.workloads.finished_pods.pop(obj.key, None)
+        elif isinstance(obj, Node):
             self.outages.cordoned.pop(obj.name, None)
             # A node that is down returns for this instant, so that all observers hear of an ordinary deletion.
             if (down := self.outages.down.pop(obj.name, None)) is not None:

@@ -148,6 +148,11 @@ class ClusterView:
         """The applied workloads by ``Kind/namespace/name``. Copy a ``manifest`` before you edit it."""
         return MappingProxyType(self._workloads.applied.copy())
 
+    def gpu_seconds(self, job: JobView) -> float:
+        """The GPU time that one of ``jobs`` has had so far, also before it was evicted."""
+        times = self._world.gpu_times
+        return sum(map(times.seconds, {times.job_of(pod): pod for pod in job.pods}.values()), 0.0)
+
     def workload_of(self, obj: Pod | Group) -> Expansion | None:
         """The applied workload that created a pod or group."""
         return self._workloads.applied.get(workload_key(obj))

@@ -31,6 +31,8 @@ class Workloads:
         self.kinds = context.kinds
         self.applied: dict[str, Expansion] = {}
         self._succeeded: dict[str, Succeeded] = {}
+        self.finished_pods: dict[str, Pod] = {}
+        """The pods of a dump that had ended already, by key. The core stores none, but a drain deletes them."""
         self.suspended: dict[str, None] = {}
         """The applied workloads whose pods are stopped and held."""
         self.with_ended_pods: dict[str, None] = {}
@@ -110,6 +112,10 @@ class Workloads:
             if key not in self.applied and not self.kinds.of_key(key).is_service:
                 self._succeeded[key] = Succeeded([_WHOLE_JOB] if finished else [])
         for pod in pods:
+            if pod.terminal:
+                self.finished_pods[pod.key] = pod
+            elif self.finished_pods:
+                self.finished_pods.pop(pod.key, None)
             for key in owner_keys(pod):
                 if not self.kinds.of_key(key).is_service:
                     done = self._record_of(key)
@@ -169,6 +175,7 @@ class Workloads:
         return {
             "applied": {key: _fixed(workload) for key, workload in self.applied.items()},
             "held": self._admission.held.copy(),
+            "finished_pods": self.finished_pods.copy(),
             "first_pods": self._admission.first_pods.copy(),
             "succeeded": {key: done.names.copy() for key, done in self._succeeded.items()},
         }
@@ -177,6 +184,7 @@ class Workloads:
         """Restore the workloads. If a checkpoint has none, they are rebuilt from the owners of its pods."""
         self.applied.update(self.adopted() if state is None else state["applied"])
         self._succeeded = {} if state is None else {key: Succeeded(names) for key, names in state["succeeded"].items()}
+        self.finished_pods = dict((state or {}).get("finished_pods", {}))
         self._admission.restore((state or {}).get("held", {}), (state or {}).get("first_pods", {}))
 
 

@@ -14,6 +14,7 @@ from attrs import evolve, field, fields, fields_dict, frozen
 
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
+from gangsched.config.plugin_arguments import PluginArguments, argument_texts
 from gangsched.config.plugin_loading import PluginSource
 from gangsched.documents.errors import closest, found, invalid, not_one_of, printable
 from gangsched.manifests.reading.context import OperatorGangs
@@ -278,6 +279,22 @@ class ReplayOptions:
     retry: str | None = field(default=None, metadata=row(SCHEDULING))
     config: Config = field(default=None, metadata=row(SCHEDULING, "several", reads_files=True))
     plugins: Iterable[PluginSource] = field(default=(), metadata=row(SCHEDULING, "several", flag="--plugin"))
+    plugin_args: PluginArguments = field(
+        default=(),
+        converter=argument_texts,
+        metadata=row(
+            SCHEDULING,
+            "several",
+            "PLUGIN.NAME=VALUE",
+            "An argument of a plugin or controller, such as DecayedUsage.halfLife=24h. compare and sweep also take "
+            "several values, such as 1h,24h, and run each. May be repeated.",
+            flag="--plugin-arg",
+        ),
+    )
+    """Arguments of plugins, such as ``{"DecayedUsage.halfLife": "24h"}``.
+
+    ``compare`` and ``sweep`` vary one that is given as text with several values: ``"DecayedUsage.halfLife=1h,24h"``.
+    """
     feature_gates: str | Mapping[str, bool] | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
     node_order: Literal["name", "upstream"] | None = None
     group_scheduling: Mapping[str, str | bool] | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
@@ -445,6 +462,7 @@ class ReplayKeywords(TypedDict, total=False):
     retry: str | None
     config: Config
     plugins: Iterable[PluginSource]
+    plugin_args: PluginArguments
     feature_gates: str | Mapping[str, bool] | None
     node_order: Literal["name", "upstream"] | None
     group_scheduling: Mapping[str, str | bool] | None

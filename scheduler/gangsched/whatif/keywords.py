@@ -68,7 +68,7 @@ def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
         fork.api_server.stop_clock()  # the question is about now, so no job ends
         fork.api_server.forget_evictions()
     try:
-        return run_trial(trial, unchanged, changed, FinishedPods(()))
+        return run_trial(trial, unchanged, changed, FinishedPods(changed.api_server.workloads.finished_pods.values()))
     except InputError as error:
         error.source, error.message = _with_keywords(error.source), _with_keywords(error.message)
         raise

@@ -11,10 +11,13 @@ from typing import Any
 
 from attrs import define, field
 
+from gangsched.engine.cluster.gpu_times import GpuTimes
 from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.claims.stored import Stored
+from gangsched_framework.handle import Clock
 from gangsched_framework.objects import (
+    ClusterObject,
     EntityKey,
     HyperNode,
     Namespace,
@@ -27,6 +30,7 @@ from gangsched_framework.objects import (
     ResourceQuota,
     SelectorOwner,
 )
+from gangsched_framework.runtime.key_watch import WatchedClock
 from gangsched_framework.saved_state import State
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_order import zone_of
@@ -70,6 +74,8 @@ class World:
     held: list[tuple[Callable[..., object], tuple[Any, ...]]] | None = None
     """The held-back changes to the node table; None while it is not held."""
     nominator: Nominator = field(init=False)
+    clock: Clock = field(factory=WatchedClock, kw_only=True)
+    gpu_times: GpuTimes = field(init=False)
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
     """Called with the key of a pod that is deleted from its node, or moves to another one."""
     changed_pods: dict[str, bool] | None = None
@@ -85,6 +91,7 @@ class World:
 
     def __attrs_post_init__(self) -> None:
         self.nominator = Nominator(self.pods.get, self.touch, self.forest.nomination_priority)
+        self.gpu_times = GpuTimes(self.clock, self.forest, self.pods)
 
     # --- the snapshot's hold ----------------------------------------------------------------------------------------
 
@@ -236,6 +243,8 @@ class World:
         """Delete a pod. If it was assumed, free its node at once, because its binding can no longer succeed."""
         known = self.pods.pop(pod.key, None)
         self.note_change(pod.key)
+        if known is not None and known.node_name:
+            self.gpu_times.pod_leaving(known)
         self.forest.delete_pod(pod)
         node_name = self._assumed.pop(pod.key, "") or ("" if known is None else known.node_name)
         if node_name:
@@ -381,6 +390,7 @@ class World:
             "table": self.table.export_state(),
             "forest": self.forest.export_state(),
             "succeeded": tuple(self.forest.succeeded.values()),
+            "gpu_times": self.gpu_times.export_state(),
             "nominations": self.nominator.export_state(),
             "accounts": None if self.accounts is None else self.accounts.export_state(),
         }
@@ -397,11 +407,18 @@ class World:
         self.forest.restore_state(state["forest"])
         for pod in state.get("succeeded", ()):
             self.forest.add_succeeded(pod)
+        self.gpu_times.restore_state(state.get("gpu_times", {}))
         self.nominator.restore_state(state["nominations"])
         if self.accounts is not None:
             self._count_all(self.accounts)
         self.version += 1
         self.listed += 1
+
+    def all_objects(self) -> list[ClusterObject]:
+        """Every object, in an order in which another core can take them. The pods come last."""
+        others = (obj for kind, objects in self._objects_by_kind().items() if kind != "Pod" for obj in objects.values())
+        stored = self.store.export_state()["objects"]
+        return [*others, *stored, *self.forest.groups(), *self.pods.values(), *self.forest.succeeded.values()]
 
     def _objects_by_kind(self) -> dict[str, dict[str, Any]]:
         return {

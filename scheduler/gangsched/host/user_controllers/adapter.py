@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import inspect
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import timedelta
 from typing import Any
 
+from gangsched.config.plugin_arguments import controller_name
 from gangsched.documents.errors import closest, is_near_miss, printable
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.scheduler import Scheduler
@@ -37,12 +38,13 @@ class UserController(Gate):
     is_awaited = True
 
     def __init__(self, plugin: Any, api: ApiServer, cluster: ClusterView) -> None:
-        self.name = name_of(plugin)
+        self.name = controller_name(plugin)
         self._api, self._core, self._client = api, api.jobs.core, _Client(self, api, cluster)
         in_profile = _built_as_plugin(self._core, self.name)
         self._is_plugin = in_profile is not None
         """Whether the scheduler calls the same object. The scheduler then saves its state."""
-        self._own = _built(in_profile if self._is_plugin and isinstance(plugin, type) else plugin, self.name)
+        args = {} if self._is_plugin else next(iter(self._core.frameworks.values())).profile.args.get(self.name, {})
+        self._own = _built(in_profile if self._is_plugin and isinstance(plugin, type) else plugin, self.name, args)
         self._holds_pods = inspect.getattr_static(self._own, "holds") is not vars(Controller)["holds"]
         self._key = EntityKey(f"controller/{self.name}")
         self._changes: list[tuple[str, ClusterObject]] = []
@@ -191,6 +193,12 @@ class _Client:
         self._require_open("evict")
         self._controller.evict(pods)
 
+    def retry(self, *pods: Pod) -> None:
+        self._require_open("retry")
+        core = self._api.jobs.core
+        current = (core.pod(pod.key) for pod in pods)
+        core.activate([pod for pod in current if pod is not None and not pod.node_name])
+
     def requeue_after(self, seconds: int | timedelta) -> None:
         self._require_open("requeue_after")
         if is_timedelta(seconds):
@@ -204,7 +212,7 @@ class _Client:
 
 def start_controllers(plugins: Sequence[Any], api: ApiServer, cluster: ClusterView) -> dict[str, UserController]:
     """Add the controllers to the host, and return them by name. Raises ConfigurationError."""
-    for name, count in Counter(map(name_of, plugins)).items():
+    for name, count in Counter(map(controller_name, plugins)).items():
         if count > 1:
             raise ConfigurationError(f'controller "{name}" is given twice; set another name in one of them')
     controllers = [UserController(plugin, api, cluster) for plugin in plugins]
@@ -217,13 +225,8 @@ def start_controllers(plugins: Sequence[Any], api: ApiServer, cluster: ClusterVi
 def require_controllers(saved: Iterable[str], plugins: Sequence[Any]) -> None:
     """Raise ConfigurationError if a checkpoint has a controller that ``plugins`` lacks."""
     for name in saved:
-        if name not in map(name_of, plugins):
+        if name not in map(controller_name, plugins):
             raise ConfigurationError(f'needs the controller "{name}"; pass it as Engine.load(path, plugins=[…])')
-
-
-def name_of(plugin: Any) -> str:
-    name = plugin.name
-    return name if name and isinstance(name, str) else (plugin if isinstance(plugin, type) else type(plugin)).__name__
 
 
 def _built_as_plugin(core: Scheduler, name: str) -> object | None:
@@ -236,9 +239,11 @@ def _built_as_plugin(core: Scheduler, name: str) -> object | None:
     return None
 
 
-def _built(plugin: Any, name: str) -> Controller:
+def _built(plugin: Any, name: str, args: Mapping[str, Any]) -> Controller:
+    if args and not isinstance(plugin, type):
+        raise ConfigurationError(f'controller "{name}": an instance takes no arguments; pass its class')
     try:
-        own: Controller = plugin() if isinstance(plugin, type) else plugin
+        own: Controller = plugin(**args) if isinstance(plugin, type) else plugin
     except Exception as failure:
         text = f'controller "{name}": its constructor raised {type(failure).__name__}: {failure}'
         raise ConfigurationError(on_one_line(text)) from failure

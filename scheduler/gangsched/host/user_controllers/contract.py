@@ -39,6 +39,10 @@ class Client(Protocol):
         """Evict running pods. Their workloads' rules decide what follows. A pod that does not run is ignored."""
         ...
 
+    def retry(self, *pods: Pod) -> None:
+        """Have the scheduler try the jobs of these waiting pods again now, because your rule for them has changed."""
+        ...
+
     def requeue_after(self, seconds: int | timedelta) -> None:
         """Have ``reconcile`` called again after this time. Of several timers, only the earliest is kept."""
         ...

@@ -27,6 +27,7 @@ OPTIONS = frozenset(
         # These only shape the jobs, nodes and configuration, which are checked themselves.
         *("trace", "format", "columns", "pod_per_gpu", "operator_gangs", "load", "seed", "resample", "lenient"),
         *("nodes", "add_nodes", "queues", "policy", "retry", "config", "plugins", "feature_gates", "group_scheduling"),
+        "plugin_args",
         # These have no effect where nothing is evicted.
         *("evicted", "grace", "restart_cost", "checkpoint"),
         *("boot", "scale_down_after"),  # these have no effect without a pool

@@ -21,6 +21,7 @@ from gangsched.traces.owners import submission_of
 from gangsched.traces.timeline import Recorded
 from gangsched_framework.durations import DURATION
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
+from gangsched_framework.gpus import milli_gpus_in as milli_gpus_in
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
@@ -451,11 +452,6 @@ def gpus_in(requests: Mapping[str, int]) -> float:
     """The GPUs of any vendor among some requests. An int unless they include part of a GPU."""
     count = sum(amount for name, amount in requests.items() if name.endswith("/gpu"))
     return count + requests[GPU_MILLI] / WHOLE_GPU if requests.get(GPU_MILLI) else count
-
-
-def milli_gpus_in(requests: Mapping[str, int]) -> int:
-    whole = sum([amount for name, amount in requests.items() if name.endswith("/gpu")])
-    return whole * WHOLE_GPU + requests.get(GPU_MILLI, 0)
 
 
 def _minimum_of(group: PodGroup) -> int:

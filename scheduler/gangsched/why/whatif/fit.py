@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.host.sources import Source, texts_of
 from gangsched.manifests import Decoder, read_files
@@ -24,7 +24,7 @@ from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import Nodes, shapes_of
 from gangsched.why.wording import counted
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, Group, Pod
 
 MAX_PODS = 20_000
 _SHARED_KINDS = (
@@ -76,13 +76,17 @@ def fit(engine: Simulator, workload: Sequence[Source]) -> Fit:
     """
     if STDIN in workload:
         raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
-    decoder, texts = engine.decoder, texts_of("--fit", workload)
-    path = texts[0].name or "the workload"
-    read_files([], first=texts, decoder=decoder)  # reports errors with their lines
-    rules = _caveats(engine, texts)
+    built = [each for each in workload if isinstance(each, Pod | Group)]
+    decoder, texts = engine.decoder, [] if len(built) == len(workload) else texts_of("--fit", workload)
+    path = (texts and texts[0].name) or "the workload"
+    if texts:
+        read_files([], first=texts, decoder=decoder)  # reports errors with their lines
+    rules = _caveats(engine, texts) if texts else Caveats(engine).of([obj for obj in built if isinstance(obj, Pod)])
     manifests = list(_manifests(texts))
 
     def read(number: int, decoder: Decoder) -> tuple[ClusterObject, ...]:
+        if not texts:
+            return _renamed_objects(built, number)
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": _renamed(manifests, number)}, default=str)
         return read_files([STDIN], decoder=decoder, stdin=io.StringIO(text), now=engine.now).objects
 
@@ -145,6 +149,18 @@ def _manifests(texts: Sequence[Text]) -> Iterator[Mapping[str, Any]]:
                 yield from (item for _, item in flattened(list_item(piece.header, piece.item, piece.content)))
             elif piece.content is not None:
                 yield from (item for _, item in flattened(piece.content))
+
+
+def _renamed_objects(objects: Sequence[Pod | Group], number: int) -> tuple[ClusterObject, ...]:
+    """One copy of framework objects, whose pods and groups refer to the groups of that copy."""
+    new = {obj.name: f"{obj.name}-c{number}" for obj in objects if isinstance(obj, Group)}
+    copies = (evolve(obj, name=f"{obj.name}-c{number}", uid=f"{obj.uid}-c{number}") for obj in objects)
+    return tuple(
+        evolve(obj, group_name=new.get(obj.group_name, obj.group_name))
+        if isinstance(obj, Pod)
+        else evolve(obj, parent_name=new.get(obj.parent_name, obj.parent_name))
+        for obj in copies
+    )
 
 
 def _renamed(manifests: list[Mapping[str, Any]], number: int) -> list[Mapping[str, Any]]:

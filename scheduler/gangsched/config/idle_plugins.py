@@ -1,0 +1,46 @@
+"""Warns of a user's plugin that a preset leaves without effect, whatever the input is."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.config.model import SchedulerConfig
+from gangsched_framework.registry import Registry
+
+_DECIDED_BY_KUEUE = {
+    "queueSort": "its queue order applies only to the pods of admitted jobs, because Kueue admits jobs by priority and "
+    "age; to order the waiting jobs, use a policy without Kueue, such as fifo",
+    "postFilter": "it cannot preempt for a job that waits for quota, because Kueue decides that; set preemption in the "
+    "ClusterQueue, or use a policy without Kueue, such as fifo",
+}
+_DECIDED_BY_KUEUE["podGroupPostFilter"] = _DECIDED_BY_KUEUE["postFilter"]
+_PLACED_BY_KUEUE = dict.fromkeys(
+    ("filter", "score", "placementGenerate", "placementScore"),
+    "it cannot choose among the nodes, because Kueue has chosen each pod's node; use the policy kueue instead",
+)
+
+
+def users_plugins_at(point: str, config: SchedulerConfig, registry: Registry) -> list[str]:
+    """The third-party plugins that a profile enables at the extension point."""
+    names = (ref.name for profile in config.profiles for ref in profile.points.get(point, ()))
+    return list(filter(registry.is_third_party, dict.fromkeys(names)))
+
+
+def idle_behind_kueue(config: SchedulerConfig, registry: Registry) -> list[str]:
+    """The warnings that hold if Kueue admits the jobs."""
+    reasons = _DECIDED_BY_KUEUE | (_PLACED_BY_KUEUE if config.kueue_places else {})
+    texts = (
+        f'plugin "{name}": {reason}'
+        for point, reason in reasons.items()
+        for name in users_plugins_at(point, config, registry)
+    )
+    return list(dict.fromkeys(texts))
+
+
+def replaced_by_preset(before: SchedulerConfig, after: SchedulerConfig, registry: Registry) -> Iterator[str]:
+    """A warning for each third-party plugin of the configuration ``before`` that a preset has taken from its point."""
+    for point in ("queueSort", "backfill"):
+        for name in users_plugins_at(point, before, registry):
+            if name not in users_plugins_at(point, after, registry):
+                fix = "leave the policy out, and set retry: on-release in the configuration"
+                yield f'plugin "{name}" is never called at {point}, because the policy replaces it; {fix}'

@@ -1,0 +1,57 @@
+"""Turns a plugin's argument with several values into one policy for each value."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from itertools import product
+
+from attrs import evolve
+
+from gangsched.config.effective import effective_config
+from gangsched.config.plugin_arguments import Argument, argument_texts, parse_argument, running_plugins
+from gangsched.config.plugin_loading import plugin_registry
+from gangsched.documents.errors import found
+from gangsched.replay.options import ReplayOptions
+from gangsched_framework.errors import GangschedError
+
+_MOST_COMBINATIONS = 10_000
+
+
+def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[str]) -> dict[str, ReplayOptions]:
+    """The policies with their own arguments and the ``common`` ones, and with one value for each argument.
+
+    A common argument goes only to the policies that have its plugin, so that a baseline needs no such plugin and runs
+    once. If no policy has it, all get it, and their replays report the mistake.
+    """
+    shared = list(map(parse_argument, common))
+    plugins_of = {name: _plugins_of(options) for name, options in policies.items()} if shared else {}
+    anywhere = {plugin for plugins in plugins_of.values() for plugin in plugins}
+    varied: dict[str, ReplayOptions] = {}
+    for name, options in policies.items():
+        taken = [each for each in shared if each.plugin in plugins_of[name] or each.plugin not in anywhere]
+        own = map(parse_argument, argument_texts(options.plugin_args))
+        arguments = list({(each.plugin, each.name): each for each in (*taken, *own)}.values())
+        if math.prod(len(each.values) for each in arguments) > _MOST_COMBINATIONS:
+            raise found("too many combinations of values", f"at most {_MOST_COMBINATIONS:,}", "--plugin-arg")
+        for texts in product(*(each.texts() for each in arguments)):
+            varied[_name_with(name, arguments, texts)] = evolve(options, plugin_args=texts)
+    return varied
+
+
+def _plugins_of(options: ReplayOptions) -> list[str]:
+    """The plugins that the policy names. Its configuration is not read, because that may be a pipe."""
+    try:
+        registry = plugin_registry(options.plugins)
+        return running_plugins(effective_config(None, registry, options.policy, None, None, None), registry)
+    except GangschedError:  # the policy's own replay reports that
+        return []
+
+
+def _name_with(name: str, arguments: Sequence[Argument], texts: Sequence[str]) -> str:
+    """The policy's name, with the chosen value in place of each list of values."""
+    chosen = {
+        f"{each.plugin}.{each.name}=": text for each, text in zip(arguments, texts, strict=True) if each.values[1:]
+    }
+    others = (part for part in name.split("+") if not part.startswith(tuple(chosen)))
+    return "+".join((*others, *chosen.values()))
