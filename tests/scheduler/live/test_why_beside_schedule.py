@@ -11,6 +11,8 @@ from tests.scheduler.live.scripted import ScriptedClient, SteppedHost, stored
 TERMINATING = {"deletionTimestamp": "2030-01-01T00:00:00Z"}
 UNREACHABLE = {"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]}
 CAVEAT = "gangsched schedule does not count pod/old towards the gang's minimum, but this answer does"
+OF_COSCHEDULING = "Coscheduling's preemption is not judged"
+"""The answer has this caveat if the group's scheduler may be a build of kube-scheduler."""
 
 
 def cluster(lost, scheduler="gangsched"):
@@ -49,10 +51,10 @@ def test_the_answer_says_that_it_counts_a_member_that_schedule_does_not(why, los
 def test_a_scheduler_of_another_name_may_be_gangsched_schedule(why, tmp_path):
     config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
     (tmp_path / "c.json").write_text(json.dumps(config | {"profiles": [{"schedulerName": "gpus"}]}))
-    [rule] = why(cluster("terminating", "gpus"), "podgroup/g", "-c", str(tmp_path / "c.json"))["notModelled"]
-    assert rule.startswith(CAVEAT)
+    rules = why(cluster("terminating", "gpus"), "podgroup/g", "-c", str(tmp_path / "c.json"))["notModelled"]
+    assert [rule.startswith(CAVEAT) for rule in rules if not rule.startswith(OF_COSCHEDULING)] == [True]
 
 
 @pytest.mark.parametrize("manifests", [cluster(""), cluster("terminating", "default-scheduler")])
 def test_there_is_no_caveat_where_the_counts_agree(why, manifests):
-    assert why(manifests, "podgroup/g")["notModelled"] == []
+    assert [rule for rule in why(manifests, "podgroup/g")["notModelled"] if not rule.startswith(OF_COSCHEDULING)] == []
