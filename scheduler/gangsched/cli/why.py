@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import click
+from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
@@ -20,6 +21,7 @@ from gangsched.why import ask
 from gangsched.why.caveats import Caveats
 from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.model import Answer
+from gangsched.why.remedies.commands import for_cluster
 from gangsched.why.wording import with_caveats
 
 _PARAGRAPH = re.compile(r"\n(?! {5})")
@@ -58,14 +60,19 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     if name is None:
         text, document = _every_job(engine, namespace)
     elif output == "table" and sys.stdout.isatty():
-        return _print_in_two_parts(engine, name, namespace)
+        return _print_in_two_parts(engine, name, namespace, options)
     else:
-        answer = engine.why(name, namespace=namespace)
+        answer = _naming_cluster(engine.why(name, namespace=namespace), options)
         text, document = answer.text(screen_width()), answer.document()
     print_text(text) if output == "table" else print_document(document, output)
 
 
-def _print_in_two_parts(engine: Engine, name: str, namespace: str | None) -> None:
+def _naming_cluster(answer: Answer, options: ClusterOptions) -> Answer:
+    remedies = (for_cluster(remedy, options.kubeconfig, options.kube_context) for remedy in answer.remedies)
+    return evolve(answer, remedies=tuple(remedies))
+
+
+def _print_in_two_parts(engine: Engine, name: str, namespace: str | None, options: ClusterOptions) -> None:
     """Print the state and the cause at once, and the rest after the search, which can take a while."""
     width, printed = screen_width(), list[str]()
 
@@ -75,7 +82,7 @@ def _print_in_two_parts(engine: Engine, name: str, namespace: str | None) -> Non
 
     answer = ask.why(engine, name, namespace, print_cause)
     assert isinstance(answer, Answer)
-    paragraphs = _PARAGRAPH.split(answer.text(width))
+    paragraphs = _PARAGRAPH.split(_naming_cluster(answer, options).text(width))
     if printed == [head := _head(answer, width)]:
         paragraphs = paragraphs[len(_PARAGRAPH.split(head)) :]
     if paragraphs:

@@ -7,7 +7,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.why.remedies.edits import json_patch
-from tests.scheduler.cli.command import gangsched
+from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.control_plane import ABSENT, INSTALLED, PODS, PROGRAMS, ControlPlane, eventually
 from tests.scheduler.why.manifests import job, node, obj, pod, template, with_meta
 
@@ -213,6 +213,15 @@ def test_a_pod_is_let_onto_a_node(cluster, spec, kind, change):
     cluster.add(node("a", **spec), pod("j", 0))
     cluster.wait_for_pods(refused=1)
     assert cluster.changes_by(cluster.remedy(kind, "pod/j"), bound=1) == [change]
+
+
+def test_the_commands_for_a_live_cluster_name_it(cluster):
+    cluster.add(node("a", unschedulable=True), pod("j", 0))
+    cluster.wait_for_pods(refused=1)
+    answer = gangsched_json("why", "pod/j", "--kubeconfig", cluster.kubeconfig("admin"), "--context", "test")
+    ((program, *arguments),) = answer["remedies"][0]["commands"]
+    assert cluster.spawn([PROGRAMS / program, *arguments]).wait(120) == 0  # the default user there may do nothing
+    cluster.wait_for_pods(bound=1)
 
 
 def test_the_gates_of_a_manifest_are_removed(cluster):

@@ -4,8 +4,15 @@ import json
 
 import pytest
 
+from gangsched.why.model import Change, Remedy
+from gangsched.why.remedies.commands import for_cluster
 from gangsched.why.remedies.edits import guarded
+from gangsched.why.remedies.quota_checks import exceeds_nodes
+from gangsched_framework.objects import Queue
+from gangsched_framework.quantity import UNIT
+from tests import dump_manifests as dump
 from tests import kueue_manifests as kueue
+from tests.scheduler.why.autoscaler_records import status
 from tests.scheduler.why.manifests import (
     GPU,
     conf,
@@ -79,6 +86,28 @@ def test_a_deleted_claim_is_no_longer_named():
     assert "ckpt" not in engine.why("job/j").remedies[0].text
 
 
+def test_the_stateful_set_that_a_command_deletes_is_named_and_not_its_workload_of_kueue():
+    owner = dumped(app("StatefulSet", "db", {"labels": IN_QUEUE}), replicas=1)
+    group = {"kueue.x-k8s.io/pod-group-name": "statefulset-db-1a2b3", "kueue.x-k8s.io/managed": "true", **IN_QUEUE}
+    meta = {"labels": group, "annotations": {"kueue.x-k8s.io/pod-group-total-count": "1"}}
+    holder = running_on("db-0", 8, "n", meta | owned_by("apps/v1", "StatefulSet", "db"), cpu=0)
+    manifests = kueue.node(gpus=8), kueue.flavor(), *kueue.queue("x", 8), owner, holder, *dump.pending_job("j", 1)
+    assert offer("delete-jobs", *manifests) == [
+        "delete statefulset/default/db to free the quota",
+        "kubectl delete statefulset/db --namespace=default",
+    ]
+
+
+def test_commands_name_the_cluster_that_was_read():
+    commands = ("printf", "%s", "{}"), ("kubectl", "create", "-f", "-"), ("vcctl", "queue", "operate", "--name=q")
+    found = for_cluster(Remedy("kind", "text", Change(), commands=commands), "my config", "prod")
+    assert [found.text, *found.shell_lines()] == [
+        "text (vcctl uses the current context, so switch to prod first)",
+        "printf %s '{}' | kubectl create '--kubeconfig=my config' --context=prod -f -",
+        "vcctl queue operate '--kubeconfig=my config' --name=q",
+    ]
+
+
 # --- patches that would be refused or held back -----------------------------------------------------------------------
 
 
@@ -131,6 +160,17 @@ def test_a_patch_that_is_held_back_says_so_and_stops_no_pod(kind, spec, conditio
     found = remedy("remove-selector", quota(99), *service(kind, **spec), name=f"{kind.lower()}/j")
     assert found.text == f"{REMOVE} (this takes effect only when {condition})"
     assert [command[1] for command in found.commands] == ["patch"]
+
+
+def test_a_rollout_under_kueue_scales_away_the_pending_pods_that_hold_its_quota():
+    owner = dumped(app("Deployment", "j", {"labels": IN_QUEUE}), replicas=1)
+    revision = dumped(obj("apps/v1", "ReplicaSet", "old", owned_by("apps/v1", "Deployment", "j"), spec=owner["spec"]))
+    labels = {"app": "a", "kueue.x-k8s.io/managed": "true", **IN_QUEUE}
+    waiting = pending("p", cpu=0, meta={"labels": labels, **owned_by("apps/v1", "ReplicaSet", "old")})
+    tainted = node("a", labels={"pool": "a"}, taints=[{"key": "team", "effect": "NoSchedule"}])
+    manifests = tainted, kueue.flavor(), *kueue.queue("x", 8), owner, revision, waiting
+    found = remedy("add-toleration", *manifests, name="deploy/j")
+    assert found.shell_lines()[1:] == ["kubectl scale replicaset/old --namespace=default --replicas=0"]
 
 
 def test_a_daemon_set_that_updates_on_delete_needs_its_pending_pod_deleted():
@@ -238,3 +278,18 @@ def test_a_pod_that_kueue_has_not_admitted_is_not_patched():
         "add-toleration", node("a"), tainted, *kueue.queue("x", 8), pod("j", cpu=0, meta={"labels": IN_QUEUE})
     )
     assert (found.commands, len(found.edits)) == ((), 1)
+
+
+@pytest.mark.parametrize(("most", "is_offered"), [(1, False), (2, True)])
+def test_cluster_autoscaler_supplies_nodes_up_to_its_maximum(most, is_offered):
+    machine = with_meta(dumped(kueue.node(gpus=8)), labels={"pool": "a"})
+    manifests = machine, kueue.flavor(), *kueue.queue("idle", 5), *kueue.queue("x", 2), kueue.job("j", "x", 4)
+    answer = loaded(*manifests, status(1, 1, most, name="a")).why("j")
+    assert ("raise-nominal-quota" in kinds(answer)) == is_offered
+
+
+@pytest.mark.parametrize(("gpus", "is_offered"), [(8, False), (16, True)])
+def test_a_queue_of_volcano_gets_no_capability_above_the_nodes(gpus, is_offered):
+    change = Change(patch=((Queue("a", capability={GPU: 16 * UNIT}), {"spec": {"capability": {GPU: "16"}}}),))
+    engine = loaded(node("n", gpus), queue("a", capability={GPU: 4}))
+    assert exceeds_nodes(engine, engine, change) != is_offered

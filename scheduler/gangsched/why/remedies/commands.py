@@ -11,6 +11,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of_manifest, keys_of, text_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.why.documents import manifest_of
@@ -65,11 +67,25 @@ def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[tuple[Command
     if any(isinstance(obj, Pool) for obj in change.put) or not all(commands for commands, _ in deletions):
         return (), [clause for _, clause in deletions if clause]
     steps: list[_Step] = [(_create(obj), "") for obj in change.add]
-    steps += [*deletions, (_patches(given, change), "")]
+    names_new_nodes = any(isinstance(obj, HyperNode) for obj in change.put)
+    steps += [*deletions, (_patches(given, change), "put in the real names of the new nodes" * names_new_nodes)]
     steps += (step for edit in edits if not needs_new_workload(given, edit) for step in _edit_workload(given, edit))
     if not edits and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
         steps += _retry_now(given, job)
     return tuple(command for commands, _ in steps for command in commands), [clause for _, clause in steps if clause]
+
+
+def for_cluster(remedy: Remedy, kubeconfig: str | None, context: str | None) -> Remedy:
+    """The remedy with commands that name the cluster that was read, because the current context may be another."""
+    of_file = (f"--kubeconfig={kubeconfig}",) if kubeconfig else ()
+    options = {"kubectl": (*of_file, *((f"--context={context}",) if context else ())), "vcctl": of_file}
+    commands = []
+    for command in remedy.commands:
+        first_option = next((at for at, word in enumerate(command) if word.startswith("-")), len(command))
+        commands.append((*command[:first_option], *options.get(command[0], ()), *command[first_option:]))
+    needs_switch = context and any(command[0] == "vcctl" for command in commands)
+    note = f" (vcctl uses the current context, so switch to {context} first)" if needs_switch else ""
+    return evolve(remedy, text=remedy.text + note, commands=tuple(commands))
 
 
 def _json(value: object) -> str:
@@ -231,7 +247,7 @@ def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[_Step]:
     old = given.manifest(key_of_manifest(manifest))
     operations = guarded(old, edit.operations, is_exact=is_from_server(manifest))
     yield [("kubectl", "patch", *_target_of_manifest(manifest), "--type=json", "-p", _json(operations))], ""
-    if not any(_TEMPLATE.search(operation["path"]) for operation in edit.operations):
+    if kind.new_template != "rolls out" or not any(_TEMPLATE.search(each["path"]) for each in edit.operations):
         return
     waiting = given.jobs.pending(pods)
     if obstacle := kind.rollout_obstacle(manifest, waiting):
@@ -256,10 +272,11 @@ def _delete_if_pending(pod: Pod) -> Command:
 def _release_quota(given: Cluster, of_deployment: Sequence[Pod]) -> Iterator[Command]:
     """Commands that scale a Deployment's Pending pods away, to free their quota for the new pods.
 
-    A rollout keeps old Pending pods until the new ones are ready, and a quota may not have room for both.
+    A rollout keeps old Pending pods until the new ones are ready, and a ResourceQuota or Kueue may not admit both.
     """
     pods = [pod for pod in of_deployment if has_server_uid(pod) and not pod.deleting]
-    waiting = [pod for pod in pods if not pod.node_name and given.rules.quotas_of(pod)]
+    unbound = (pod for pod in pods if not pod.node_name)
+    waiting = [pod for pod in unbound if given.rules.quotas_of(pod) or is_queued(given, pod)]
     for kind, name in dict.fromkeys(pod.owner for pod in waiting if pod.owner):
         bound = sum(pod.owner == (kind, name) and bool(pod.node_name) for pod in pods)
         yield "kubectl", "scale", *_target(kind, "apps", pods[0].namespace, name), f"--replicas={bound}"

@@ -17,7 +17,9 @@ from gangsched.why.remedies import kueue_objects
 from gangsched.why.remedies.kueue_objects import ClusterQueue, Cohort, KueueObject, LocalQueue
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.scale_down import is_replica, scaled_down
+from gangsched.why.remedies.submitting import edited_key
 from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import name_of_key
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Pod
 
@@ -73,12 +75,19 @@ def _of_others(cluster: Cluster, prover: Prover, workloads: Sequence[Workload]) 
 def _removal(cluster: Cluster, workloads: Sequence[Workload], purpose: str) -> Remedy:
     """Delete the jobs. A Deployment is scaled down instead, since the replacement of its pod may win the quota back."""
     jobs = [each for each in workloads if not is_replica(cluster, _pods(cluster, [each])[0])]
-    texts = [f"delete {listed(each.name for each in jobs)}"] if jobs else []
+    names = dict.fromkeys(_name_to_delete(each, _pods(cluster, [each])[0]) for each in jobs)
+    texts = [f"delete {listed(names)}"] if jobs else []
     change = Change(delete=_pods(cluster, jobs))
     for text, scaling in scaled_down(cluster, _pods(cluster, [each for each in workloads if each not in jobs])):
         texts.append(text)
         change = change.then(scaling)
     return Remedy("delete-jobs" if jobs else "scale-down", f"{' and '.join(texts)} {purpose}", change)
+
+
+def _name_to_delete(workload: Workload, pod: Pod) -> str:
+    """The name of the object that the command deletes. That is the pod's workload, and never Kueue's Workload."""
+    is_named_by_kueue = workload.name.startswith("workload/") and pod.workload
+    return str(name_of_key(edited_key(pod))) if is_named_by_kueue else workload.name
 
 
 def _pods(cluster: Cluster, workloads: Sequence[Workload]) -> tuple[Pod, ...]:
