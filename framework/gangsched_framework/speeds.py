@@ -56,9 +56,13 @@ class Speeds:
         """All that a pod's speeds depend on."""
         return tuple([cell_of(pod, column) for column in self.columns])
 
-    def texts_seen(self, column: str) -> set[str]:
-        """The cells in this column of the jobs whose speed was asked for."""
-        return {cells[self.columns.index(column)] for _, cells in self._known}
+    def cells_of_no_job(self) -> list[tuple[tuple[str, str], ...]]:
+        """The ``cells`` of the rules that match none of the jobs whose speed was asked for, each once."""
+        jobs = [dict(zip(self.columns, cells, strict=True)) for cells in {cells for _, cells in self._known}]
+        wanted = dict.fromkeys(rule.cells for rule in self.rules if rule.cells)
+        column_sets = {tuple(column for column, _ in cells) for cells in wanted}
+        seen = {tuple((column, job[column]) for column in columns) for columns in column_sets for job in jobs}
+        return [cells for cells in wanted if cells not in seen]
 
     def _first_match(self, models: Sequence[str], cells: Sequence[str]) -> Fraction:
         has = set(zip(self.columns, cells, strict=True))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 
 from attrs import evolve
@@ -22,9 +22,11 @@ from gangsched.traces import by_model, ran_on
 from gangsched.traces.added_nodes import added_nodes, doubtful_defaults
 from gangsched.traces.by_model import SpeedRow
 from gangsched.traces.events import EventSource, TraceEvent
+from gangsched.traces.ran_on_flavors import FlavorSpeeds
 from gangsched.traces.tables.columns import normal
 from gangsched.traces.tables.pools import labels_of_model
 from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.gpus import NO_GPU, UNNAMED_GPU
 from gangsched_framework.objects import Node, Pool
 from gangsched_framework.speeds import NORMAL, SpeedRule, Speeds, models_of
@@ -87,13 +89,21 @@ class Fleet:
         table.reader.keep({*of_nodes, *(column for row in rows for column, _ in row.cells)})
         return rows
 
-    def matched_with(self, events: Iterator[TraceEvent], present: Sequence[object]) -> Iterator[TraceEvent]:
-        """Like ``match``, with the nodes that the events bring too. Returns the events, with their times at speed 1."""
+    def matched_with(
+        self, events: Iterator[TraceEvent], present: Sequence[object], kueue_objects: Mapping[str, str]
+    ) -> Iterator[TraceEvent]:
+        """Like ``match``, with the nodes that the events bring too. Returns the events, with their times at speed 1.
+
+        ``kueue_objects`` has the JSON of the objects that Kueue starts with, by key.
+        """
         source = self._source
         if isinstance(source, TableTrace) or not (self or self._shapes):
             self.match(_possible_nodes(present))
             if self.speeds and isinstance(source, TableTrace):
-                ran_on.convert_jobs(source, self.speeds, self._tell, has_other_speeds=self._has_other_speeds)
+                by_flavor = None
+                if isinstance(source, WorkloadList):
+                    by_flavor = FlavorSpeeds(source, self.speeds, kueue_objects, self.added_names).of_job
+                ran_on.convert_jobs(source, self.speeds, self._tell, by_flavor, has_other_speeds=self._has_other_speeds)
             return events
         every = list(events)
         self.match(_possible_nodes([*present, *(event.obj for event in every)]))
@@ -170,7 +180,8 @@ class Fleet:
             else node_time.leases
         )
         prices = {lease.models: self._price_of(lease.models, lease.node) for lease in leases}
-        return Cost(leases, prices, period_of(records))
+        pool_minimums = {} if node_time is None else node_time.pool_minimums()
+        return Cost(leases, prices, period_of(records), records.end, pool_minimums)
 
     def doubts_on_added_nodes(self, summary: ReplaySummary) -> Iterator[str]:
         """Nodes of a made-up size, or that no job may use, would make a purchase look better or worse than it is."""
@@ -192,11 +203,10 @@ class Fleet:
         if not self.speeds:
             return
         records = list(ledger.all_pods())
-        for column in self.speeds.columns:
-            texts = {text for row in self._rows for name, text in row.cells if name == column}
-            if texts.isdisjoint(self.speeds.texts_seen(column)):
-                values = listed(map(printable, sorted(texts)))
-                yield f"--speed: no job that ran has {values} as its {printable(column)}, so those rows are not used"
+        if unused := self.speeds.cells_of_no_job():
+            rows = (" and ".join(printable(f"{column}={text}") for column, text in cells) for cells in unused)
+            names = listed((f"the row for {row}" for row in rows), _MOST_NAMED)
+            yield f"--speed: no job that ran matches {names}; check the spelling"
         nodes = {node.name: node for node in self.speeds.nodes}
         gangs_with_gpus = {record.gang for record in records if record.milli_gpus} - {None}
         affected = {

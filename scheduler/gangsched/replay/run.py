@@ -19,7 +19,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.host.options import Routing
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.host.pools.members import grown_to
-from gangsched.manifests.reading.marks import note_kueue
+from gangsched.manifests.reading.marks import KUEUE_OBJECTS, note_kueue
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import studies
@@ -349,7 +349,8 @@ def _events(
     events = cluster.queues.without_replaced(for_engine(source, routing, in_kueue=engine.config.queues_in_kueue))
     if chance is not None:
         events = with_delays(events, chance)
-    return cluster.fleet.matched_with(events, [*cluster.possible, *engine.api_server.objects()])
+    kueue_objects = engine.decoder.context.facts.get(KUEUE_OBJECTS, {})
+    return cluster.fleet.matched_with(events, [*cluster.possible, *engine.api_server.objects()], kueue_objects)
 
 
 # The code for causes is imported on use, to keep the start of other replays short.
@@ -447,7 +448,7 @@ def _publish(
     }
     last = tables.last_columns(replay.figures.records)
     csvs: dict[str, CsvTable] = {
-        "pods.csv": ((*tables.POD_COLUMNS, *last), tables.pod_rows(replay.figures.records)),
+        "pods.csv": ((*tables.POD_COLUMNS, *last, tables.LOST), tables.pod_rows(replay.figures.records)),
         "groups.csv": (
             (
                 *tables.GROUP_COLUMNS,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from fractions import Fraction
 
 from attrs import evolve
@@ -24,30 +24,52 @@ from gangsched_framework.speeds import Speeds
 _NODE_COLUMNS = ("nodelist", "node", "nodename", "nodenames", "host", "hosts", "hostname", "hostlist")
 _AT_SPEED_1 = "--speed: no job is known to have run on one of these nodes, so all are taken to have run at speed 1"
 
+SpeedOfJob = Callable[[Job], Fraction | None]
+"""The speed at which a job ran in its history, or None if that is not known."""
+
 
 def is_node_column(name: str) -> bool:
     return normal(name) in _NODE_COLUMNS
 
 
-def convert_jobs(table: TableTrace, speeds: Speeds, tell: Tell, *, has_other_speeds: bool) -> None:
-    """Change the jobs of a table that has a column such as sacct's NodeList.
+def convert_jobs(
+    table: TableTrace, speeds: Speeds, tell: Tell, speed_of: SpeedOfJob | None, *, has_other_speeds: bool
+) -> None:
+    """Change the jobs of a table whose speed is known: from ``speed_of``, or from a column such as sacct's NodeList.
 
     ``has_other_speeds`` says that the cluster without its added nodes has a speed other than 1.
     """
-    jobs, nodes = table.jobs(), {node.name: node for node in speeds.nodes}
-    at = next((at for at, name in enumerate(table.extra_columns) if is_node_column(name)), None)
+    jobs = table.jobs()
+    speed_of = speed_of or _by_node_column(table, speeds)
     converted = 0
-    for job in jobs if at is not None else ():
-        assert at is not None
-        if ran_on := _nodes_of(job, at, nodes):
-            pod = next(obj for obj in table.objects(job) if isinstance(obj, Pod))
-            speed = min(speeds.on(pod, node) for node in ran_on)
+    for job in jobs:
+        if speed_of is not None and (speed := speed_of(job)) is not None:
             job.duration = job.duration and _at_speed_1(job.duration, speed)
             if job.time_limit and job.time_limit != UNLIMITED:
                 job.time_limit = _at_speed_1(job.time_limit, speed)
             converted += 1
-    is_history = at is not None or not table.reader.names.keys().isdisjoint(("start", "wait"))
+    is_history = speed_of is not None or not table.reader.names.keys().isdisjoint(("start", "wait"))
     _say_what_is_assumed(converted, len(jobs), is_history and has_other_speeds, tell)
+
+
+def first_pod(table: TableTrace, job: Job) -> Pod:
+    return next(obj for obj in table.objects(job) if isinstance(obj, Pod))
+
+
+def _by_node_column(table: TableTrace, speeds: Speeds) -> SpeedOfJob | None:
+    """A function that gives the speed of a job's slowest node. None if no column of the table names the nodes."""
+    column = next((at for at, name in enumerate(table.extra_columns) if is_node_column(name)), None)
+    if column is None:
+        return None
+    nodes = {node.name: node for node in speeds.nodes}
+
+    def speed_of(job: Job) -> Fraction | None:
+        if not (ran_on := _nodes_of(job, column, nodes)):
+            return None
+        pod = first_pod(table, job)
+        return min(speeds.on(pod, node) for node in ran_on)
+
+    return speed_of
 
 
 def _nodes_of(job: Job, column: int, nodes: Mapping[str, Node]) -> list[Node]:

@@ -139,6 +139,13 @@ class WorkloadList(TableTrace):
         decoded = (obj for each in self._listed_nodes for obj in self.decoder.decode(each, where=self._complaints.name))
         return [obj for obj in decoded if isinstance(obj, Node)]
 
+    @property
+    def workloads(self) -> Sequence[Workload]:
+        return self._workloads
+
+    def workload_of(self, job: Job) -> Workload:
+        return self._rows[job.row][0]
+
     def _read_rows(self) -> list[Job]:
         @cache
         def with_spec(size: Size, spec: PodSpec) -> Size:
@@ -191,7 +198,7 @@ class WorkloadList(TableTrace):
         yield from (as_warning(text.format(count)) for text, count in doubts.items())
 
     def objects(self, job: Job) -> Iterator[Pod | Group]:
-        workload = self._rows[job.row][0]
+        workload = self.workload_of(job)
         topologies = {role: self._rows[row.row][1].topology for role, row in roles_of(job).items()}
         line = workload.status.timeline
         recorded = line.recorded(is_estimated=line.ended is None and job.duration is not None)

@@ -18,7 +18,7 @@ TABLE = """\
 CAUSE      JOB HOURS   SHARE   IDLE GPU HOURS
 capacity          30     75%               60   too little is free in total
 order             10     25%               20   a reservation, an earlier job or a timer holds it"""
-LEGEND = "job hours in line (idle GPU hours that those jobs wanted):"
+LEGEND = "job hours queued (idle GPU hours that those jobs wanted):"
 
 
 def test_one_queue_has_no_table_of_its_own():

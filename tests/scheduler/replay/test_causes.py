@@ -66,7 +66,7 @@ def test_without_the_option_nothing_changes():
 def test_no_job_waits():
     run = replay_trace([WIDE], "2x8gpu", causes=True)
     assert (taken(run.summary["causes"]), run.summary["causes_by_queue"], run.causes) == ({}, {}, [])
-    assert "No job was in line." in repr(run)
+    assert "No job was queued." in repr(run)
 
 
 @pytest.mark.parametrize("policy", POLICIES)

@@ -28,9 +28,16 @@ def test_each_node_costs_the_price_of_its_most_exact_model(path):
 POOL = {"pool": "0..1x8gpu,model=H100", "boot": 600, "scale_down_after": 1800, "price": {"H100": 12}}
 
 
-def test_a_pool_s_node_counts_from_its_order_to_its_removal_until_the_last_arrival():
+def test_a_pool_pays_for_each_node_from_its_order_and_also_for_the_work_after_the_last_arrival():
     replay = play(jobs(0, 24 * HOUR), **POOL)
-    assert replay.summary["cost_per_day"] == pytest.approx(12 * (600 + HOUR + 1800) / HOUR, abs=0.1)
+    first_stay, last_stay = 600 + HOUR + 1800, replay.summary["end_seconds"] - 24 * HOUR
+    assert (replay.summary["cost_period_seconds"], last_stay >= 600 + HOUR) == (24 * HOUR, True)
+    assert replay.summary["cost_per_day"] == pytest.approx(12 * (first_stay + last_stay) / HOUR, abs=0.1)
+
+
+@pytest.mark.parametrize("cluster", [{"nodes": "2x8gpu,model=X"}, {"pool": "2..2x8gpu,model=X"}])
+def test_fixed_nodes_and_a_pool_s_minimum_cost_the_same_however_long_the_last_job_runs(cluster):
+    assert play(jobs(0, HOUR, duration=99 * HOUR), price="X=1", **cluster).summary["cost_per_day"] == 48
 
 
 def test_the_cost_covers_the_whole_replay_if_all_jobs_arrive_at_once():

@@ -158,7 +158,7 @@ def test_the_match_names_the_worst_queue_and_the_jobs_that_it_leaves_out():
         {"submit": at, "duration": 10, "gpus": gpus, "queue": queue, "wait": wait} for at, gpus, queue, wait in jobs
     ]
     assert replay_trace(rows, "1x8gpu").summary["recorded"]["match"] == (
-        "The replay's mean wait is 5s, 67 % below the recorded 15s; "
+        "The replay's mean wait is 5s, against a recorded 15s; "
         "queue speech is furthest off, with 10s, 67 % below the recorded 30s; "
         "this leaves out 1 that really started and that the replay never placed."
     )

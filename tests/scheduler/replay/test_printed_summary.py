@@ -34,12 +34,12 @@ in line            1m 35s      50s   3m 10s   3m 10s   3m 10s
 completion         2m 13s   2m 50s   3m 30s   3m 30s   3m 30s
 bounded slowdown     2.30     1.70     4.20     4.20     4.20
 
-The replay's mean wait is 10s, 40 % below the recorded 16s; queue y is furthest off, with 15s, 40 %
-below the recorded 25s; this leaves out 1 that really started and that the replay never placed.
+The replay's mean wait is 10s, against a recorded 16s; queue y is furthest off, with 15s, against a
+recorded 25s; this leaves out 1 that really started and that the replay never placed.
 
-QUEUE   JOBS   MEAN WAIT   RECORDED       OFF BY
-y          2         15s        25s   40 % below
-x          1          0s         0s            -
+QUEUE   JOBS   MEAN WAIT   RECORDED   OFF BY
+y          2         15s        25s        -
+x          1          0s         0s        -
 
 virtual time      3m 40s (last arrival at 30s)
 cycles            10
@@ -215,12 +215,12 @@ def behind_a_job_of(seconds, recorded):
     ("replayed_wait", "recorded", "text"),
     [
         (10, 10, "10s, as recorded"),
-        (12, 10, "12s, against a recorded 10s"),
-        (13, 10, "13s, 30 % above the recorded 10s"),
-        (7, 10, "7s, 30 % below the recorded 10s"),
-        (10, 0, "10s, against a recorded 0s"),
-        (1004, 1000, "16m 44s, against a recorded 16m 40s"),
-        (1006, 1000, "16m 46s, 1 % above the recorded 16m 40s"),
+        (25, 10, "25s, against a recorded 10s"),
+        (26, 10, "26s, 160 % above the recorded 10s"),
+        (10, 40, "10s, 75 % below the recorded 40s"),
+        (20, 0, "20s, against a recorded 0s"),
+        (10_040, 10_000, "2h 47m, against a recorded 2h 46m"),
+        (10_060, 10_000, "2h 47m, 1 % above the recorded 2h 46m"),
     ],
 )
 def test_a_gap_gets_a_percentage_only_if_that_says_something(replayed_wait, recorded, text):

@@ -18,7 +18,7 @@ def test_a_plain_pod_has_a_whole_row_in_both_tables(tmp_path):
     own = marked(pod("a", "1500m", duration="4s", priority=3), annotations=notes)
     replay = replayed(tmp_path, [add(1, own), add(3, node("n1"))])
     shared = {"job": "pod/default/a", "queue": "lab", "gpus": 0, "created": 1, "finished": 7, "why": None}
-    shared |= {"root": "pod/default/a", "cluster_queue": None, "workload": None}
+    shared |= {"root": "pod/default/a", "cluster_queue": None, "workload": None, "lost_gpu_seconds": 0}
     times = {"duration": 4, "placed": 3, "wait": 2, "queued": 2, "completion": 6, "recorded_wait": None}
     sizes = {"priority": 3, "pods": 1, "minimum": 1, "cpus": 1.5}
     assert replay.jobs == [shared | times | sizes | {"name": "a", "row": None, "user": "ann", "estimated": False}]

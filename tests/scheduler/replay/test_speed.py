@@ -150,7 +150,7 @@ def test_one_run_of_a_comparison_has_its_own_speed():
     [
         ({"speed": "B200=2"}, "no node or pool has the model B200; the models are A100, NVIDIA-H100-80GB"),
         ({"speed": [("model", "ap", "speed"), ("A100", "x", 2), ("A100", "", 3)]}, "the jobs have no column ap"),
-        ({"speed": [("model", "name", "speed"), ("A100", "A", 2)]}, "no job that ran has A as its name"),
+        ({"speed": [("model", "name", "speed"), ("A100", "A", 2)]}, "no job that ran matches the row for name=A"),
         ({"speed": "A100=2", "jobs": [job("cpu", 10, 0, cpus=1)]}, "a pod that uses no GPU"),
         ({"nodes": [MIXED[0] | {"speed": 2}]}, "column speed is only a label; to use it, give --speed"),
         ({"nodes": [MIXED[0] | {"Price": 2.5}]}, "column Price is only a label; to use it, give --price"),
@@ -280,3 +280,10 @@ def test_a_note_says_how_a_model_or_a_column_is_understood(nodes, options, notes
 def test_among_rows_with_as_many_matches_one_that_names_the_model_wins():
     speeds = [("model", "app", "speed"), ("", "bert", 4), ("A100", "", 2)]
     assert times(play([job("a", 100, app="bert")], MIXED[:1], speed=speeds)) == {"a": 50}
+
+
+def test_each_row_of_speeds_that_matches_no_job_is_named():
+    speeds = [("model", "app", "user", "speed"), ("A100", "bert", "", 2), ("A100", "brt", "", 3), ("", "gpt", "ann", 4)]
+    jobs = [job("a", 10, app="bert", user="ann"), job("b", 10, app="gpt", user="bob")]
+    (warning,) = play(jobs, MIXED[:1], speed=speeds).summary["warnings"]
+    assert "matches the row for app=brt, the row for app=gpt and user=ann;" in warning

@@ -20,7 +20,8 @@ def queued(tmp_path, jobs, nodes="1x8gpu", **options):
     run = replay_trace(jobs, nodes, out=tmp_path / "run", quiet=True, **options)
     (stored,) = compare(runs=[tmp_path / "run"]).runs
     assert [job["queued"] for job in stored.jobs] == [job["queued"] for job in run.jobs]
-    assert list(run.jobs[0])[-2:] == [list(stored.jobs[0])[-1], "estimated"] == ["queued", "estimated"]
+    assert list(run.jobs[0])[-3:] == ["queued", "estimated", "lost_gpu_seconds"]
+    assert list(stored.jobs[0])[-2:] == ["queued", "lost_gpu_seconds"]
     assert run.summary["queued_seconds"]["max"] == pytest.approx(max(job["queued"] for job in run.jobs), abs=1e-3)
     return [job["queued"] for job in run.jobs]
 

@@ -387,7 +387,7 @@ def test_under_preemption_the_match_compares_the_time_in_line(tmp_path, form):
     ]
     run = replay_trace(written(jobs, form, tmp_path), "2x8gpu", retry="on-release", quiet=True)
     recorded = run.summary["recorded"]
-    assert recorded["match"] == "For the jobs that had ended, the replay's mean time in line is 30s, as recorded."
+    assert recorded["match"] == "For the jobs that had ended, the replay's mean time queued is 30s, as recorded."
     assert recorded["by_queue"] == {
         "a": {"jobs": 1, "replayed": 60, "recorded": 60},
         "b": {"jobs": 1, "replayed": 0, "recorded": 0},
@@ -396,7 +396,7 @@ def test_under_preemption_the_match_compares_the_time_in_line(tmp_path, form):
 
 @pytest.mark.parametrize("is_busy", [True, False])
 def test_a_match_above_a_busy_history_says_that_its_ended_jobs_were_lucky(tmp_path, is_busy):
-    jobs = [Job(name, "a", came=0, pods=1, runs=[(10, 70)]) for name in ("one", "two")]
+    jobs = [Job(name, "a", came=0, pods=1, runs=[(10, 130)]) for name in ("one", "two")]
     jobs += [Job("last", "a", came=300, pods=1, runs=[(None, None) if is_busy else (300, 310)])]
     match = replay_trace(written(jobs, "workloads", tmp_path), "1x8gpu", quiet=True).summary["recorded"]["match"]
     assert ("% above" in match, "lucky" in match) == (True, is_busy)

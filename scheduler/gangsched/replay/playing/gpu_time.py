@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from attrs import define, field, frozen
@@ -79,6 +80,8 @@ class _Account:
     slowdown: tuple[int, int] = (1, 1)
     done: int = 0
     stretches: list[_Stretch] = field(factory=list)
+    runs: Sequence[PodRecord] = ()
+    """The pods that last made progress on GPUs. They share what the work loses."""
     threat: Loss | None = None
     """The eviction or failure that is about to interrupt the work."""
     cause: Loss = field(factory=Loss)
@@ -92,7 +95,9 @@ class GpuMeter:
         self._engine, self._ledger = engine, ledger
         self._accounts: dict[Work, _Account] = {}
         self._untimed_victims: dict[PodRecord, Loss] = {}
-        self._useful = self._held = self._lost = 0
+        self._useful = self._held = 0
+        self.lost_by_run: Counter[PodRecord] = Counter()
+        """The GPU time that each run of a pod has lost. It is complete after ``close``."""
         self._clock.on_settled.append(self._settled)
 
     @property
@@ -128,10 +133,10 @@ class GpuMeter:
                 if record in self._untimed_victims and record.gone is not None and not self._clock.resumes:
                     loss = self._untimed_victims[record]
                     loss.amount += record.milli_gpus * (min(until, loss.decided) - record.bound)
-                    self._lost += ran
+                    self.lost_by_run[record] += ran
                 else:
                     self._useful += ran
-        return GpuTime.of(whole, self._useful, self._held, self._lost)
+        return GpuTime.of(whole, self._useful, self._held, self.lost_by_run.total())
 
     def _settled(self, work: Work, progress_lost: int) -> None:
         account, now = self._accounts.get(work), self._ledger.now
@@ -147,11 +152,14 @@ class GpuMeter:
         if progress_lost:
             self._discard(account, kept=work.done)
         account.milli_gpus = 0
-        for record in filter(None, map(self._ledger.pods.get, work.running)):
+        running = list(filter(None, map(self._ledger.pods.get, work.running)))
+        for record in running:
             account.milli_gpus += record.milli_gpus
             if record.timed is None:
                 record.timed = now
         account.progresses = work.rate[0] > 0
+        if account.progresses and account.milli_gpus:
+            account.runs = running
         account.setup, account.slowdown, account.done = work.setup, work.slowdown, work.done
         if not work.running and not work.setup:
             del self._accounts[work]  # its progress is saved, and it owes no restart cost
@@ -168,7 +176,7 @@ class GpuMeter:
         slower, faster = account.slowdown
         useful = working * faster // slower
         self._useful += useful
-        self._lost += -(-working * (slower - faster) // slower)
+        self._share_loss(account, -(-working * (slower - faster) // slower))
         return useful
 
     def _discard(self, account: _Account, kept: int) -> None:
@@ -178,10 +186,21 @@ class GpuMeter:
             if end > kept
         )
         self._useful -= wasted
-        self._lost += wasted
+        self._share_loss(account, wasted)
         account.cause.amount += max(0, wasted - account.cause.in_grace)
         account.stretches.clear()
 
     def _lose(self, account: _Account, amount: int) -> None:
-        self._lost += amount
+        self._share_loss(account, amount)
         account.cause.amount += amount
+
+    def _share_loss(self, account: _Account, amount: int) -> None:
+        """Count lost GPU time, and divide it among the work's pods by their GPUs, without a remainder."""
+        if not amount:
+            return
+        milli_gpus_left = sum(record.milli_gpus for record in account.runs)
+        for record in account.runs:
+            if record.milli_gpus:
+                share = amount * record.milli_gpus // milli_gpus_left
+                self.lost_by_run[record] += share
+                amount, milli_gpus_left = amount - share, milli_gpus_left - record.milli_gpus

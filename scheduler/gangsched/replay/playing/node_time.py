@@ -89,6 +89,9 @@ class NodeTime(Observer):
                 self._open.pop(obj.name).removed = self._ledger.now
             self._failing = ""
 
+    def pool_minimums(self) -> dict[str, int]:
+        return {name: pool.min for name, pool in self._pools.items()}
+
     def total(self, end: int) -> int:
         return sum(lease.paid(end) for lease in self.leases)
 

@@ -14,24 +14,42 @@ from gangsched.traces.times import seconds
 
 DEFINITION = (
     "the nodes' prices, as a mean from time 0 to the last arrival, or to the end if all jobs arrive at once. A node "
-    "counts from its order to its removal"
+    "counts from its order to its removal. A pool also pays for the nodes above its minimum after the last arrival"
 )
 COST_COLUMNS = ("node", "model", "pool", "ordered", "removed", "price")
 
 
 @frozen
 class Cost:
-    """``prices`` has the price of a node for an hour, by ``Lease.models``. ``period`` begins at time 0."""
+    """``prices`` has the price of a node for an hour, by ``Lease.models``. ``period`` begins at time 0.
+
+    ``end`` is the end of the replay, and ``pool_minimums`` has the least number of nodes of each pool.
+    """
 
     leases: Sequence[Lease]
     prices: Mapping[tuple[str, ...], Fraction]
     period: int
+    end: int = 0
+    pool_minimums: Mapping[str, int] = {}
 
     @property
     def per_day(self) -> float:
         period = max(1, self.period)  # a replay that takes no time costs what its nodes do
-        total = sum(self.prices[lease.models] * lease.paid(period) for lease in self.leases)
-        return round(float(24 * Fraction(total) / period), 6)
+        within = sum(self.prices[lease.models] * lease.paid(period) for lease in self.leases)
+        after = sum(self._paid_after(period, pool, minimum) for pool, minimum in self.pool_minimums.items())
+        return round(float(24 * Fraction(within + after) / period), 6)
+
+    def _paid_after(self, period: int, pool: str, minimum: int) -> Fraction:
+        """What a pool pays to finish the period's jobs after its end, in price × nanoseconds.
+
+        The pool's minimum is left out, because those nodes are paid for with or without jobs, as fixed nodes are.
+        """
+        times = [(lease, lease.paid(self.end) - lease.paid(period)) for lease in self.leases if lease.pool == pool]
+        whole_time = sum(time for _, time in times)
+        above_minimum = whole_time - minimum * (self.end - period)
+        if self.end <= period or above_minimum <= 0:
+            return Fraction(0)
+        return sum(self.prices[lease.models] * time for lease, time in times) * Fraction(above_minimum, whole_time)
 
     def document(self) -> dict[str, Any]:
         return {"cost_per_day": self.per_day, "cost_period_seconds": seconds(self.period)}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Container, Iterator, Mapping, Sequence, Set
 from itertools import zip_longest
 from typing import TYPE_CHECKING
@@ -42,8 +43,11 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     assert result.node_time is not None
     api = result.evictions.engine.api_server
     _note_spans_in_line(jobs, gangs, result)
+    _note_lost_gpu_time(jobs, gangs, result)
     for key, pods in whole.items():
-        jobs.append(job_of_pods(key, pods, _pod(pods[0], pods[0], columns, reasons, names), reasons, result.end))
+        job = job_of_pods(key, pods, _pod(pods[0], pods[0], columns, reasons, names), reasons, result.end)
+        job.lost_gpu_time = sum(result.evictions.meter.lost_by_run[record] for record in pods)
+        jobs.append(job)
     return Records(
         path="engine",
         header=result.header,
@@ -100,20 +104,30 @@ def _queue_names(ledger: Ledger) -> _QueueNames:
 def _note_spans_in_line(jobs: Sequence[JobRecord], gangs: Sequence[GangRecord], result: ReplayResult) -> None:
     """Set ``in_line`` for each job that had a pod removed before its end. ``jobs`` begins with ``gangs``."""
     ledger = result.ledger
-
-    def owner(record: PodRecord) -> object:
-        return record.gang or (str(record.pod.entity_key), record.arrived)
-
-    pods: dict[object, list[PodTimes]] = {owner(each): [] for each in ledger.all_pods() if each.gone is not None}
+    pods: dict[object, list[PodTimes]] = {_owner(each): [] for each in ledger.all_pods() if each.gone is not None}
     if not pods:
         return
     for record in ledger.all_pods():
-        if (own := pods.get(owner(record))) is not None:
+        if (own := pods.get(_owner(record))) is not None:
             own.append(PodTimes(record.bound, record.finished, record.gone))
     for job, gang in zip_longest(jobs, gangs):
         if own := pods.get(gang or (job.key, job.created)):
             end = result.end if job.deleted is None else job.deleted
             job.in_line = spans_from_pods(job.created, job.placed, job.minimum, own, end)
+
+
+def _note_lost_gpu_time(jobs: Sequence[JobRecord], gangs: Sequence[GangRecord], result: ReplayResult) -> None:
+    """Give each job the GPU time that all runs of its pods have lost. ``jobs`` begins with ``gangs``."""
+    lost: Counter[object] = Counter()
+    for record, amount in result.evictions.meter.lost_by_run.items():
+        lost[_owner(record)] += amount
+    for job, gang in zip_longest(jobs, gangs) if lost else ():
+        job.lost_gpu_time = lost[gang or (job.key, job.created)]
+
+
+def _owner(record: PodRecord) -> object:
+    """The pod's gang. For a pod without one, what all its runs have in common: its key and its first arrival."""
+    return record.gang or (str(record.pod.entity_key), record.arrived)
 
 
 def _pool_deadlocks(result: ReplayResult) -> Sequence[Deadlock]:
@@ -222,7 +236,8 @@ class _LedgerPods:
             job = pod.annotations.get(WHOLE_JOB) or (group if record.gang is not None else str(pod.entity_key))
             why = self._reasons.of_pod(record) if record.bound is None else None
             queue = self._queue_names.get(record.gate_queue) or pod.annotations.get(QUEUE_NAME) or shown_queue(pod, "")
-            yield PodRun(pod.key, group, record.node or None, *times, queue, job, record.gpus, why)
+            lost = self._result.evictions.meter.lost_by_run.get(record, 0)
+            yield PodRun(pod.key, group, record.node or None, *times, queue, job, record.gpus, why, lost)
 
     def bindings(self) -> dict[str, str]:
         return self._result.bindings

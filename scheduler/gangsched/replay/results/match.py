@@ -13,10 +13,11 @@ from gangsched.documents.narrow import blocks
 from gangsched.replay.results.records import JobRecord, Records
 from gangsched.replay.results.time_in_line import InLine
 from gangsched.replay.results.trees import whole_jobs
-from gangsched.traces.timeline import CONTROL_PLANE_DELAY
-from gangsched.traces.times import seconds
+from gangsched.traces.times import SECOND, seconds
 
 _MOST_QUEUES = 10
+_FEW_SECONDS = 15 * SECOND
+"""A real control plane can add this much to a job that it admits, evicts and admits again. A replay adds nothing."""
 _ENDED_EARLY = " Jobs that had ended tend to be those that were lucky, so a good replay may be above them."
 
 
@@ -37,8 +38,8 @@ class _Means(NamedTuple):
         return abs(self.replayed - self.recorded)
 
     def percent(self) -> str:
-        """``20 % below``, or '' if that would say nothing."""
-        if not self.recorded or self.gap < CONTROL_PLANE_DELAY or not round(100 * self.gap / self.recorded):
+        """``20 % below``, or '' if that would say nothing, as for a gap of a few seconds."""
+        if not self.recorded or self.gap <= _FEW_SECONDS or not round(100 * self.gap / self.recorded):
             return ""
         side = "above" if self.replayed > self.recorded else "below"
         return f"{grouped(round(100 * self.gap / self.recorded))} % {side}"
@@ -93,7 +94,7 @@ class Match:
 
     @property
     def _title(self) -> str:
-        return "time in line" if self.has_evictions else "wait"
+        return "time queued" if self.has_evictions else "wait"
 
     def sentence(self) -> str:
         """'' if nothing is recorded."""

@@ -72,6 +72,8 @@ class JobRecord:
     cluster_queue: str = ""
     workload: str = ""
     """``kind/namespace/name`` of the workload that has created it, if there is one."""
+    lost_gpu_time: int = field(default=0, kw_only=True)
+    """Its part of ``GpuTime.lost``, in milli-GPUs × nanoseconds."""
 
 
 class PodRun(NamedTuple):
@@ -88,6 +90,7 @@ class PodRun(NamedTuple):
     job: str | None
     gpus: float
     why: str | None
+    lost_gpu_time: int = 0
 
 
 @frozen

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
+from gangsched.replay.playing.gpu_time import gpu_seconds
 from gangsched.replay.playing.share_log import ShareLog
 from gangsched.replay.results.match import recorded_time_in_line
 from gangsched.replay.results.records import JobRecord, Records
 from gangsched.replay.results.summary import ReplaySummary
 from gangsched.replay.results.time_in_line import InLine
+from gangsched.replay.results.trees import LOST as LOST
 from gangsched.replay.results.trees import whole_job_rows
 from gangsched.traces.times import seconds
 from gangsched.traces.workload_list import FORMAT as WORKLOADS
@@ -73,6 +75,7 @@ def pod_rows(records: Records) -> Iterator[Row]:
         for name in ("created", "bound", "finished", "deleted"):
             row[name] = _seconds(row[name])
         row.update(zip(last, cells_of.get(run.job, (run.job, None, None)), strict=True))
+        row[LOST] = gpu_seconds(row.pop("lost_gpu_time"))
         yield row
 
 
@@ -88,7 +91,7 @@ def job_rows(records: Records) -> Iterator[Row]:
     extra, last = extra_columns(records), last_columns(records)
     queued, in_line = own_column("queued", records.extra_columns), InLine(records.jobs, records.end)
     estimated, recorded_queued = (own_column(name, records.extra_columns) for name in _OF_HISTORIES)
-    is_history = bool(history_columns(records))
+    is_history, lost = bool(history_columns(records)), own_column(LOST, records.extra_columns)
     for job in records.jobs:
         yield {
             "job": job.key,
@@ -113,6 +116,7 @@ def job_rows(records: Records) -> Iterator[Row]:
             queued: seconds(in_line.total(job)),
             estimated: job.is_estimated,
             **({recorded_queued: _seconds(recorded_time_in_line(job))} if is_history else {}),
+            lost: gpu_seconds(job.lost_gpu_time),
         }
 
 

@@ -14,6 +14,14 @@ from gangsched_framework.objects import COMPOSITE_POD_GROUP
 _Time = TypeVar("_Time", int, float)
 _ROOT_COLUMN = re.compile("(job_)*root")
 """The column that names the CompositePodGroup at the top of a job's tree, or else the job."""
+LOST = "lost_gpu_seconds"
+"""The column for the GPU time that a job, or one run of a pod, has lost."""
+_LOST_COLUMN = re.compile(f"(job_)*{LOST}")
+
+
+def lost_column_in(row: dict[str, Any]) -> str:
+    """The name of ``LOST`` in this row of jobs. The last match is ours, since a trace may have such a column too."""
+    return next((name for name in reversed(row) if _LOST_COLUMN.fullmatch(name)), LOST)
 
 
 def root_of(row: dict[str, Any]) -> str:
@@ -54,6 +62,9 @@ def whole_job_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
             name: None if times[end] is None else times[end] - times["created"]
             for name, end in (("wait", "placed"), ("completion", "finished"))
         }
+        lost = lost_column_in(leaves[0])
+        if leaves[0].get(lost) is not None:
+            sizes[lost] = sum(row[lost] for row in leaves)
         whole.append(leaves[0] | times | sizes | spans)
     return whole
 

@@ -39,6 +39,8 @@ class PodSet(NamedTuple):
     admitted: int
     spec: PodSpec
     topology: Mapping[str, str]
+    flavors: tuple[str, ...] = ()
+    """The ResourceFlavors of its last admission."""
 
 
 class Workload(NamedTuple):
@@ -123,7 +125,8 @@ class WorkloadReader:
             admitted = dig(assignments.get(name), "count")
             admitted = admitted if isinstance(admitted, int) and 0 < admitted < count else count
             if count:
-                pod_sets.append(PodSet(name, count, minimum, admitted, spec, _topology(raw)))
+                flavors = _flavors(assignments.get(name))
+                pod_sets.append(PodSet(name, count, minimum, admitted, spec, _topology(raw), flavors))
         return tuple(pod_sets)
 
     def _spec(self, raw: object) -> PodSpec:
@@ -159,6 +162,12 @@ def _topology(pod_set: Raw) -> Mapping[str, str]:
 
 def _assignments(manifest: Raw) -> dict[str, Raw]:
     return {text_at(each, "name"): each for each in items_at(manifest, "status", "admission", "podSetAssignments")}
+
+
+def _flavors(assignment: Raw | None) -> tuple[str, ...]:
+    by_resource = dig(assignment, "flavors")
+    names = by_resource.values() if isinstance(by_resource, Mapping) else ()
+    return tuple(sorted({intern(name) for name in names if isinstance(name, str)}))
 
 
 def _uses_other_quota(manifest: Raw, pod_sets: tuple[PodSet, ...]) -> bool:

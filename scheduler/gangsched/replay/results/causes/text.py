@@ -10,7 +10,7 @@ from gangsched.replay.results.causes.model import MEANINGS
 SplitDocument = Mapping[str, Mapping[str, float]]
 """The ``causes`` of a summary, or those of one queue."""
 
-LEGEND = "job hours in line (idle GPU hours that those jobs wanted)"
+LEGEND = "job hours queued (idle GPU hours that those jobs wanted)"
 
 _MOST_QUEUES = 5
 _HOUR = 3600
@@ -18,7 +18,7 @@ _HOUR = 3600
 
 def causes_text(whole: SplitDocument, by_queue: Mapping[str, SplitDocument], width: int | None = None) -> str:
     if not (total := total_of(whole)):
-        return "No job was in line."
+        return "No job was queued."
     rows = [("CAUSE", "JOB HOURS", "SHARE", "IDLE GPU HOURS", "")]
     for cause in present([whole]):
         in_line, idle = whole[cause]["job_seconds"], whole[cause]["idle_gpu_seconds"]
