@@ -80,14 +80,14 @@ def test_the_guide_from_a_dump_to_a_check(week):
 @pytest.mark.slow
 def test_the_guide_from_a_dump_to_a_purchase(week):
     Path("dump.json").write_text(json.dumps(week), encoding="utf-8")
-    assert exit_codes("docs/guides/purchase.md") == [0]
+    assert exit_codes("docs/guides/purchase.md") == [0, 0]
 
 
 def test_the_flags_for_a_purchase_are_those_of_its_command():
     page = "docs/guides/purchase.md"
     table = text_of(page).partition("## 2.")[2].partition("## 3.")[0]
     flags = re.findall(r"\| `(--.*)` \|", table)
-    assert f"dump.json {' '.join(flags)} --seeds" in blocks(page, "console")[0]
+    assert f"dump.json {' '.join(flags)}\n" in blocks(page, "console")[0]
 
 
 @pytest.mark.slow

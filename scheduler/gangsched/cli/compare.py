@@ -13,15 +13,15 @@ from click.core import ParameterSource
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Assignments, Words
 from gangsched.cli.output import narrow_width, print_document, print_text, screen_width
+from gangsched.cli.refused_queues import reporting_refused_queues
 from gangsched.cli.replay import Grouped, replay, replay_keywords
-from gangsched.cli.report import report_option, write_report
+from gangsched.cli.report import report_afterwards, report_option
 from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
-from gangsched.experiments.finding import HEADLINE
-from gangsched.experiments.metrics import in_column_order
+from gangsched.experiments.metrics import HEADLINE, in_column_order
 from gangsched.experiments.policies import VARIED, Options, parse_policy
-from gangsched.experiments.sweep_result import setting_of
+from gangsched.experiments.sweep_result import Sweep, setting_of
 from gangsched.gc_tuning import calm_collector
 from gangsched.replay.results.causes.result import SHARE_KEYS
 from gangsched.replay.results.folder import write_csv
@@ -142,11 +142,12 @@ def _csv_rows(result: comparison.Comparison) -> list[Row]:
 )
 @report_option
 @click.pass_context
+@reporting_refused_queues
 def compare(context: click.Context, /, sources: tuple[str, ...], output: str, report: str | None, **asked: Any) -> int:
     """Compare policies on one TRACE, or run folders that replay --out wrote.
 
     Prints a finding and a short table; -o wide has every row, and -o markdown is a comment for a pull request. Exit
-    code 0, 1 if a goal is missed, 2 for bad input.
+    code 0, 1 if a goal is missed or the last run's queues fail their check, 2 for bad input.
 
     \b
     Examples:
@@ -171,9 +172,8 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         warn([text for text in result.warnings if text not in {*told, *result.seed_warnings}])
         lacking = (run.name for run in result.runs if wants_causes and "causes" not in run.summary)
         warn(f"{name} has no causes; write it with replay --causes --out" for name in lacking)
-        if report is not None:
-            write_report(result, report)
-    _print_comparison(result, output)
+    with report_afterwards(result, report):
+        _print_comparison(result, output)
     return 0 if result.goals_met else 1
 
 
@@ -200,8 +200,10 @@ def _print_comparison(result: comparison.Comparison, output: str) -> None:
     else:
         print_text(result.text(screen_width(), wide=output == "wide"))
     if not result.goals_met and output in ("json", "csv", "markdown"):
-        missed = dict.fromkeys(verdict["goal"] for verdict in result.goals if not verdict["met"])
-        print_text(f"missed goals: {', '.join(missed)}", err=True)
+        if missed := dict.fromkeys(verdict["goal"] for verdict in result.goals if not verdict["met"]):
+            print_text(f"missed goals: {', '.join(missed)}", err=True)
+        for failure in result.queue_check["failures"]:
+            print_text(f"the check of the queues fails: {failure['message']}", err=True)
 
 
 def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str, ...]) -> list[float]:
@@ -247,6 +249,7 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
 )
 @click.option("--by", metavar="COLUMN", help="Each queue, or each value of another column, must meet the goals.")
 @report_option
+@reporting_refused_queues
 def sweep(output: str, cache: str, no_cache: bool, per_run: bool, report: str | None, **asked: Any) -> int:
     """Replay every combination of traces, policies, clusters, loads and seeds.
 
@@ -265,8 +268,12 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, report: str | 
     if per_run and output in ("table", "markdown"):
         raise click.UsageError("--per-run needs -o csv")
     result = sweeps.sweep(cache=None if no_cache else cache, **_arguments(**asked))
-    if report is not None:
-        write_report(result, report)
+    with report_afterwards(result, report):
+        _print_sweep(result, output, per_run=per_run)
+    return 1 if result.failures or not result.goals_met else 0
+
+
+def _print_sweep(result: Sweep, output: str, *, per_run: bool) -> None:
     if output == "json":
         print_document(result.document(), "json")
     elif output == "csv":
@@ -281,7 +288,6 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, report: str | 
     if result.failures:
         count = f"{len(result.failures):,} of {max(len(result.runs), len(result.failures)):,}"
         print_text(f"{count} runs failed; the first: {result.failures[0]['error']}", err=True)
-    return 1 if result.failures or not result.goals_met else 0
 
 
 def _with_verdicts(rows: Sequence[Row], settings: Sequence[Row]) -> list[Row]:

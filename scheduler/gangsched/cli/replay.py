@@ -26,7 +26,7 @@ from gangsched.cli.options import (
 from gangsched.cli.output import narrow_width, print_document, print_text, screen_width, show_cycles
 from gangsched.cli.progress import Progress
 from gangsched.cli.replay_flags import flags_of_rows, flags_under
-from gangsched.cli.report import Reporting, replay_and_report, report_option
+from gangsched.cli.report import Reporting, replay_for_report, report_afterwards, report_option
 from gangsched.cli.views.explain_text import moments_document, moments_text
 from gangsched.config import parse_choices
 from gangsched.engine.model.settings import SECOND
@@ -151,7 +151,7 @@ def replay(
     asked |= {"on_start": start if traced or explain else None, "on_instant": watch}
     try:
         with calm_collector():
-            played = replay_trace(**asked) if report is None else replay_and_report(asked, report, progress)
+            played, reported = (replay_trace(**asked), None) if report is None else replay_for_report(asked)
     except CheckFailed as problem:
         click.echo(f"check failed: {problem}", err=True)
         context.exit(1)
@@ -163,15 +163,17 @@ def replay(
         warn([f"--explain: pod {explain} was never tried"])
     waits = [] if watch is None else _waits(watch, why, played.figures)
     code = 1 if played.figures.skipped and not played.figures.pods_submitted else 0
-    if output == "json":
-        document = {**played.summary, "bindings": played.bindings}
-        document |= {"why": [wait.document() for wait in waits]} if why else {}
-        print_document(document if moments is None else {**document, "explained": moments_document(moments)}, "json")
-        return code
-    if moments:
-        print_text(moments_text(moments) + "\n")
-    print_text(replay_text(played.figures, narrow_width()))
-    _print_waits(waits)
+    with report_afterwards(reported, report):
+        if output == "json":
+            document = {**played.summary, "bindings": played.bindings}
+            document |= {"why": [wait.document() for wait in waits]} if why else {}
+            document |= {} if moments is None else {"explained": moments_document(moments)}
+            print_document(document, "json")
+            return code
+        if moments:
+            print_text(moments_text(moments) + "\n")
+        print_text(replay_text(played.figures, narrow_width()))
+        _print_waits(waits)
     return code
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from gangsched.cli.output import print_text
-from gangsched.cli.progress import Progress
+from gangsched.gc_tuning import calm_collector
 from gangsched.replay.run import Replay, replay_trace
 
 if TYPE_CHECKING:
@@ -39,20 +41,34 @@ report_option = click.option(
 )
 
 
-def replay_and_report(asked: dict[str, Any], path: str, progress: Progress) -> Replay:
-    """Run ``replay_trace``, and write the HTML report of that run. A plain replay does not import the report code."""
+def replay_for_report(asked: dict[str, Any]) -> tuple[Replay, Comparison]:
+    """Run ``replay_trace``, and return that run as a comparison too. A plain replay does not import the report code."""
     from gangsched.experiments.comparison import Comparison
     from gangsched.experiments.policies import listed
     from gangsched.experiments.run import Run
 
     with_causes_and_shares: dict[str, Any] = {**asked, "causes": True, "queues": asked["queues"] or []}
     replay = replay_trace(**with_causes_and_shares)
-    progress.end()
     run = Run.of(asked["policy"] or "+".join(listed(asked["config"])) or "kube", asked, replay)
-    write_report(Comparison([run]), path)
-    return replay
+    return replay, Comparison([run])
 
 
-def write_report(result: Comparison | Sweep, path: str) -> None:
-    result.write_report(path, click.get_current_context().meta[_COMMAND_LINE])
-    print_text(f"wrote {path}", err=True)
+@contextmanager
+def report_afterwards(result: Comparison | Sweep | None, path: str | None) -> Iterator[None]:
+    """Write the report, if one is asked for, after the block has printed the result.
+
+    In this order a full disk loses only the report. A reader that closes the pipe, as ``head`` does, loses nothing.
+    """
+    try:
+        yield
+    except BrokenPipeError:
+        _write_report(result, path)
+        raise
+    _write_report(result, path)
+
+
+def _write_report(result: Comparison | Sweep | None, path: str | None) -> None:
+    if result is not None and path is not None:
+        with calm_collector():
+            result.write_report(path, click.get_current_context().meta[_COMMAND_LINE])
+        print_text(f"wrote {path}", err=True)

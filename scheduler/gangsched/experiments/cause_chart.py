@@ -58,7 +58,7 @@ class _Use(NamedTuple):
 def causes_over_time(runs: Sequence[Run], labels: Sequence[str], start: float, end: float) -> Figure:
     edges, (unit, seconds) = np.linspace(start, end, POINTS + 1), time_unit(end)
     counted = size_unit([run.jobs for run in runs])
-    stacks = {"job_seconds": "jobs in line", "idle_gpu_seconds": "idle GPUs\nthat they want"}
+    stacks = {"job_seconds": "queued jobs", "idle_gpu_seconds": "idle GPUs\nthat they want"}
     if counted != "gpus":
         del stacks["idle_gpu_seconds"]
     causes = present(run.summary.get("causes", {}) for run in runs)
@@ -115,7 +115,7 @@ def _panels(runs: int, rows: int) -> tuple[Figure, list[list[Any]]]:
 def _stack(axes: Any, run: Run, key: str, colours: Mapping[str, str], edges: Floats, seconds: int) -> None:
     axes.set_xlim(edges[0] / seconds, edges[-1] / seconds)
     if not run.cause_bins:
-        text = "no job was in line" if "causes" in run.summary else "causes not recorded"
+        text = "no job was queued" if "causes" in run.summary else "causes not recorded"
         axes.text(0.5, 0.5, text, transform=axes.transAxes, ha="center", va="center", color="#666666")
         return
     spans: dict[str, list[tuple[float, float, float]]] = {cause: [] for cause in colours}

@@ -93,7 +93,7 @@ def time_in_line_cdf(runs: Sequence[Run]) -> Figure:
         [None if job.wait is None or job.queued is None else job.queued / SECOND for job in run.whole_jobs]
         for run in runs
     ]
-    return _distribution(runs, times, (), "time in line", "jobs in line for at most this time")
+    return _distribution(runs, times, (), "time queued", "jobs queued for at most this time")
 
 
 def _distribution(

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched.experiments.figures import Figures, Measured
 from gangsched.experiments.goals import Goal, Replays, Verdict
+from gangsched.queue_check import QueueCheck
 from gangsched.replay.results.tables import Row
 
 _NO_FIGURES = Figures(Measured({}), {})
@@ -18,7 +19,8 @@ _NO_FIGURES = Figures(Measured({}), {})
 class Candidate:
     """One setting with its replays. The figures of a replay that failed are None.
 
-    ``labels`` name the setting. Its cluster is ``base`` and the shapes in ``added``.
+    ``labels`` name the setting. Its cluster is ``base`` and the shapes in ``added``. ``queue_check`` has
+    what its queues introduce, compared with those of the first setting.
     """
 
     labels: Row
@@ -26,6 +28,7 @@ class Candidate:
     added: tuple[str, ...]
     on_trace: Figures | None
     resamples: Sequence[Figures | None] = ()
+    queue_check: QueueCheck = field(factory=QueueCheck)
 
     @property
     def demand(self) -> tuple[str, float]:
@@ -46,7 +49,8 @@ class Judged:
 
     @property
     def is_met(self) -> bool:
-        return bool(self.verdicts) and all(verdict["met"] for verdict in self.verdicts)
+        meets_goals = bool(self.verdicts) and all(verdict["met"] for verdict in self.verdicts)
+        return meets_goals and not self.candidate.queue_check.failures
 
     @property
     def is_always_met(self) -> bool:
@@ -56,7 +60,8 @@ class Judged:
         own = self.candidate
         metrics = {} if own.on_trace is None else own.on_trace.whole.metrics
         verdict = {"goals_met": self.is_met, "met_in": self.met_in, "resamples": len(own.resamples)}
-        return {**own.labels, "add_nodes": list(own.added), **metrics, **verdict, "goals": list(self.verdicts)}
+        checks = {"goals": list(self.verdicts), "queue_check": own.queue_check.document()}
+        return {**own.labels, "add_nodes": list(own.added), **metrics, **verdict, **checks}
 
 
 @frozen(slots=False)

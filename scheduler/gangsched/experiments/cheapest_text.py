@@ -8,9 +8,11 @@ from collections.abc import Iterator, Sequence
 from gangsched.documents.columns import listed
 from gangsched.experiments.cheapest import Candidate, Choice, Judged
 from gangsched.experiments.figures import value_text
-from gangsched.experiments.goals import Goal, Verdict
+from gangsched.experiments.goals import Goal, Verdict, may_be_noise
 from gangsched.experiments.metrics import METRICS, metric_named, shown
 from gangsched.experiments.tables import Best, Cells, Missed, verdict_evidence
+from gangsched.experiments.unserved import named_jobs
+from gangsched.queue_check import QueueCheck
 from gangsched.replay.results.cost import money
 
 _MODEL = re.compile(r"(?:^|,)model=([^,]+)")
@@ -93,17 +95,31 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
         yield f"The factors refer to the first setting, {names.of(first)}."
     if best is None:
         yield f"No {what} meets {goals}."
-        if replayed := [each for each in rivals if each.verdicts]:
+        if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
             closest = min(replayed, key=_distance)
             yield f"The closest is {names.of(closest.candidate)} ({_why_missed(closest, choice)})."
+            if all(verdict["met"] or may_be_noise(verdict) for verdict in closest.verdicts) and closest.met_in:
+                count = f"{closest.met_in:,} of {len(closest.candidate.resamples):,}"
+                yield f"That miss may be noise, because it meets {goals} in {count} resamples."
+        yield from _broken_queues(rivals, names)
         return
     if choice.cost_metric == "cost_per_day":
         opening = f"The cheapest {what} that meets {goals}"
     else:
         opening = f"The {what} with the fewest node hours that meets {goals}"
     yield f"{opening} is {names.of(best.candidate)}: {_cost(best, rivals, choice)}."
+    yield from best.candidate.queue_check.lines()
+    yield from _broken_queues(rivals, names)
     yield from _doubts(best, rivals, choice, names)
     yield from _in_resamples(best, rivals, choice, names)
+
+
+def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:
+    """Name the cheapest setting that each failure of the queue check rules out."""
+    by_failures = {each.candidate.queue_check.failures: each.candidate for each in reversed(rivals)}
+    for failures, candidate in by_failures.items():
+        if failures:
+            yield f"The queues of {names.of(candidate)} FAIL their check: {' '.join(QueueCheck(failures).lines(2))}"
 
 
 def _doubts(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
@@ -112,6 +128,9 @@ def _doubts(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names
         yield f"It ties with {others}."
     if choice.cost_metric != "cost_per_day" and len(names.shapes) > 1:
         yield "An hour of any node counts the same; --price tells them apart."
+    if any(verdict["stuck_in_both"] for verdict in best.verdicts) and best.candidate.on_trace is not None:
+        jobs = named_jobs(best.candidate.on_trace.whole.unserved_jobs)
+        yield f"There and in the first setting, {jobs}, which misses no relative goal."
     if failed := sum(not each.verdicts for each in rivals):
         yield f"Settings whose replay failed may be cheaper: {failed:,}."
 
@@ -206,6 +225,8 @@ def table(choice: Choice, most: int | None = None) -> Cells:
 def _verdict(judged: Judged, is_cheapest: bool) -> str:
     if not judged.verdicts:
         return Missed("FAILED")
+    if judged.candidate.queue_check.failures:
+        return Missed("MISSED; broken queues")
     resamples = len(judged.candidate.resamples)
     count = f"in {judged.met_in:,} of {resamples:,}"
     if judged.is_met:

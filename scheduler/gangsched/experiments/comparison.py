@@ -16,12 +16,12 @@ from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.difference import difference_lines, first_difference
 from gangsched.experiments.figures import Figures, Value, value_text
-from gangsched.experiments.finding import HEADLINE, Finding, finding
+from gangsched.experiments.finding import Finding, finding
 from gangsched.experiments.goals import Goal, Verdict, check_baseline, parse_goals
 from gangsched.experiments.grid import MOST_RUNS, distinct_seeds
 from gangsched.experiments.idle_time import idle_warnings
 from gangsched.experiments.measuring import as_recorded, measure_recorded, measure_recorded_waits, with_sizes
-from gangsched.experiments.metrics import DEFINITIONS, METRICS, has_rows, in_column_order
+from gangsched.experiments.metrics import HEADLINE, JSON_DEFINITIONS, LOST_WORK, METRICS, has_rows, in_column_order
 from gangsched.experiments.not_judged import not_judged_in, of_all_runs
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.page import Report, check_report, report_page, require_charts, time_shown
@@ -30,6 +30,7 @@ from gangsched.experiments.replays import Plan, Resamples, process_count, replay
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
 from gangsched.experiments.views import Shown, as_markdown, as_text
+from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.tables import Row
@@ -53,10 +54,12 @@ class Comparison(ShownAsText):
         by: str | None = None,
         goals: Sequence[Goal] = (),
         resamples: Resamples | None = None,
+        queue_checks: Sequence[QueueCheck] = (),
     ) -> None:
         self.runs = list(runs)
         self._unit = size_unit([run.jobs for run in self.runs])
         self._by, self._goals, self._resamples = by, goals, resamples or Resamples()
+        self._queue_checks = [QueueCheck()] * (len(self.runs) - len(queue_checks)) + list(queue_checks)
 
     @cached_property
     def _outcome(self) -> Outcome:
@@ -66,7 +69,8 @@ class Comparison(ShownAsText):
             for run, row in zip(self.runs, self.table, strict=True)
         ]
         resampled = self._resamples.figures if has_seeds else [()] * len(figures)
-        return Outcome([run.name for run in self.runs], figures, resampled, self._by, self._goals)
+        queue_check = self._queue_checks[-1] if self._goals else QueueCheck()
+        return Outcome([run.name for run in self.runs], figures, resampled, self._by, self._goals, queue_check)
 
     @property
     def _values(self) -> Sequence[Value]:
@@ -75,7 +79,10 @@ class Comparison(ShownAsText):
 
     @cached_property
     def finding(self) -> Finding:
-        """The ``sentences`` that open the table, and the ``winner`` in ``metric``, if the resamples show one."""
+        """The ``sentences`` that open the text, further ``details``, and the ``winner`` in ``metric``, if it is clear.
+
+        The first sentence is the verdict.
+        """
         return finding(self._outcome, self.recorded, Estimated.in_summary(self.runs[-1].summary))
 
     @cached_property
@@ -102,11 +109,12 @@ class Comparison(ShownAsText):
     def effects(self) -> list[Row]:
         """How each later run differs from the first, with a 95 % interval for other days like those of the trace.
 
-        There is a row per run and metric. The rows for each ``value`` of ``by`` follow, for time in line and the goals.
+        There is a row per run and metric. The rows for each ``value`` of ``by`` follow, for time queued, lost work
+        and the goals.
         """
         outcome = self._outcome
         of_goals = (goal.metric for goal in self._goals if has_rows(goal.metric))
-        of_values = dict.fromkeys([HEADLINE, "queued_p90", *of_goals])
+        of_values = dict.fromkeys([HEADLINE, "queued_p90", *of_goals, "queued_max", LOST_WORK])
         asked: list[tuple[Value | None, str]] = [(None, metric) for metric in METRICS]
         asked += [(value, metric) for value in self._values for metric in of_values]
         return [
@@ -123,8 +131,13 @@ class Comparison(ShownAsText):
 
     @property
     def goals_met(self) -> bool:
-        """False if a goal is missed, which gives the command the exit code 1."""
-        return all(verdict["met"] for verdict in self.goals)
+        """False if a goal is missed, or if there are goals and ``queue_check`` has failures. That gives exit code 1."""
+        return self._outcome.passes
+
+    @property
+    def queue_check(self) -> dict[str, Any]:
+        """The ``failures`` and ``doubts`` that the last run's queues introduce (docs/reference/queue-check.md)."""
+        return self._queue_checks[-1].document()
 
     @cached_property
     def not_judged(self) -> list[str]:
@@ -137,7 +150,7 @@ class Comparison(ShownAsText):
 
     @cached_property
     def causes(self) -> list[Row]:
-        """One row per run and cause of time in line. The rows for each ``queue`` follow. It needs ``causes=True``."""
+        """One row per run and cause of time queued. The rows for each ``queue`` follow. It needs ``causes=True``."""
         splits: list[tuple[Run, str | None, Row]] = [(run, None, run.summary.get("causes", {})) for run in self.runs]
         splits += [
             (run, queue, own) for run in self.runs for queue, own in run.summary.get("causes_by_queue", {}).items()
@@ -215,7 +228,8 @@ class Comparison(ShownAsText):
         recorded = {"recorded": self.recorded} if self.recorded else {}
         asked = {"by": self.by, "resamples": self.resamples, "effects": self.effects, "goals": self.goals}
         judged = {"finding": self.finding, **asked, "goals_met": self.goals_met, "not_judged": self.not_judged}
-        return {**tables, **recorded, **judged, "warnings": self.warnings, "definitions": DEFINITIONS}
+        rest = {"warnings": self.warnings, "definitions": JSON_DEFINITIONS, "queue_check": self.queue_check}
+        return {**tables, **recorded, **judged, **rest}
 
     @property
     def seed_warnings(self) -> Sequence[str]:
@@ -226,8 +240,14 @@ class Comparison(ShownAsText):
     def warnings(self) -> list[str]:
         differ = self._traces_differ
         own = dict.fromkeys(chain(*([*idle_warnings(run.jobs), *run.summary.get("warnings", ())] for run in self.runs)))
-        own |= dict.fromkeys(self.seed_warnings)
+        own |= dict.fromkeys([*self.seed_warnings, *self._queue_warnings()])
         return [_TRACES_DIFFER, *own] if differ else [*own]
+
+    def _queue_warnings(self) -> list[str]:
+        """The problems of the queues of each run that no goal judges. Those of the judged run are in the finding."""
+        unjudged = self._queue_checks[:-1] if self._goals else self._queue_checks
+        of_runs = zip(self._outcome.labels, unjudged, strict=False)
+        return [f"under {label}: {problem.message}" for label, check in of_runs for problem in check.problems]
 
     def write_report(self, path: File, command: str = "") -> None:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
@@ -236,6 +256,7 @@ class Comparison(ShownAsText):
             runs=self.runs,
             outcome=self._outcome,
             finding=self.finding["sentences"],
+            details=self.finding["details"],
             breakdowns=self._breakdowns(),
             by_size=self.by_size,
             recorded=self.recorded,
@@ -286,13 +307,14 @@ class Comparison(ShownAsText):
         return as_text(self._shown(), width, wide=wide)
 
     def markdown(self) -> str:
-        """A comment for a pull request: the goals, the finding, short tables, and what was not judged."""
+        """A comment for a pull request: the finding, short tables, the goals, and what was not judged."""
         return as_markdown(self._shown())
 
     def _shown(self) -> Shown:
         return Shown(
             outcome=self._outcome,
             finding=self.finding["sentences"],
+            details=self.finding["details"],
             recorded=self.recorded,
             by_size=self.by_size,
             causes=[run.summary.get("causes") for run in self.runs],
@@ -344,7 +366,7 @@ def compare(
     """Replay ``trace`` under each policy, and put the results beside finished ``runs`` (docs/reference/comparisons.md).
 
     ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
-    under ``policy``. ``causes=True`` splits the time in line by cause, for ``causes`` and the report.
+    under ``policy``. ``causes=True`` splits the time queued by cause, for ``causes`` and the report.
     ``processes=None`` uses every CPU. Raises GangschedError.
 
     ``by`` is ``queue`` or a column of the trace, and adds metrics for each of its values. ``seeds=8`` also replays
@@ -363,7 +385,7 @@ def compare(
             raise not_one_of(by, run.jobs[0], "--by")
     if seeds is not None and finished:
         raise invalid("finished runs cannot be resampled; give only a trace and its policies", "--seeds")
-    resamples = None
+    resamples, queue_checks = None, list[QueueCheck]()
     if options.trace is not None:
         if options.out is not None:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
@@ -371,8 +393,8 @@ def compare(
         check_baseline(goals, len(finished) + len(named))
         process_count(processes)
         resample = options.resample if "resample" in {*keywords, *options.keywords()} else None
-        plan = Plan(by=by, seeds=_seeds(seeds, named), resample=resample, processes=processes)
-        replayed, by, resamples = replay_all(named, plan, options)
+        plan = Plan(by=by, seeds=_seeds(seeds, named), resample=resample, processes=processes, is_check=bool(goals))
+        replayed, by, resamples, queue_checks = replay_all(named, plan, options)
         finished += replayed
     if not finished:
         raise found("nothing to compare", "a trace, finished runs, or both")
@@ -380,7 +402,7 @@ def compare(
     for number, run in enumerate(finished):
         while run.name in [earlier.name for earlier in finished[:number]]:
             run.name += f" ({number + 1})"
-    return Comparison(finished, by=by, goals=goals, resamples=resamples)
+    return Comparison(finished, by=by, goals=goals, resamples=resamples, queue_checks=queue_checks)
 
 
 def _seeds(given: int | Iterable[int] | None, named: Mapping[str, ReplayOptions]) -> list[int]:

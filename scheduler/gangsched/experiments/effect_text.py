@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import math
+from collections.abc import Iterable, Iterator, Sequence
 
-from gangsched.experiments.effects import LEAST_DAYS, NEGLIGIBLE_SECONDS, Effect
+from gangsched.experiments.effects import DAYS_FOR_A_SIZE, LEAST_DAYS, NEGLIGIBLE_SECONDS, Effect
 from gangsched.experiments.metrics import metric_named, shown
+
+_YEAR = 365
 
 
 def change_text(effect: Effect) -> str:
@@ -15,34 +18,96 @@ def change_text(effect: Effect) -> str:
     return " ".join(_amount(effect, effect["on_trace"]))
 
 
+def percent_text(before: float, after: float) -> str:
+    """``59% less`` for two times. Empty if one is 0, or if they differ by no more than a scheduler's timers."""
+    if not before or not after or abs(after - before) <= NEGLIGIBLE_SECONDS:
+        return ""
+    return " ".join(_percent(after / before - 1))
+
+
 def evidence_text(effect: Effect) -> str:
     """``95%: 9% to 32% less; less in 8 of 8 resamples``. Without an interval, the range of the resamples."""
-    low, high, count = effect["ci_low"], effect["ci_high"], effect["n"]
-    if not effect["less_in"] and not effect["more_in"] and low == high:
-        return f"equal in all {count:,} resamples" if count > 1 else "equal in the one resample"
-    if low is None or high is None:
-        resamples = f"{count:,} resample{'s' * (count > 1)}"
-        return f"{_range(effect, effect['range_low'], effect['range_high'])} in {resamples} of this history alone"
-    interval = _range(effect, low, high)
-    if effect["direction"] is None and effect["needs"] is None and not low <= _neutral(effect) <= high:
-        interval += f", but at most {NEGLIGIBLE_SECONDS}s"
-    word = _amount(effect, effect["estimate"])[1]
-    return f"95%: {interval}; {word} in {effect['less_in' if word == 'less' else 'more_in']:,} of {count:,} resamples"
+    if _is_always_equal(effect):
+        return f"equal in {_every_resample(effect)}"
+    if (interval := _interval(effect)) is None:
+        return _range_of_resamples(effect)
+    return f"95%: {interval}; {_count_of_resamples(effect)}"
+
+
+def other_days_text(effect: Effect) -> str:
+    """A clause that says whether other days would agree with the history, and what would settle it if not."""
+    if _is_always_equal(effect):
+        return f"the mean time queued is equal in {_every_resample(effect)}"
+    if (interval := _interval(effect)) is None:
+        return f"other days may differ ({_range_of_resamples(effect)}); {_what_would_settle([effect])}".rstrip("; ")
+    evidence = f"the 95% confidence interval is {interval} ({_count_of_resamples(effect)})"
+    if effect["direction"]:
+        return f"other days would agree: {evidence}"
+    if effect["needs"] is None:
+        return f"other days would show no difference that matters: {evidence}"
+    return f"other days may differ: {evidence}; {_what_would_settle([effect])}"
 
 
 def advice(effects: Iterable[Effect]) -> Iterator[str]:
-    """What would make the unclear ones of these effects clear."""
+    """Sentences on what would make the unclear ones of these effects clear, and on the size of the others."""
+    effects = list(effects)
+    if remedy := _what_would_settle(effects):
+        yield f"{remedy[0].upper()}{remedy[1:]}."
+    if warning := size_warning(effects):
+        yield warning
+
+
+def size_warning(effects: Iterable[Effect]) -> str:
+    """A sentence that warns about the size of an effect whose interval rests on less than two weeks, or ''."""
+    sized = (each for each in effects if each["ci_low"] is not None and (each["direction"] or each["needs"]))
+    days = min((each["days"] for each in sized), default=DAYS_FOR_A_SIZE)
+    if days >= DAYS_FOR_A_SIZE:
+        return ""
+    return f"With less than two weeks of jobs ({days} whole days), the true size may well lie outside the interval."
+
+
+def _what_would_settle(effects: Sequence[Effect]) -> str:
+    """A clause on what would make the unclear ones of these effects clear, or '' if none is unclear."""
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
         days = min(short) or "at most 1"  # without its only day, a run has no value, so that day is not counted
-        yield f"An interval needs jobs on {LEAST_DAYS} whole days, and these runs have {days}."
-        yield "More days would help, and more seeds would not."
-    elif any(effect["n"] < 2 for effect in unclear):
-        yield "An interval needs at least 2 seeds."
-    elif any(effect["needs"] == "days" for effect in unclear):
-        yield "More days would help to tell, and more seeds would not."
-    elif unclear:
-        yield "The days agree, so more seeds may help to tell."
+        need = f"a confidence interval needs jobs on {LEAST_DAYS} whole days"
+        return f"{need}, and this history has {days}; more seeds would not help"
+    if any(effect["n"] < 2 for effect in unclear):
+        return "a confidence interval needs at least 2 seeds"
+    if needed := [effect["days_needed"] or math.inf for effect in unclear if effect["needs"] == "days"]:
+        which = "it" if len(needed) == 1 else "one of the unclear effects"
+        if min(needed) > _YEAR:
+            return f"even a year of history might not settle {which}"
+        rounded = float(f"{min(needed):.2g}")
+        return f"about {rounded:.0f} days of history would settle {which}, and more seeds would not"
+    return "the days of this history agree, so more seeds may settle it" if unclear else ""
+
+
+def _is_always_equal(effect: Effect) -> bool:
+    return not effect["less_in"] and not effect["more_in"] and effect["ci_low"] == effect["ci_high"]
+
+
+def _every_resample(effect: Effect) -> str:
+    return f"all {effect['n']:,} resamples" if effect["n"] > 1 else "the one resample"
+
+
+def _range_of_resamples(effect: Effect) -> str:
+    resamples = f"{effect['n']:,} resample{'s' * (effect['n'] > 1)}"
+    return f"{_range(effect, effect['range_low'], effect['range_high'])} in {resamples} of this history alone"
+
+
+def _count_of_resamples(effect: Effect) -> str:
+    word = _amount(effect, effect["estimate"])[1]
+    return f"{word} in {effect['less_in' if word == 'less' else 'more_in']:,} of {effect['n']:,} resamples"
+
+
+def _interval(effect: Effect) -> str | None:
+    low, high = effect["ci_low"], effect["ci_high"]
+    if low is None or high is None:
+        return None
+    is_negligible = effect["direction"] is None and effect["needs"] is None and not low <= _neutral(effect) <= high
+    return _range(effect, low, high) + f", but at most {NEGLIGIBLE_SECONDS}s" * is_negligible
 
 
 def _range(effect: Effect, low: float, high: float) -> str:
@@ -61,9 +126,13 @@ def _neutral(effect: Effect) -> int:
 def _amount(effect: Effect, value: float) -> tuple[str, str]:
     """The size of a change, and ``less`` or ``more``."""
     change = value - _neutral(effect)
+    if effect["kind"] == "ratio":
+        return _percent(change)
+    return shown(abs(change), metric_named(effect["metric"]).unit), "less" if change < 0 else "more"
+
+
+def _percent(change: float) -> tuple[str, str]:
     word = "less" if change < 0 else "more"
-    if effect["kind"] == "difference":
-        return shown(abs(change), metric_named(effect["metric"]).unit), word
     if change > 100:  # a wide interval of a ratio grows fast, and its digits say nothing
         return "over 10,000%", word
     rounding_misleads = 0 < abs(change) < 0.01 or -1 < change < -0.99

@@ -12,12 +12,14 @@ from statistics import fmean
 from typing import Literal, NamedTuple, TypedDict
 
 from gangsched.experiments.figures import Figures, Value
-from gangsched.experiments.intervals import jackknife_margin, mean_and_margin
+from gangsched.experiments.intervals import jackknife_margin, mean_and_margin, parts_needed
 from gangsched.experiments.metrics import has_rows, metric_named
 
 NEGLIGIBLE_SECONDS = 2
 """A scheduler's own timers cause differences up to this, such as the second until Volcano's next session."""
 LEAST_DAYS = 3
+DAYS_FOR_A_SIZE = 14
+"""On fewer days of bursty load, the interval often misses the true size of an effect."""
 
 _Pair = tuple[float, float]
 
@@ -27,7 +29,8 @@ class Effect(TypedDict):
 
     ``on_trace`` is the effect on the unchanged trace. ``estimate`` is its mean over the ``n`` resamples, and
     ``range_low`` and ``range_high`` are its extremes there. ``days`` counts the days that the interval rests on.
-    ``needs`` says what an unclear effect needs more of.
+    ``needs`` says what an unclear effect needs more of. If that is days, ``days_needed`` is a rough estimate of
+    how many would make an effect of this size clear.
     """
 
     metric: str
@@ -44,6 +47,7 @@ class Effect(TypedDict):
     range_high: float
     days: int
     needs: Literal["days", "seeds"] | None
+    days_needed: int | None
 
 
 class Values(NamedTuple):
@@ -90,6 +94,8 @@ def paired_effect(metric: str, before: Values, after: Values) -> Effect | None:
     is_negligible = _is_negligible(metric, resampled)
     direction = None if is_negligible else _direction(interval)
     is_open = direction is None and not is_negligible and has_rows(metric)
+    needs = _what_would_help(of_days, of_seeds) if is_open else None
+    days_needed = _days_needed(changes(on_trace)[0], interval, len(by_day)) if needs == "days" and interval else None
     return {
         "metric": metric,
         "n": len(resampled),
@@ -104,7 +110,8 @@ def paired_effect(metric: str, before: Values, after: Values) -> Effect | None:
         "range_low": unscaled(min(changes(resampled))),
         "range_high": unscaled(max(changes(resampled))),
         "days": len(by_day),
-        "needs": _what_would_help(of_days, of_seeds) if is_open else None,
+        "needs": needs,
+        "days_needed": days_needed,
     }
 
 
@@ -139,6 +146,14 @@ def _what_would_help(of_days: _Pair | None, of_seeds: _Pair | None) -> Literal["
         return "seeds"  # one seed gives no interval
     by_days = _direction(of_days)
     return "seeds" if by_days is not None and _direction(of_seeds) is None else "days"
+
+
+def _days_needed(change: float, interval: _Pair, days: int) -> int | None:
+    """How many days would move the interval's nearer end past 0. None if the history shows no change."""
+    if abs(change) < 1e-6:
+        return None
+    margin = change - interval[0] if change > 0 else interval[1] - change
+    return parts_needed(abs(change), margin, days)
 
 
 def clearly_best(metric: str, runs: Sequence[Values]) -> int | None:

@@ -9,7 +9,8 @@ from attrs import frozen
 
 from gangsched.experiments.days import Days
 from gangsched.experiments.measuring import of_jobs, with_sizes, without_days
-from gangsched.experiments.run import Run
+from gangsched.experiments.metrics import WholeJob
+from gangsched.experiments.run import Run, whole_key
 from gangsched.replay.results.tables import Row
 
 Value = str | float
@@ -17,15 +18,26 @@ Value = str | float
 DEFAULT_COLUMN = "queue"
 
 
+class Unserved(NamedTuple):
+    """A job that never started, or that ``is_stopped``. Its ``key`` is the same in all runs of a trace."""
+
+    key: str
+    name: str
+    is_stopped: bool
+
+
 class Measured(NamedTuple):
     """The metrics of some jobs. ``stopped`` counts those that started, and failed or lack their minimum at the end.
 
     ``without_day`` has, by metric and day, the value for the jobs that arrived on the other days.
+    If there are ``unserved_jobs``, ``served`` has the metrics of the others.
     """
 
     metrics: Row
     stopped: int = 0
     without_day: Mapping[str, Mapping[int, float | None]] = {}
+    unserved_jobs: Sequence[Unserved] = ()
+    served: Row | None = None
 
     @property
     def unserved(self) -> int:
@@ -53,7 +65,9 @@ class Figures:
         def measured(positions: Sequence[int], known: Row | None = None) -> Measured:
             own = [jobs[position] for position in positions]
             by_day = {} if days is None else without_days(own, [days.of_jobs[position] for position in positions])
-            return Measured(known or of_jobs(own), sum(job.is_stopped for job in own), by_day)
+            unserved = [_unserved(run.whole_rows[at], jobs[at]) for at in positions if not jobs[at].is_served]
+            served = of_jobs([job for job in own if job.is_served]) if unserved else None
+            return Measured(known or of_jobs(own), sum(job.is_stopped for job in own), by_day, unserved, served)
 
         members: dict[Value, list[int]] = {}
         for position, row in enumerate(run.whole_rows):
@@ -72,9 +86,10 @@ class Figures:
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> Figures:
         rows = {}
-        for value, metrics, stopped, without_day in document["rows"]:
+        for value, metrics, stopped, without_day, *later in document["rows"]:
+            unserved, served = later or ((), None)  # caches of 0.5.0 lack these
             by_number = {name: {int(day): each for day, each in own.items()} for name, own in without_day.items()}
-            rows[value] = Measured(metrics, stopped, by_number)
+            rows[value] = Measured(metrics, stopped, by_number, [Unserved(*job) for job in unserved], served)
         return cls(rows.pop(None), rows, document["days"])
 
     def row(self, value: Value | None) -> Measured | None:
@@ -84,6 +99,10 @@ class Figures:
     def metric(self, name: str, value: Value | None = None) -> float | None:
         row = self.row(value)
         return None if row is None else row.metrics.get(name)
+
+
+def _unserved(row: Row, job: WholeJob) -> Unserved:
+    return Unserved(whole_key(row), row["name"], job.is_stopped)
 
 
 def in_order(value: Value) -> tuple[bool, float, str]:

@@ -1,102 +1,157 @@
-"""The few sentences that open the table and the report."""
+"""The few sentences that open a comparison, in a terminal, in a comment and in the report.
+
+They give the verdict, what changed in this history, who loses, and whether other days would agree, in that order.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TypedDict
+from typing import NamedTuple, TypedDict
 
-from gangsched.experiments.effect_text import advice, change_text, evidence_text
-from gangsched.experiments.losers import losers_and_gainers
-from gangsched.experiments.metrics import shown
+from gangsched.experiments import unserved
+from gangsched.experiments.effect_text import other_days_text, percent_text, size_warning
+from gangsched.experiments.effects import NEGLIGIBLE_SECONDS
+from gangsched.experiments.losers import RowChanges
+from gangsched.experiments.lost_work import lost_work_sentence
+from gangsched.experiments.metrics import HEADLINE, shown
+from gangsched.experiments.opening import check_sentences, ranking_sentence
 from gangsched.experiments.outcome import Outcome
+from gangsched.experiments.wording import MOST_RUNS_NAMED, as_sentence, joined
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.tables import Row
 
-HEADLINE = "queued_mean"
-_MOST_RUNS_NAMED = 4
+_USUAL_LENGTH = 6
+_MOST_RUNS_DISCUSSED = 2
+"""For how many of the later runs the finding itself has a sentence of each sort."""
 
 
 class Finding(TypedDict):
-    """What a comparison shows about ``metric``. ``winner`` is the run that is clearly better than each other one."""
+    """What a comparison shows about ``metric``. ``winner`` is the run that is clearly better than each other one.
+
+    ``sentences`` stand above the tables, and the first is the verdict. ``details`` stand below them.
+    """
 
     metric: str
     winner: str | None
     sentences: list[str]
+    details: list[str]
+
+
+class _Sentence(NamedTuple):
+    """One that is not ``is_needed`` moves to the details if the finding is long enough without it."""
+
+    text: str
+    is_needed: bool = True
 
 
 def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None = None) -> Finding:
-    """Say how the runs differ in the mean time in line, and add what could make that misleading."""
-    best = outcome.best(HEADLINE)
-    if all(run.metric(HEADLINE) is None for run in outcome.runs):
-        sentences = ["No job arrived."]
-    elif outcome.seed_count and len(outcome.runs) > 1:
-        sentences = list(_effects(outcome))
-    else:
-        sentences = [_of_one_run(outcome)]
-    sentences += [*losers_and_gainers(outcome), *_unserved(outcome)]
-    if best is not None and len(outcome.runs) > 2:
-        sentences.insert(0, f"Jobs clearly spend the least time in line under {outcome.labels[best]}.")
+    """Give the verdict, and the facts that a reader needs to trust it or to doubt it."""
+    rows, best = RowChanges(outcome), outcome.best(HEADLINE)
     of_estimates = "" if estimated is None else estimated.sentence()
+    every = [
+        *_verdict(outcome, rows),
+        *_what_changed(outcome),
+        *_who_loses(outcome, rows),
+        *_other_days(outcome),
+    ]
+    sentences, details = _split([each for each in every if each.text])
+    if of_estimates and len(sentences) < _USUAL_LENGTH:  # it also stands under "Not judged"
+        sentences.append(of_estimates)
     if recorded is not None:
         whose = ", for the jobs that had started" if of_estimates else ""
-        sentences.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}{whose}.")
-    if of_estimates:
-        sentences.append(of_estimates)
-    return {"metric": HEADLINE, "winner": None if best is None else outcome.names[best], "sentences": sentences}
+        details.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}{whose}.")
+    details += filter(None, [rows.other_losers_sentence()])
+    winner = None if best is None else outcome.names[best]
+    return {"metric": HEADLINE, "winner": winner, "sentences": sentences, "details": details}
 
 
-def _of_one_run(outcome: Outcome) -> str:
-    means = [shown(run.metric(HEADLINE), "seconds") for run in outcome.runs]
-    if len(set(means)) == 1:
-        times = f"{means[0]}" + (f" under {_joined(outcome.labels)}" if len(means) <= _MOST_RUNS_NAMED else "")
-    elif len(means) <= _MOST_RUNS_NAMED:
-        times = _joined([f"{mean} under {label}" for mean, label in zip(means, outcome.labels, strict=True)])
-    else:
-        known = [mean for run in outcome.runs if (mean := run.metric(HEADLINE)) is not None]
-        times = f"between {shown(min(known), 'seconds')} and {shown(max(known), 'seconds')}"
-    return f"The mean time in line is {times}, in this one run."
+def _split(every: Sequence[_Sentence]) -> tuple[list[str], list[str]]:
+    """The sentences of the finding, and the details. The earliest optional ones fill the places that are left."""
+    places_left = _USUAL_LENGTH - sum(each.is_needed for each in every)
+    sentences, details = list[str](), list[str]()
+    for each in every:
+        (sentences if each.is_needed or places_left > 0 else details).append(each.text)
+        places_left -= not each.is_needed
+    return sentences, details
 
 
-def _effects(outcome: Outcome) -> Iterator[str]:
-    first = outcome.labels[0]
-    effects = {index: outcome.effect(index, HEADLINE) for index in range(1, len(outcome.runs))}
-    if any(effect is not None and effect["ci_low"] is None for effect in effects.values()):
-        yield _of_one_run(outcome)
-    for index, effect in effects.items():
-        label = outcome.labels[index]
+def _has_jobs(outcome: Outcome) -> bool:
+    return any(run.metric(HEADLINE) is not None for run in outcome.runs)
+
+
+def _verdict(outcome: Outcome, rows: RowChanges) -> Iterator[_Sentence]:
+    if outcome.goals:
+        yield from map(_Sentence, check_sentences(outcome, rows))
+    elif len(outcome.runs) > 1 and _has_jobs(outcome):
+        yield _Sentence(ranking_sentence(outcome, rows))
+
+
+def _what_changed(outcome: Outcome) -> Iterator[_Sentence]:
+    if not _has_jobs(outcome):
+        yield _Sentence("No job arrived.")
+        return
+    yield _Sentence(f"In this history, the mean time queued {_means(outcome)}.")
+    for index in outcome.changed_runs:
+        yield _Sentence(_opposite_maximum(outcome, index), is_needed=False)
+    yield _Sentence(lost_work_sentence(outcome))
+
+
+def _means(outcome: Outcome) -> str:
+    means, labels = [run.metric(HEADLINE) for run in outcome.runs], outcome.labels
+    texts = [shown(mean, "seconds") for mean in means]
+    if len(set(texts)) == 1:
+        return f"is {texts[0]} under {joined(labels) if len(labels) <= MOST_RUNS_NAMED else 'all of them'}"
+    if len(means) > MOST_RUNS_NAMED:
+        known = [mean for mean in means if mean is not None]
+        return f"is between {shown(min(known), 'seconds')} and {shown(max(known), 'seconds')}"
+    parts = [
+        f"{'unknown' if mean is None else text} under {label}{_percent(means[0], mean)}"
+        for mean, text, label in zip(means, texts, labels, strict=True)
+    ]
+    return f"goes from {parts[0]} to {parts[1]}" if len(parts) == 2 and None not in means else f"is {joined(parts)}"
+
+
+def _percent(before: float | None, after: float | None) -> str:
+    text = percent_text(before or 0, after or 0)
+    return f" ({text})" if text else ""
+
+
+def _opposite_maximum(outcome: Outcome, index: int) -> str:
+    """A sentence on the longest time queued if it moves against the mean, which is how starvation shows."""
+    pair = outcome.pair(index)
+    (old_mean, new_mean), (before, after) = pair.values(HEADLINE), pair.values("queued_max")
+    if old_mean is None or new_mean is None or before is None or after is None or pair.newly_unserved:
+        return ""
+    changes = new_mean - old_mean, after - before
+    if min(changes) >= -NEGLIGIBLE_SECONDS or max(changes) <= NEGLIGIBLE_SECONDS:
+        return ""
+    times = f"from {shown(before, 'seconds')} to {shown(after, 'seconds')}{_percent(before, after)}"
+    return f"Under {outcome.labels[index]}, the maximum moves the other way, {times}."
+
+
+def _who_loses(outcome: Outcome, rows: RowChanges) -> Iterator[_Sentence]:
+    stuck = filter(None, (unserved.newly_unserved_sentence(outcome, index) for index in outcome.changed_runs))
+    yield from (_Sentence(text, at < _MOST_RUNS_DISCUSSED) for at, text in enumerate(stuck))
+    yield _Sentence(rows.loser_sentence())
+    yield _Sentence(unserved.always_unserved_sentence(outcome))
+    yield _Sentence(unserved.newly_served_sentence(outcome))
+    yield _Sentence(rows.gainer_sentence(), is_needed=False)
+
+
+def _other_days(outcome: Outcome) -> Iterator[_Sentence]:
+    if len(outcome.runs) < 2 or not _has_jobs(outcome):
+        return
+    if not outcome.seed_count:
+        yield _Sentence("One replay cannot tell whether other days would agree; --seeds 8 on a trace can.")
+        return
+    effects = {index: outcome.effect(index, HEADLINE) for index in outcome.changed_runs}
+    for at, (index, effect) in enumerate(effects.items()):
         if effect is None:
-            yield f"No resample has jobs under both {label} and {first}."
-        elif effect["ci_low"] is None:
-            yield f"That names no winner between {label} and {first} ({evidence_text(effect)})."
-        elif effect["direction"] is None:
-            yield f"There is no clear difference in time in line between {label} and {first} ({evidence_text(effect)})."
+            clause = f"no resample has jobs under both {outcome.labels[index]} and {outcome.labels[0]}"
         else:
-            change = f"jobs spend {change_text(effect)} time in line than under {first}"
-            yield f"Under {label}, {change} ({evidence_text(effect)})."
-            longest = outcome.effect(index, "queued_max")
-            if longest is not None and longest["direction"] not in (None, effect["direction"]):
-                yield f"But its longest time in line is {change_text(longest)}."
-    yield from advice(filter(None, effects.values()))
-
-
-def _unserved(outcome: Outcome) -> Iterator[str]:
-    """Such jobs skew a run either way: they lighten its load, but one that waits is in line until the replay ends."""
-    wholes = [run.whole for run in outcome.runs]
-    kinds = {
-        "never started": [whole.metrics["never_placed"] for whole in wholes],
-        "failed or got stuck": [whole.stopped for whole in wholes],
-    }
-    for what, counts in kinds.items():
-        if len(counts) > 1 and len(set(counts)) == 1 and counts[0]:
-            yield f"Jobs that {what}: {counts[0]:,} in each run."
-        elif any(counts):
-            each = [f"{count:,} under {label}" for count, label in zip(counts, outcome.labels, strict=True) if count]
-            yield f"Jobs that {what} skew the times, for better or worse: {_joined(each)}."
-    in_resamples = {outcome.unserved(index) for index in range(len(wholes))}
-    if len(in_resamples) > 1 and len({whole.unserved for whole in wholes}) == 1:
-        yield "In the resamples, the runs differ in how many jobs never started or failed."
-
-
-def _joined(items: Sequence[str]) -> str:
-    *others, last = items
-    return f"{', '.join(others)} and {last}" if others else last
+            clause = other_days_text(effect)
+        whose = f" under {outcome.labels[index]}" if len(outcome.runs) > 2 else ""
+        subject = f"for all jobs{whose}, " if whose or outcome.named_values else ""
+        yield _Sentence(as_sentence(subject + clause), at < _MOST_RUNS_DISCUSSED)
+    yield _Sentence(unserved.resamples_sentence(outcome), is_needed=False)
+    yield _Sentence(size_warning(filter(None, effects.values())))

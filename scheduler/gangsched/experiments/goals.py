@@ -12,6 +12,7 @@ from attrs import frozen
 from gangsched.documents.errors import closest, describe, found, invalid
 from gangsched.experiments.figures import Figures, Measured, Value, in_order
 from gangsched.experiments.metrics import METRICS, Unit, has_rows, is_metric, metric_named
+from gangsched.experiments.pairing import Pair
 from gangsched.experiments.policies import listed
 from gangsched.experiments.sizes import with_real_size
 from gangsched.replay.options import nanoseconds
@@ -31,7 +32,8 @@ class Verdict(TypedDict):
     """One goal, judged on the jobs that have ``value`` in the column ``by``, or on all jobs if it is None.
 
     ``never_placed`` and ``stopped`` count the jobs that miss the goal whatever ``measured`` is. ``baseline`` is the
-    first run's value, for a relative goal. ``limit`` is None if that run has none.
+    first run's value, for a relative goal. ``limit`` is None if that run has none. ``stuck_in_both`` counts the jobs
+    that a relative goal leaves out, because the first run does not serve them either.
     """
 
     goal: str
@@ -45,6 +47,20 @@ class Verdict(TypedDict):
     met_in: int
     limit: float | None
     baseline: float | None
+    stuck_in_both: int
+
+
+def may_be_noise(verdict: Verdict) -> bool:
+    """Whether the goal is missed on the history, but met in at least a third of the resamples."""
+    is_judged = verdict["measured"] is not None and verdict["limit"] is not None
+    return (
+        is_judged and not verdict["met"] and verdict["resamples"] > 0 and 3 * verdict["met_in"] >= verdict["resamples"]
+    )
+
+
+def may_be_luck(verdict: Verdict) -> bool:
+    """Whether the goal is met on the history, but missed in most resamples."""
+    return verdict["met"] and 2 * verdict["met_in"] < verdict["resamples"]
 
 
 class Replays(NamedTuple):
@@ -95,39 +111,51 @@ class Goal:
         return [self._verdict(value, run, first) for value in values]
 
     def _verdict(self, value: Value | None, run: Replays, first: Replays) -> Verdict:
-        jobs = run.on_trace.whole if value is None else run.on_trace.by[value]
-        limit = self._limit(first.on_trace, value)
-        met_in_resamples = [
-            self._is_met(row, self._limit(before, value))
+        verdict = self._on_one_replay(value, run.on_trace, first.on_trace)
+        in_resamples = [
+            self._on_one_replay(value, own, before)["met"]
             for own, before in zip(run.resamples, first.resamples, strict=True)
-            if (row := own.row(value)) is not None
+            if own.row(value) is not None
         ]
+        verdict["resamples"], verdict["met_in"] = len(in_resamples), sum(in_resamples)
+        return verdict
+
+    def _on_one_replay(self, value: Value | None, own: Figures, first: Figures) -> Verdict:
+        """Judge one replay. A fixed limit knows no first run, so every unserved job counts against it."""
+        pair = Pair.of(None if self.factor is None else first.row(value), own.row(value))
+        baseline, measured = pair.values(self.metric)
+        limit = self._limit(baseline)
+        counts_jobs = self.needs_served_jobs
+        if counts_jobs and pair.newly_unserved:
+            is_met = False
+        elif measured is None or limit is None:
+            # A check never passes for lack of data. But no job can do worse in a row whose jobs were all unserved.
+            is_met = counts_jobs and baseline is None and _serves_none(pair.before) and not _serves_none(own.whole)
+        else:
+            is_met = measured <= limit if self.is_upper_bound else measured >= limit
         return {
             "goal": self.text,
             "metric": self.metric,
             "value": value,
-            "measured": jobs.metrics.get(self.metric),
-            "met": self._is_met(jobs, limit),
-            "never_placed": jobs.metrics["never_placed"] if self.needs_served_jobs else 0,
-            "stopped": jobs.stopped if self.needs_served_jobs else 0,
-            "resamples": len(met_in_resamples),
-            "met_in": sum(met_in_resamples),
+            "measured": measured,
+            "met": is_met,
+            "never_placed": pair.newly_unplaced if counts_jobs else 0,
+            "stopped": pair.newly_stopped if counts_jobs else 0,
+            "resamples": 0,
+            "met_in": 0,
             "limit": limit,
-            "baseline": None if self.factor is None else first.on_trace.metric(self.metric, value),
+            "baseline": baseline,
+            "stuck_in_both": len(pair.stuck_in_both) if counts_jobs else 0,
         }
 
-    def _limit(self, first: Figures, value: Value | None) -> float | None:
+    def _limit(self, baseline: float | None) -> float | None:
         if self.factor is None:
             return self.amount
-        baseline = first.metric(self.metric, value)
         return None if baseline is None else round(self.factor * baseline + self.amount, 6)
 
-    def _is_met(self, jobs: Measured, limit: float | None) -> bool:
-        """A goal without a value or a limit is missed, so that a check never passes for lack of data."""
-        measured = jobs.metrics.get(self.metric)
-        if measured is None or limit is None or (self.needs_served_jobs and jobs.unserved):
-            return False
-        return bool(measured <= limit if self.is_upper_bound else measured >= limit)
+
+def _serves_none(jobs: Measured) -> bool:
+    return bool(jobs.unserved_jobs) and len(jobs.unserved_jobs) == jobs.metrics["jobs"]
 
 
 def parse_goals(given: object) -> list[Goal]:

@@ -5,11 +5,14 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from functools import cache
-from statistics import fmean, pstdev, stdev
+from statistics import NormalDist, fmean, pstdev, stdev
 
 import numpy as np
 
 CONFIDENCE = 0.95
+_NORMAL_CRITICAL, _FOUR_IN_FIVE = NormalDist().inv_cdf((1 + CONFIDENCE) / 2), NormalDist().inv_cdf(0.8)
+_NEARLY_NORMAL = 30
+"""From so many values on, Student's t is within 5 % of the normal distribution's critical value."""
 
 
 def mean_interval(values: Sequence[float]) -> dict[str, float | None]:
@@ -30,6 +33,23 @@ def jackknife_margin(without_each: Sequence[float]) -> float:
     """Half the width of an estimate's interval, from its values without each of at least two parts of the data."""
     freedom = len(without_each) - 1
     return critical_t(freedom) * math.sqrt(freedom) * pstdev(without_each)
+
+
+def parts_needed(change: float, margin: float, parts: int) -> int:
+    """About how many parts of data, such as days, would show a true ``change`` clearly in four trials of five.
+
+    ``margin`` is half the width of the interval from ``parts`` parts. The standard error falls with the square root
+    of their number, and Student's t falls too.
+    """
+    spread = margin / critical_t(parts - 1) * math.sqrt(parts)
+
+    def needed(critical: float) -> int:
+        return max(parts + 1, math.ceil(((critical + _FOUR_IN_FIVE) * spread / change) ** 2))
+
+    count = needed(_NORMAL_CRITICAL)
+    while count < _NEARLY_NORMAL and needed(critical_t(count - 1)) > count:
+        count += 1
+    return count
 
 
 @cache

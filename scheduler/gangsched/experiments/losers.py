@@ -1,99 +1,138 @@
-"""The sentences that name the rows that lose and gain most. A mean over all jobs can hide one team's loss."""
+"""Finds the rows whose time queued grows and falls most. A mean over all jobs can hide one team's loss."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import NamedTuple
 
+from attrs import frozen
+
 from gangsched.documents.columns import listed
-from gangsched.experiments.effect_text import evidence_text
 from gangsched.experiments.effects import NEGLIGIBLE_SECONDS
 from gangsched.experiments.figures import Value, value_text
-from gangsched.experiments.metrics import METRICS, shown
+from gangsched.experiments.metrics import LOST_WORK, shown
 from gangsched.experiments.outcome import Outcome
+from gangsched.experiments.wording import as_sentence, joined
 
+_STATISTICS = {"queued_mean": "mean", "queued_p90": "p90", "queued_max": "maximum"}
+"""Each of these has a say, because a p90 does not move if only a few of a row's jobs suffer."""
 _MOST_TESTED = 200
 """How many of the rows that lose most are tested for a clear loss."""
 
 
-class _Change(NamedTuple):
-    """How one row differs from the first run in the run at the index ``run``."""
+class RowChange(NamedTuple):
+    """One row in the first run and in the run at the index ``run``. ``times`` has both values of each statistic."""
 
     run: int
     value: Value
-    before: float
-    after: float
+    times: Mapping[str, tuple[float, float]]
 
     @property
-    def size(self) -> float:
-        return abs(self.after - self.before)
+    def loss(self) -> float:
+        """The most seconds by which any of the statistics grows."""
+        return max(after - before for before, after in self.times.values())
+
+    @property
+    def gain(self) -> float:
+        return max(before - after for before, after in self.times.values())
+
+    def moved(self, direction: str) -> list[str]:
+        """The metrics that are noticeably ``more`` or ``less`` than in the first run."""
+        sign = 1 if direction == "more" else -1
+        return [name for name, (before, after) in self.times.items() if sign * (after - before) > NEGLIGIBLE_SECONDS]
 
 
-def losers_and_gainers(outcome: Outcome) -> Iterator[str]:
-    if len(outcome.runs) < 2 or (outcome.by is None and len(outcome.values) < 2):
-        return
-    yield from _stuck_rows(outcome)
-    # A p90 does not move if only a few of a row's jobs suffer, so the mean and the longest time have a say too.
-    metrics = dict.fromkeys([outcome.row_metric, "queued_mean", "queued_max"])
-    times = [name for name in metrics if METRICS[name].needs_served_jobs]
-    for is_loss in (True, False):
-        for metric in times:
-            if changes := _changes(outcome, metric, is_loss=is_loss):
-                yield _sentence(outcome, metric, changes[0], "loses" if is_loss else "gains")
-                yield from _other_clear_losers(outcome, metric, changes) if is_loss else ()
-                break
+@frozen(slots=False)
+class RowChanges:
+    """Who loses and who gains in time queued, as sentences. Each sentence is '' if there is nobody to name."""
 
+    _outcome: Outcome
 
-def _more_unserved(outcome: Outcome, index: int, value: Value) -> int:
-    before, after = (outcome.runs[each].row(value) for each in (0, index))
-    return (after.unserved if after else 0) - (before.unserved if before else 0)
+    @cached_property
+    def _changes(self) -> list[RowChange]:
+        """The rows whose times can be compared. They say nothing in a run that leaves further jobs of it unserved."""
+        changes = []
+        for index in self._outcome.changed_runs:
+            for value in self._outcome.named_values:
+                pair = self._outcome.pair(index, value)
+                values = {metric: pair.values(metric) for metric in _STATISTICS}
+                times = {name: (old, new) for name, (old, new) in values.items() if old is not None and new is not None}
+                if times and not pair.newly_unserved:
+                    changes.append(RowChange(index, value, times))
+        return changes
 
+    @cached_property
+    def losers(self) -> Sequence[RowChange]:
+        """The rows that lose in any statistic. The one that is hit hardest comes first."""
+        return sorted((each for each in self._changes if each.moved("more")), key=lambda each: -each.loss)
 
-def _stuck_rows(outcome: Outcome) -> Iterator[str]:
-    for index, label in enumerate(outcome.labels[1:], start=1):
-        counts = {value: _more_unserved(outcome, index, value) for value in outcome.values}
-        if stuck := sorted((value for value in counts if counts[value] > 0), key=lambda value: -counts[value]):
-            rows = listed(f"{value_text(value)} ({counts[value]:,})" for value in stuck)
-            yield f"Under {label}, more jobs never start, fail or get stuck in {outcome.column} {rows}."
+    @cached_property
+    def sure_losers(self) -> Sequence[RowChange]:
+        """The losers, without those whose loss the seeds leave unclear."""
+        if not self._outcome.seed_count:
+            return self.losers
+        return [each for each in self.losers[:_MOST_TESTED] if any(self._clear_metrics(each, "more"))]
 
+    def loser_sentence(self) -> str:
+        if not self.losers:
+            return ""
+        worst = self.losers[0]
+        facts = self._facts(worst, "loses", "more")
+        if "queued_mean" in worst.moved("less"):
+            before, after = (shown(time, "seconds") for time in worst.times["queued_mean"])
+            facts += f", although its mean falls from {before} to {after}"
+        return as_sentence(facts + self._on_other_days(worst, "more"))
 
-def _changes(outcome: Outcome, metric: str, *, is_loss: bool) -> list[_Change]:
-    """The largest first. A row's time says nothing in a run that leaves more of its jobs unserved."""
-    least = NEGLIGIBLE_SECONDS if METRICS[metric].unit == "seconds" else 0
-    changes = []
-    for index in range(1, len(outcome.runs)):
-        for value in outcome.values:
-            before, after = (outcome.runs[each].metric(metric, value) for each in (0, index))
-            if before is None or after is None or _more_unserved(outcome, index, value) > 0:
-                continue
-            if (after - before if is_loss else before - after) > least:
-                changes.append(_Change(index, value, before, after))
-    return sorted(changes, key=lambda change: -change.size)
+    def gainer_sentence(self) -> str:
+        """Name the row that gains most, among those that lose nothing, so that no row is named on both sides."""
+        gainers = sorted((each for each in self._changes if each.moved("less")), key=lambda each: -each.gain)
+        named_as_loser = {each.value for each in self.losers[:1]}
+        best = next((each for each in gainers if each.value not in named_as_loser and not self._is_hurt(each)), None)
+        if best is None:
+            return ""
+        among = "" if best is gainers[0] else "among those that lose nothing, "
+        metric = best.moved("less")[0]
+        best = best._replace(times={metric: best.times[metric]})  # one figure is enough for good news
+        return as_sentence(among + self._facts(best, "gains", "less") + self._on_other_days(best, "less"))
 
+    def other_losers_sentence(self) -> str:
+        """Name the further rows that lose in the same run. With seeds, name only those whose loss is clear."""
+        others = [each for each in self.sure_losers if each is not self.losers[0] and each.run == self.losers[0].run]
+        has_seeds = self._outcome.seed_count > 0
+        if not others:
+            return ""
+        names = listed(value_text(each.value) for each in others)
+        return f"Time queued also {'clearly ' * has_seeds}grows for {self._outcome.column} {names}."
 
-def _sentence(outcome: Outcome, metric: str, change: _Change, verb: str) -> str:
-    name, _, statistic = METRICS[metric].title.partition(", ")
-    before, after = (shown(value, METRICS[metric].unit) for value in (change.before, change.after))
-    who = f"{outcome.column[0].upper()}{outcome.column[1:]} {value_text(change.value)}"
-    facts = f"{who} {verb} most under {outcome.labels[change.run]}: "
-    facts += f"its {statistic} {name} goes from {before} to {after}"
-    effect = outcome.effect(change.run, metric, change.value)
-    if effect is None:
-        return f"{facts}, in this one run."
-    if effect["ci_low"] is None:
-        return f"{facts}, in this one run ({evidence_text(effect)})."
-    doubt = "" if effect["direction"] else ", but other days may differ"
-    return f"{facts}{doubt} ({evidence_text(effect)})."
+    def _is_hurt(self, change: RowChange) -> bool:
+        before, after = self._outcome.pair(change.run, change.value).values(LOST_WORK)
+        return bool(change.moved("more")) or (before is not None and after is not None and after > before)
 
+    def _facts(self, change: RowChange, verb: str, direction: str) -> str:
+        outcome, parts = self._outcome, list[str]()
+        for metric in change.moved(direction):
+            before, after = (shown(time, "seconds") for time in change.times[metric])
+            parts.append(f"its {_STATISTICS[metric]}{'' if parts else ' time queued goes'} from {before} to {after}")
+        whose = "among the jobs that run, " * bool(outcome.pair(change.run, change.value).stuck_in_both)
+        return (
+            f"{outcome.row_name(change.value)} {verb} most under {outcome.labels[change.run]}: {whose}{joined(parts)}"
+        )
 
-def _other_clear_losers(outcome: Outcome, metric: str, changes: list[_Change]) -> Iterator[str]:
-    worst, *others = changes[:_MOST_TESTED]
-    clear = [
-        value_text(each.value)
-        for each in others
-        if each.run == worst.run
-        and (effect := outcome.effect(each.run, metric, each.value)) is not None
-        and effect["direction"] == "more"
-    ]
-    if clear:
-        yield f"Others that clearly lose: {listed(clear)}."
+    def _clear_metrics(self, change: RowChange, direction: str) -> Iterator[str]:
+        if self._outcome.pair(change.run, change.value).stuck_in_both:
+            return  # an effect counts those jobs too, so it says nothing about these times
+        for metric in change.moved(direction):
+            effect = self._outcome.effect(change.run, metric, change.value)
+            if effect is not None and effect["direction"] == direction:
+                yield metric
+
+    def _on_other_days(self, change: RowChange, direction: str) -> str:
+        if not self._outcome.seed_count:
+            return ""
+        clear = list(self._clear_metrics(change, direction))
+        if not clear:
+            return " (other days may differ)"
+        if clear == change.moved(direction):
+            return " (other days would agree)"
+        return f" (other days would agree on the {joined([_STATISTICS[metric] for metric in clear])})"

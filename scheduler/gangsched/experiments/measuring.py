@@ -12,16 +12,17 @@ from gangsched.experiments.sizes import gpus_or_pods, size_columns, size_unit, w
 from gangsched.replay.results.spread import Spread
 from gangsched.replay.results.tables import Row
 from gangsched.replay.results.time_in_line import queued_column_in
-from gangsched.replay.results.trees import whole_job_rows
+from gangsched.replay.results.trees import lost_column_in, whole_job_rows
 from gangsched.traces.times import SECOND
 
 
-def whole_job(row: Row, queued: str, *, has_failed: bool = False, is_stopped: bool = False) -> WholeJob:
-    """``row`` is one of ``whole_job_rows``, and ``queued`` is its column for the time in line."""
+def whole_job(row: Row, queued: str, lost: str, *, has_failed: bool = False, is_stopped: bool = False) -> WholeJob:
+    """What the metrics read of one of ``whole_job_rows``. ``queued`` and ``lost`` name those two columns of it."""
     times = (row[column] for column in ("wait", queued, "completion", "duration"))
     wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)
     created = round(row["created"] * SECOND)
-    return WholeJob(row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped)
+    lost_time = None if row.get(lost) is None else round(row[lost] * SECOND)
+    return WholeJob(row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time)
 
 
 def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -> Row:
@@ -93,7 +94,7 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
 def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
     """The metrics that can be computed from recorded times. ``rows`` comes from ``as_recorded``."""
     queued = queued_column_in(rows[0])
-    jobs = [whole_job(row, queued) for row in rows]
+    jobs = [whole_job(row, queued, lost_column_in(rows[0])) for row in rows]
     known = ("jobs", "wait_", "completion_", "slowdown_")
     values = of_jobs(jobs, [metric for name, metric in METRICS.items() if name.startswith(known)])
     waits = Spread.of(job.wait for job in jobs if job.wait is not None).document()

@@ -39,6 +39,7 @@ class WholeJob(NamedTuple):
     """What the metrics read of a job. Times are in nanoseconds, and None if the job has none.
 
     ``is_stopped`` means that it had started, and then failed or lacked its minimum when the replay ended.
+    ``lost`` is its lost GPU time in GPU-nanoseconds, and None in a run folder that did not record it.
     """
 
     queue: str
@@ -49,6 +50,11 @@ class WholeJob(NamedTuple):
     duration: int | None
     has_failed: bool = False
     is_stopped: bool = False
+    lost: int | None = None
+
+    @property
+    def is_served(self) -> bool:
+        return self.wait is not None and not self.is_stopped
 
 
 class OfJobs(NamedTuple):
@@ -77,7 +83,7 @@ class Metric:
     @property
     def needs_served_jobs(self) -> bool:
         """Whether a job that never starts or never ends would make the value look better than it is."""
-        return self.of_jobs is not None and self.unit != "count"
+        return self.of_jobs is not None and self.unit in ("seconds", "ratio")
 
     def of_sample(self, sample: Sample) -> float | None:
         """The statistic, rounded as in a replay's summary."""
@@ -141,16 +147,26 @@ def _main_utilisation(resource: str, title: str) -> Metric:
     )
 
 
+def _has_gpu_time(summary: Summary) -> object:
+    return summary.get("gpu_seconds", {}).get("capacity")
+
+
 def _gpu_time(name: str, title: str, part: str, best: Literal["least", "most", None] = "least") -> Metric:
     def of_run(summary: Summary, _jobs: object) -> float:
         return float(summary["gpu_seconds"][part] / summary["gpu_seconds"]["capacity"])
 
-    def has_gpus(summary: Summary) -> object:
-        return summary.get("gpu_seconds", {}).get("capacity")
-
-    return Metric(name, title, "part", best, of_run=of_run, applies=has_gpus, place=Place.AFTER_SIZES)
+    return Metric(name, title, "part", best, of_run=of_run, applies=_has_gpu_time, place=Place.AFTER_SIZES)
 
 
+def _total_hours(nanoseconds: Sample) -> float | None:
+    """The sum in hours. It is None without values, because a run that has not recorded them must not show 0."""
+    amount = total(nanoseconds) if nanoseconds.ordered else None
+    return None if amount is None else amount / (3600 * SECOND)
+
+
+HEADLINE = "queued_mean"
+"""The metric that a finding is about."""
+LOST_WORK = "lost_gpu_hours"
 _EVERY_STATISTIC = "mean p50 p90 p99 max"
 COLUMNS = (
     _count("jobs", "jobs", lambda _: True, best=None, place=Place.FIRST),
@@ -207,7 +223,7 @@ COLUMNS = (
         applies=lambda summary: "node_seconds" in summary,
         place=Place.AFTER_SIZES,
     ),
-    *_times("queued", "time in line", "queued_seconds", _EVERY_STATISTIC, place=Place.AFTER_CAUSES),
+    *_times("queued", "time queued", "queued_seconds", _EVERY_STATISTIC, place=Place.AFTER_CAUSES),
     Metric(
         "cost_per_day",
         "cost per day",
@@ -221,6 +237,14 @@ COLUMNS = (
         "count",
         of_run=lambda summary, _: summary.get("failures", {}).get("jobs_stopped", 0),
     ),
+    Metric(
+        LOST_WORK,
+        "GPU hours lost",
+        "hours",
+        of_jobs=OfJobs(_total_hours, attrgetter("lost")),
+        of_run=lambda summary, _: summary["gpu_seconds"]["lost"] / 3600,
+        applies=_has_gpu_time,
+    ),
 )
 """Add a new metric at the end."""
 METRICS = {metric.name: metric for metric in COLUMNS if metric.title}
@@ -230,7 +254,7 @@ DEFINITIONS = {
     "job": "A tree of groups, a PodGroup by itself, or a pod without one.",
     "wait": "From a job's arrival until its minimum number of pods runs. Jobs that were never placed are counted "
     "separately, so read the two together.",
-    "time in line": "All time between a job's arrival and its end in which it lacks its minimum, so also after an "
+    "time queued": "All time between a job's arrival and its end in which it lacks its minimum, so also after an "
     "eviction or a failure. For a job that never starts, it lasts until the replay ends. Its keys begin with queued.",
     "causes": f"They split {DEFINITION}.",
     "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
@@ -243,6 +267,8 @@ DEFINITIONS = {
     "last arrival leaves out the tail in which the cluster empties.",
     "goodput": "The part of the GPU time that went into progress that was kept. The rest was idle, held by jobs that "
     "lacked their minimum, or lost to restarts and slowdown.",
+    "GPU hours lost": "GPU time that jobs used without keeping progress: work that an eviction or a failure threw "
+    "away, the cost of restarts, and slowdown.",
     "node hours": "The time of all nodes together until the replay ends. A pool's node counts from its order.",
     "cost per day": f"It has {cost.DEFINITION}.",
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
@@ -256,6 +282,8 @@ DEFINITIONS = {
     "recorded": "What happened on the real cluster, for the jobs whose start the trace records. Its distance from the "
     "run under that cluster's own policy shows how far to trust the replay.",
 }
+JSON_DEFINITIONS = DEFINITIONS | {"time in line": DEFINITIONS["time queued"]}
+"""Programs may read the definition of time queued under the key that it was released with."""
 
 
 def is_metric(name: str) -> bool:

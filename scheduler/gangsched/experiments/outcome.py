@@ -6,12 +6,14 @@ from collections.abc import Sequence
 from functools import cached_property
 from os.path import basename, dirname
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched.experiments.effects import Effect, Values, clearly_best, paired_effect
-from gangsched.experiments.figures import DEFAULT_COLUMN, Figures, Value, in_order
+from gangsched.experiments.figures import DEFAULT_COLUMN, Figures, Value, in_order, value_text
 from gangsched.experiments.goals import Goal, Replays, Verdict
 from gangsched.experiments.metrics import has_rows, metric_named
+from gangsched.experiments.pairing import Pair
+from gangsched.queue_check import QueueCheck
 
 _NAMED_BY_VALUE = ("queues=", "nodes=")
 
@@ -21,6 +23,7 @@ class Outcome:
     """``names``, ``runs`` and ``resamples`` have an item for each run. ``runs`` are on the unchanged trace.
 
     ``by`` is the column that the user asked for. Without one, the rows are the queues, and only the finding reads them.
+    ``queue_check`` is that of the last run's queues, if there are goals.
     """
 
     names: Sequence[str]
@@ -28,6 +31,7 @@ class Outcome:
     resamples: Sequence[Sequence[Figures]]
     by: str | None
     goals: Sequence[Goal]
+    queue_check: QueueCheck = field(factory=QueueCheck)
 
     @cached_property
     def labels(self) -> list[str]:
@@ -57,7 +61,7 @@ class Outcome:
 
     @property
     def row_metric(self) -> str:
-        """The metric that is shown for each row: that of the first goal that rows have, or the p90 time in line."""
+        """The metric that is shown for each row: that of the first goal that rows have, or the p90 time queued."""
         return next((goal.metric for goal in self.goals if has_rows(goal.metric)), "queued_p90")
 
     @cached_property
@@ -65,6 +69,30 @@ class Outcome:
         """The goals, judged on the last run."""
         first, last = (Replays(self.runs[index], self.resamples[index]) for index in (0, -1))
         return [verdict for goal in self.goals for verdict in goal.verdicts(last, first, by_rows=self.by is not None)]
+
+    @property
+    def passes(self) -> bool:
+        """Whether the last run meets every goal, and its queues pass their check."""
+        return all(verdict["met"] for verdict in self.verdicts) and not self.queue_check.failures
+
+    @property
+    def changed_runs(self) -> range:
+        """The runs whose harm the finding reports: the last if goals judge it, and else all but the first."""
+        count = len(self.runs)
+        return range(max(1, count - 1) if self.goals else 1, count)
+
+    @property
+    def named_values(self) -> Sequence[Value]:
+        """The rows that a sentence may name. A single queue is not worth naming, unless the user asked for it."""
+        return self.values if self.by is not None or len(self.values) > 1 else ()
+
+    def row_name(self, value: Value) -> str:
+        """Such as ``queue vision``."""
+        return f"{self.column} {value_text(value)}"
+
+    def pair(self, index: int, value: Value | None = None) -> Pair:
+        """The jobs with this value, or all jobs, in the first run and in the run at ``index``."""
+        return Pair.of(self.runs[0].row(value), self.runs[index].row(value))
 
     def effect(self, index: int, metric: str, value: Value | None = None) -> Effect | None:
         """How the run at ``index`` differs from the first. None without resamples."""

@@ -14,14 +14,23 @@ from attrs import frozen
 
 from gangsched.documents.errors import found
 from gangsched.experiments.cheapest import Choice
-from gangsched.experiments.finding import HEADLINE
 from gangsched.experiments.markup import HEAD, box, figure, folded, table, tag
 from gangsched.experiments.metrics import DEFINITIONS, shown
 from gangsched.experiments.not_judged import HEADING
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.policies import Options, listed
 from gangsched.experiments.run import Run
-from gangsched.experiments.tables import Best, Cells, Missed, by_table, cause_cells, goal_lines, metric_cells
+from gangsched.experiments.tables import (
+    Best,
+    Cells,
+    Missed,
+    by_table,
+    cause_cells,
+    goal_lines,
+    lost_work_table,
+    metric_cells,
+    queue_lines,
+)
 from gangsched.extras import missing_extra
 from gangsched.replay.options import DEFAULTS, ROWS, flag_of
 from gangsched.replay.results.causes.model import MEANINGS
@@ -64,6 +73,7 @@ class Report:
     runs: Sequence[Run]
     outcome: Outcome
     finding: Sequence[str]
+    details: Sequence[str] = ()
     breakdowns: Sequence[Outcome]
     by_size: Sequence[Row]
     recorded: Row | None
@@ -121,23 +131,20 @@ def _opening(report: Report) -> Iterator[str]:
     outcome, runs = report.outcome, report.runs
     question = _question(outcome.labels)
     yield tag("title", question)
-    goals = list(goal_lines(outcome))
-    yield box("missed", [line for line in goals if isinstance(line, Missed)])
+    failure = [] if outcome.passes else report.finding[:1]
+    yield box("missed", failure)
     yield tag("h1", question)
     yield tag("p", *_settings(runs, outcome.labels))
-    has_no_winner = len(runs) > 2 and outcome.seed_count > 0 and outcome.best(HEADLINE) is None
-    met = [line for line in goals if not isinstance(line, Missed)]
-    yield box("finding", [*["None is clearly the best."] * has_no_winner, *report.finding, *met])
+    yield box("finding", report.finding[len(failure) :])
     cells = metric_cells(outcome, report.recorded, report.by_size, wide=False)
     if any("causes" in run.summary for run in runs):
         of_runs = (_main_cause(run.summary.get("causes")) for run in runs)
-        cells.append(["main cause of time in line", *of_runs, *["-"] * bool(report.recorded)])
+        cells.append(["main cause of time queued", *of_runs, *["-"] * bool(report.recorded)])
     yield table(cells)
     if outcome.seed_count:
         is_marked = any(isinstance(cell, Best) for row in cells for cell in row)
         yield tag("p", "The figures are those of the unchanged trace." + _MARKS * is_marked)
-    elif len(runs) > 1:
-        yield tag("p", "One run cannot tell an effect from noise. Compare on a trace with --seeds 8 for an interval.")
+    yield from (tag("p", line) for line in (*goal_lines(outcome), *queue_lines(outcome), *report.details))
     warnings = [f"{HEADING}: {text}." for text in report.not_judged]
     warnings += [f"Warning: {text}." for text in report.warnings]
     yield box("warning", warnings[:_FEW_WARNINGS])
@@ -147,10 +154,10 @@ def _opening(report: Report) -> Iterator[str]:
 
 def _question(labels: Sequence[str]) -> str:
     if len(labels) == 1:
-        return f"How long are jobs in line under {labels[0]}, and why?"
+        return f"How long are jobs queued under {labels[0]}, and why?"
     if len(labels) == 2:
-        return f"Do jobs spend less time in line under {labels[1]} than under {labels[0]}?"
-    return f"Under which of these {len(labels):,} settings do jobs spend the least time in line?"
+        return f"Do jobs spend less time queued under {labels[1]} than under {labels[0]}?"
+    return f"Under which of these {len(labels):,} settings do jobs spend the least time queued?"
 
 
 def _settings(runs: Sequence[Run], labels: Sequence[str]) -> list[str]:
@@ -219,6 +226,9 @@ def _breakdown(outcome: Outcome, runs: Sequence[Run], most: int) -> Iterator[str
     if few.footnote:
         every = by_table(outcome, most)
         yield folded(f"All {len(outcome.values):,} rows", with_causes(every.cells), tag("p", every.footnote))
+    if lost := lost_work_table(outcome, _FEW_ROWS):
+        yield tag("p", lost.title.removesuffix(":") + (f" ({lost.footnote})." if lost.footnote else "."))
+        yield table(lost.cells)
 
 
 def time_shown(runs: Sequence[Run]) -> tuple[float, float]:
@@ -234,7 +244,7 @@ def _causes(runs: Sequence[Run], labels: Sequence[str], start: float, end: float
     from gangsched.experiments import charts
     from gangsched.experiments.cause_chart import causes_over_time
 
-    title, whole = "Why jobs are in line", max(run.end for run in runs)
+    title, whole = "Why jobs are queued", max(run.end for run in runs)
     yield tag("h2", title)
     if cells := cause_cells(labels, [run.summary.get("causes") for run in runs]):
         header, *rows = cells

@@ -25,7 +25,7 @@ def details(
     yield from _causes_by_queue(runs)
     yield folded("Longest waits", *_longest_waits(runs))
     yield folded_chart(
-        "Time in line",
+        "Time queued",
         "Higher is better. Unlike the wait, this includes the time after an eviction or a failure.",
         charts.svg(charts.time_in_line_cdf, runs),
     )

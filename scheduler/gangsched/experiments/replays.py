@@ -13,10 +13,12 @@ from gangsched.experiments.figures import Figures
 from gangsched.experiments.inputs import rereadable, with_distinct_files, with_own_plugins
 from gangsched.experiments.preview import Preview, check_fleets, check_outage_tables
 from gangsched.experiments.progress import Countdown, Heartbeat
+from gangsched.experiments.queue_changes import check_runs
 from gangsched.experiments.removed_objects import with_removed_objects
 from gangsched.experiments.run import Run
 from gangsched.experiments.workers import Outcomes, in_processes, usable_cpus
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
+from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import ReplayOptions
 from gangsched.replay.run import check_files, replay_trace
 from gangsched.traces.tables.variation import Resample
@@ -43,6 +45,8 @@ class Plan:
     seeds: Sequence[int]
     resample: Resample | None
     processes: int | None
+    is_check: bool = False
+    """Whether goals judge the last run."""
 
 
 @frozen
@@ -60,11 +64,12 @@ class _Task:
 
 def replay_all(
     named: Mapping[str, ReplayOptions], plan: Plan, common: ReplayOptions
-) -> tuple[list[Run], str | None, Resamples]:
-    """The run of each policy, the column of ``jobs`` that ``plan.by`` means, and the resamples."""
+) -> tuple[list[Run], str | None, Resamples, list[QueueCheck]]:
+    """The run of each policy, the column of ``jobs`` that ``plan.by`` means, the resamples, and each queue check."""
     log = NoteLog(common.note)
     with rereadable(list(named.values())) as readable:
         every = with_removed_objects(readable)
+        queue_checks = check_runs(every, is_check=plan.is_check)
         for index in with_distinct_files(every):
             if index > 0:  # the first replay starts at once, and so finds its own faults
                 check_files(with_own_plugins(every[index]))
@@ -90,7 +95,7 @@ def replay_all(
         run.options = evolve(named[run.name], removed_objects=as_replayed.removed_objects).keywords()
         resampled = [each for seed in seeds if isinstance(each := results.get((run.name, seed)), Figures)]
         figures.append(resampled or ([Figures.of(run, column)] * len(seeds) if seeds else []))
-    return runs, column, Resamples(seeds, resample, figures, warnings)
+    return runs, column, Resamples(seeds, resample, figures, warnings), queue_checks
 
 
 def _look_ahead(every: Sequence[ReplayOptions], plan: Plan, log: NoteLog) -> tuple[str | None, Resample, Sequence[int]]:

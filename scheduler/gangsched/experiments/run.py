@@ -22,7 +22,7 @@ from gangsched.replay.results.causes.result import BIN_COLUMNS, SHARE_KEYS
 from gangsched.replay.results.records import Span
 from gangsched.replay.results.tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
 from gangsched.replay.results.time_in_line import PodTimes, length, queued_column_in, spans_from_pods, spans_of_tree
-from gangsched.replay.results.trees import root_of, whole_job_rows
+from gangsched.replay.results.trees import LOST, lost_column_in, root_of, whole_job_rows
 from gangsched.replay.run import File, Replay
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.errors import InputError, unreadable
@@ -69,7 +69,7 @@ class Run:
         cut = records.end if records.has_later_arrivals else None
         run = cls(name, options, replay.summary, *tables, failed=failed, cause_bins=replay.causes, cut=cut)
         if (causes := replay.figures.causes) is not None:
-            run.causes = {job["job"]: causes.of_wait(_key(job), job["created"]) for job, _ in run.longest_waits()}
+            run.causes = {job["job"]: causes.of_wait(whole_key(job), job["created"]) for job, _ in run.longest_waits()}
         return run
 
     @cached_property
@@ -80,14 +80,14 @@ class Run:
     @cached_property
     def whole_jobs(self) -> list[WholeJob]:
         """One for each of ``whole_rows``."""
-        queued = queued_column_in(self.jobs[0]) if self.jobs else ""
+        queued, lost = (queued_column_in(self.jobs[0]), lost_column_in(self.jobs[0])) if self.jobs else ("", "")
 
         def measured(row: Row) -> WholeJob:
             if row["finished"] is not None:
-                return whole_job(row, queued)
-            has_failed = _key(row) in self.failed
-            is_stopped = row["placed"] is not None and (has_failed or _key(row) in self._below_minimum)
-            return whole_job(row, queued, has_failed=has_failed, is_stopped=is_stopped)
+                return whole_job(row, queued, lost)
+            has_failed = whole_key(row) in self.failed
+            is_stopped = row["placed"] is not None and (has_failed or whole_key(row) in self._below_minimum)
+            return whole_job(row, queued, lost, has_failed=has_failed, is_stopped=is_stopped)
 
         return list(map(measured, self.whole_rows))
 
@@ -104,7 +104,7 @@ class Run:
         # A job with roles can have enough pods, and still lack a role.
         stuck = {each["job"] for each in self.summary.get("deadlock", ())}
         return {
-            _key(job)
+            whole_key(job)
             for job in self.jobs
             if job["placed"] is not None
             and (job["job"] in stuck or (job["job"] in waiting and running[job["job"]] < max(1, job["minimum"] or 1)))
@@ -129,7 +129,7 @@ class Run:
         return sorted(waits, key=lambda wait: wait[0]["created"] - wait[1])[:count]
 
 
-def _key(row: Row) -> str:
+def whole_key(row: Row) -> str:
     """The whole job that a row of ``jobs`` or ``pods`` belongs to. Older run folders have no root column."""
     return root_of(row) or str(row["job"])
 
@@ -144,7 +144,18 @@ def read_run(path: File) -> Run:
         options, digest = {**record["options"], "seed": record["seed"]}, str(record["inputs"][0]["sha256"])
         for time in ("until", "grace"):
             options[time] = (options.pop(f"{time}_nanoseconds") or 0) / 1e9 or None
-    pods = _table(folder / "pods.csv", "pod", "group", "node", "created", "bound", "finished", "deleted", "queue")
+    pods = _table(
+        folder / "pods.csv",
+        "pod",
+        "group",
+        "node",
+        "created",
+        "bound",
+        "finished",
+        "deleted",
+        "queue",
+        numbers=frozenset([LOST]),
+    )
     groups = _table(folder / "groups.csv", "group", "pods", "created", "placed", "finished", "queue")
     with _reading(folder / "summary.json") as file:
         summary = json.loads(file.read_bytes())
@@ -173,8 +184,10 @@ def _failed(jobs: list[Row], pods: list[Row], summary: Row) -> frozenset[str]:
     """A folder only counts its failed jobs. If it has any, take those that started and have no pod left, unfinished."""
     if not summary.get("failed", "preemption" in summary or "failures" in summary):
         return frozenset()
-    unfinished = {_key(job) for job in jobs if job["placed"] is not None and job["finished"] is None}
-    return frozenset(unfinished - {_key(pod) for pod in pods if pod["finished"] is None and pod["deleted"] is None})
+    unfinished = {whole_key(job) for job in jobs if job["placed"] is not None and job["finished"] is None}
+    return frozenset(
+        unfinished - {whole_key(pod) for pod in pods if pod["finished"] is None and pod["deleted"] is None}
+    )
 
 
 @contextmanager
@@ -256,10 +269,19 @@ def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
     parts = [({**group, "job": group["group"]}, members[group["group"]]) for group in groups]
     for runs in alone:
         ends = {name: runs[-1][name] for name in ("finished", "deleted")}
-        parts.append(({**runs[0], "pods": 1, "placed": runs[0]["bound"], **ends}, runs))
-    column = own_column("queued", groups[0] if groups else ())
-    queued = _times_in_line(parts, summary["end_seconds"])
-    return [_job(row, own) | {column: time} for (row, own), time in zip(parts, queued, strict=True)]
+        first = {name: cell for name, cell in runs[0].items() if name != LOST}
+        parts.append(({**first, "pods": 1, "placed": first["bound"], **ends}, runs))
+    queued, lost = (own_column(name, groups[0] if groups else ()) for name in ("queued", LOST))
+    has_losses = bool(pods) and LOST in pods[0]  # folders of 0.5.0 and earlier have only the total
+    times = _times_in_line(parts, summary["end_seconds"])
+    return [
+        _job(row, own) | {queued: time, lost: _lost_seconds(row, own) if has_losses else None}
+        for (row, own), time in zip(parts, times, strict=True)
+    ]
+
+
+def _lost_seconds(row: Row, pods: list[Row]) -> float:
+    return float(round(sum(pod[LOST] for pod in _own_pods(row, pods)), 3))
 
 
 def _times_in_line(parts: list[tuple[Row, list[Row]]], end: float) -> list[float]:
@@ -274,19 +296,25 @@ def _times_in_line(parts: list[tuple[Row, list[Row]]], end: float) -> list[float
     return [seconds(length(trees.get(root, own))) for root, own in zip(roots, spans, strict=True)]
 
 
-def _spans_in_line(row: Row, pods: list[Row], end: float) -> list[Span]:
+def _own_pods(row: Row, pods: list[Row]) -> list[Row]:
+    """The pods without those of an earlier or a later group of the same name."""
     created, deleted = row["created"], row.get("deleted")
 
     def is_own(pod: Row) -> bool:
-        """False for a pod of an earlier or a later group of the same name."""
         ended = pod["deleted"] if pod["finished"] is None else pod["finished"]
         is_earlier = ended is not None and pod["created"] < ended <= created
         return not is_earlier and (deleted is None or pod["created"] < deleted)
 
+    return list(filter(is_own, pods))
+
+
+def _spans_in_line(row: Row, pods: list[Row], end: float) -> list[Span]:
+    created, deleted = row["created"], row.get("deleted")
+
     def exact(time: float | None) -> int | None:
         return None if time is None else round(time * SECOND)
 
-    times = [PodTimes(*(exact(pod[name]) for name in PodTimes._fields)) for pod in pods if is_own(pod)]
+    times = [PodTimes(*(exact(pod[name]) for name in PodTimes._fields)) for pod in _own_pods(row, pods)]
     own_end = round((end if deleted is None else deleted) * SECOND)
     return spans_from_pods(round(created * SECOND), exact(row["placed"]), row.get("minimum") or 1, times, own_end)
 

@@ -15,12 +15,12 @@ from gangsched.experiments import cheapest_text
 from gangsched.experiments.cheapest import Choice
 from gangsched.experiments.effect_text import advice, change_text, evidence_text
 from gangsched.experiments.effects import Effect, Values, paired_effect
-from gangsched.experiments.finding import HEADLINE
 from gangsched.experiments.intervals import mean_interval
-from gangsched.experiments.metrics import METRICS, shown
+from gangsched.experiments.metrics import HEADLINE, LOST_WORK, METRICS, shown
 from gangsched.experiments.page import check_report, require_charts, sweep_page
 from gangsched.experiments.tables import Cells, Missed
 from gangsched.experiments.views import markdown_table, not_judged_markdown, not_judged_text
+from gangsched.experiments.wording import as_sentence
 from gangsched.replay.options import File
 from gangsched.replay.results.tables import Row
 from gangsched_framework.errors import on_one_line
@@ -35,8 +35,8 @@ Setting = tuple[Any, ...]
 """A value for each of ``AXES``."""
 
 _HEADLINES = {
-    "queued_mean": "MEAN IN LINE",
-    "queued_p90": "P90 IN LINE",
+    "queued_mean": "MEAN QUEUED",
+    "queued_p90": "P90 QUEUED",
     "node_hours": "NODE HOURS",
     "cost_per_day": "COST PER DAY",
     "slowdown_mean": "SLOWDOWN",
@@ -44,6 +44,7 @@ _HEADLINES = {
     "cpu_utilisation_until_last_arrival": "CPU USE",
     "memory_utilisation_until_last_arrival": "MEMORY USE",
     "goodput": "GOODPUT",
+    LOST_WORK: "GPU HOURS LOST",
     "never_placed": "UNPLACED",
 }
 _MOST_ROWS_OF_COMMENT = 25
@@ -97,7 +98,9 @@ class Sweep(ShownAsText):
     @cached_property
     def verdict(self) -> list[str]:
         """With ``require``, the sentences that name the cheapest setting for each trace and load."""
-        return [*cheapest_text.sentences(self._choice), *map(_sentence, self._own_advice)] if self._choice.goals else []
+        return (
+            [*cheapest_text.sentences(self._choice), *map(as_sentence, self._own_advice)] if self._choice.goals else []
+        )
 
     @cached_property
     def table(self) -> list[Row]:
@@ -144,7 +147,7 @@ class Sweep(ShownAsText):
         return tables | (judged if self._choice.goals else {}) | rest
 
     def chart(self) -> Figure:
-        """A matplotlib figure of each setting's cost against the first goal's metric, or the p90 time in line."""
+        """A matplotlib figure of each setting's cost against the first goal's metric, or the p90 time queued."""
         require_charts("chart")
         from gangsched.experiments import charts, cost_chart
 
@@ -200,7 +203,7 @@ class Sweep(ShownAsText):
         used = {row["metric"] for row in self.table if row["mean"]}
         if used.isdisjoint(("gpu_held", "gpu_lost")):
             used.discard("goodput")  # without waste, goodput repeats the utilisation
-        shown_anyway = {name for name in _HEADLINES if METRICS[name].unit not in ("part", "money")}
+        shown_anyway = {name for name in _HEADLINES if METRICS[name].unit not in ("part", "money")} - {LOST_WORK}
         headlines = {name: title for name, title in _HEADLINES.items() if name in used | shown_anyway}
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
         for setting, run in {setting_of(run): run for run in self.runs}.items():
@@ -220,7 +223,7 @@ class Sweep(ShownAsText):
             effect = cast(Effect, row)
             change = f"{change_text(effect)} ({evidence_text(effect)})"
             lines.append([*(_label(row[axis]) for axis in axes), against, change])
-        return [[*map(str.upper, axes), "AGAINST", "MEAN TIME IN LINE"], *lines] if lines else []
+        return [[*map(str.upper, axes), "AGAINST", "MEAN TIME QUEUED"], *lines] if lines else []
 
     def _advice(self) -> list[str]:
         if len(self.runs) > 1 and all(run["seed"] is None for run in self.runs):
@@ -253,10 +256,6 @@ def setting_of(row: Row) -> Setting:
 def _label(value: object) -> str:
     """``nodes`` is None for the trace's own cluster."""
     return "-" if value is None else str(value)
-
-
-def _sentence(warning: str) -> str:
-    return f"{warning[:1].upper()}{warning[1:]}."
 
 
 def _with_interval(row: Row | None) -> str:

@@ -30,12 +30,14 @@ from gangsched.experiments.not_judged import not_judged_in, of_all_runs
 from gangsched.experiments.policies import Policies, named_policies
 from gangsched.experiments.preview import Preview, check_fleets, check_outage_tables
 from gangsched.experiments.progress import Countdown
-from gangsched.experiments.removed_objects import with_removed_objects
+from gangsched.experiments.queue_changes import check_runs
+from gangsched.experiments.removed_objects import identity_of, with_removed_objects
 from gangsched.experiments.replays import process_count, replayed
 from gangsched.experiments.sweep_result import AXES, Setting, baselines_of, setting_of
 from gangsched.experiments.sweep_result import Sweep as Sweep
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.notes import Note, NoteLog, as_advice, as_warning, warnings_in
+from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.queues import ONLY_UNDER_KUEUE
 from gangsched.replay.results.causes.model import Cause
@@ -84,7 +86,7 @@ def sweep(
     goals = parse_goals(require)
     _check_goals(goals, by, points)
     planned = _watching_quota([*points, *_on_unchanged_trace(points, has_goals=bool(goals))])
-    every, blobs = _packed_runs(planned, by)
+    every, blobs = _packed_runs(planned, by, is_check=bool(goals))
     runs = every[: len(points)]
 
     store = _Cache(cache)
@@ -94,8 +96,8 @@ def sweep(
     if len(every) > len(runs):
         purpose = "the goals" if goals else "the intervals of the effects"
         options.note(f"replays of the unchanged trace, for {purpose}: {len(every) - len(runs):,}")
-    uncached = store.warnings(runs)
-    for warning in uncached:
+    early_warnings = [*store.warnings(runs), *([] if goals else _queue_warnings(runs))]
+    for warning in early_warnings:
         options.note(warning)
     log = NoteLog(options.note)
     for result in results.values():
@@ -112,8 +114,8 @@ def sweep(
     return Sweep(
         rows[: len(runs)],
         reused,
-        warnings_in([*uncached, *notes]),
-        choice=Choice(_candidates(ended), goals, by),
+        warnings_in([*early_warnings, *notes]),
+        choice=Choice(_candidates(ended, {setting_of(run.labels): run.queue_check for run in runs}), goals, by),
         advice=quota,
         other_runs=rows[len(runs) :] if goals else (),
         not_judged=_not_judged(ended, has_goals=bool(goals)),
@@ -170,12 +172,17 @@ def _waits_for_quota(ended: Sequence[tuple[Point, Row]]) -> Iterator[str]:
     point, result = max(ended, key=lambda each: each[1].get("for_quota", 0))
     if point.options.policy in (KUEUE, KUEUE_TOPOLOGY) and result.get("for_quota", 0) >= _NOTABLE_SHARE:
         yield (
-            f"under Kueue, new nodes bring no quota, and up to {result['for_quota']:.0%} of the time in line is for "
+            f"under Kueue, new nodes bring no quota, and up to {result['for_quota']:.0%} of the time queued is for "
             f"quota; try larger quotas with --policy {point.options.policy}+queues=FILE"
         )
 
 
-def _candidates(ended: Sequence[tuple[Point, Row]]) -> list[Candidate]:
+def _queue_warnings(runs: Sequence[_Run]) -> list[Note]:
+    texts = (f"under {run.labels['policy']}: {each.message}" for run in runs for each in run.queue_check.problems)
+    return list(map(as_warning, dict.fromkeys(texts)))
+
+
+def _candidates(ended: Sequence[tuple[Point, Row]], queue_checks: Mapping[Setting, QueueCheck]) -> list[Candidate]:
     by_setting: dict[Setting, tuple[Point, dict[int | None, Figures | None]]] = {}
     for point, result in ended:
         _, by_seed = by_setting.setdefault(setting_of(point.labels), (point, {}))
@@ -187,6 +194,7 @@ def _candidates(ended: Sequence[tuple[Point, Row]]) -> list[Candidate]:
             added=point.added,
             on_trace=by_seed.pop(None, None),
             resamples=list(by_seed.values()),
+            queue_check=queue_checks[setting],
         )
         for setting, (point, by_seed) in by_setting.items()
     ]
@@ -228,6 +236,7 @@ class _Run:
     packed: Packed
     column: str | None
     """The column of ``jobs`` whose values the goals are judged for."""
+    queue_check: QueueCheck
 
     @cached_property
     def key(self) -> str:
@@ -235,15 +244,32 @@ class _Run:
         return self.packed.key + of_column
 
 
-def _packed_runs(points: list[Point], by: str | None) -> tuple[list[_Run], dict[str, bytes]]:
+def _packed_runs(points: list[Point], by: str | None, *, is_check: bool) -> tuple[list[_Run], dict[str, bytes]]:
     """The runs, and the content of the files that they name. Raises GangschedError for a bad input."""
     packer = Packer()
     with rereadable([point.options for point in points]) as every:
-        packed = [packer.pack(options) for options in with_removed_objects(every)]
+        completed = with_removed_objects(every)
+        checks = _queue_checks(points, completed, is_check=is_check)
+        packed = list(map(packer.pack, completed))
         columns = _columns(every, by)
         check_fleets(every)
         check_outage_tables(every)
-    return list(map(_Run, (point.labels for point in points), packed, columns)), packer.blobs
+    return list(map(_Run, (point.labels for point in points), packed, columns, checks)), packer.blobs
+
+
+def _queue_checks(points: Sequence[Point], runs: Sequence[ReplayOptions], *, is_check: bool) -> list[QueueCheck]:
+    """The check of each run's queues against those of its trace's first run, or of the history if all have the same.
+
+    Each file of queues is checked once for each trace, on the last cluster that has it. That is the largest of a range,
+    so quota for nodes that are yet to be added causes no doubt.
+    """
+    keys = [(point.labels["trace"], identity_of(run.queues)) for point, run in zip(points, runs, strict=True)]
+    distinct = dict(zip(keys, runs, strict=True))
+    checks: dict[object, QueueCheck] = {}
+    for trace in dict.fromkeys(trace for trace, _ in distinct):
+        own = {key: run for key, run in distinct.items() if key[0] == trace}
+        checks.update(zip(own, check_runs(list(own.values()), is_check=is_check), strict=True))
+    return [checks[key] for key in keys]
 
 
 def _columns(runs: Sequence[ReplayOptions], by: str | None) -> list[str | None]:

@@ -11,9 +11,11 @@ from gangsched.experiments.effect_text import change_text
 from gangsched.experiments.effects import Effect
 from gangsched.experiments.figures import Value, value_text
 from gangsched.experiments.goals import Verdict
-from gangsched.experiments.metrics import METRICS, has_rows, metric_named, shown
+from gangsched.experiments.lost_work import rows_that_differ
+from gangsched.experiments.metrics import LOST_WORK, METRICS, has_rows, metric_named, shown
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.sizes import SIZE_UNITS
+from gangsched.experiments.wording import counted
 from gangsched.replay.results.causes.text import SplitDocument, cell, hours, present, total_of
 from gangsched.replay.results.tables import Row
 
@@ -24,8 +26,8 @@ _MOST_ROWS = 10
 _SHORTEST_NAME = 15
 
 _SHORT = ("jobs", "queued_mean", "queued_p90", "queued_max", "node_hours", "wait_mean", "completion_mean", "goodput")
-_SHORT_UNLESS_ZERO = ("cost_per_day", "never_placed", "failed", "evictions", "jobs_stopped")
-_GPU_TIME = ("goodput", "gpu_idle", "gpu_held", "gpu_lost")
+_SHORT_UNLESS_ZERO = ("cost_per_day", "never_placed", "failed", "evictions", "jobs_stopped", LOST_WORK)
+_GPU_TIME = ("goodput", "gpu_idle", "gpu_held", "gpu_lost", LOST_WORK)
 _UTILISATIONS = [f"{resource}_utilisation_until_last_arrival" for resource in ("cpu", "gpu", "memory")]
 
 
@@ -78,25 +80,26 @@ def _shown_metrics(outcome: Outcome, records: Sequence[Row], wide: bool) -> list
 
     measured = [name for name in METRICS if any(row.get(name) is not None for row in records)]
     measured = [name for name in measured if METRICS[name].unit != "part" or is_nonzero(name)]
-    if not is_nonzero("gpu_held") and not is_nonzero("gpu_lost"):  # without waste, these repeat the utilisation
-        measured = [name for name in measured if name not in _GPU_TIME]
+    of_goals = {goal.metric for goal in outcome.goals}
+    if not any(map(is_nonzero, ("gpu_held", "gpu_lost", LOST_WORK))):  # without waste, these repeat the utilisation
+        measured = [name for name in measured if name not in _GPU_TIME or name in of_goals]
     measured.sort(key=_rank)
     if wide:
         return measured
     utilisation = [name for name in _UTILISATIONS if name in measured][:1]
-    chosen = {*_SHORT, *filter(is_nonzero, _SHORT_UNLESS_ZERO), *utilisation, *(goal.metric for goal in outcome.goals)}
+    chosen = {*_SHORT, *filter(is_nonzero, _SHORT_UNLESS_ZERO), *utilisation, *of_goals}
     return [name for name in measured if name in chosen]
 
 
 def _rank(name: str) -> int:
-    """Counts come first. Then comes time in line, with the node hours that it costs."""
+    """Counts come first. Then comes time queued, with the lost work and the node hours that it costs."""
     return (
         0
         if METRICS[name].unit == "count"
         else 1
         if name.startswith("queued_")
         else 2
-        if name in ("node_hours", "cost_per_day")
+        if name in ("node_hours", "cost_per_day", LOST_WORK)
         else 3
     )
 
@@ -129,7 +132,7 @@ def short_by_table(outcome: Outcome, width: int) -> ByTable:
 
 
 def by_table(outcome: Outcome, most: int | None, *, ends_only: bool = False) -> ByTable:
-    """Each run's value of the first goal's metric, or else of the p90 time in line, for at most ``most`` rows."""
+    """Each run's value of the first goal's metric, or else of the p90 time queued, for at most ``most`` rows."""
     every_run = range(len(outcome.runs))
     runs = sorted({0, every_run[-1]}) if ends_only else every_run
     goals, name = [goal for goal in outcome.goals if has_rows(goal.metric)], outcome.row_metric
@@ -152,6 +155,21 @@ def by_table(outcome: Outcome, most: int | None, *, ends_only: bool = False) -> 
         else ":"
     )
     return ByTable(title, lines, _not_shown(row=len(outcome.values) - len(values), run=len(every_run) - len(runs)))
+
+
+def lost_work_table(outcome: Outcome, most: int | None = _MOST_ROWS) -> ByTable | None:
+    """Each run's lost GPU hours in the rows in which they differ. None if none do, or if ``by_table`` shows them."""
+    values = rows_that_differ(outcome)
+    if not values or outcome.by is None or outcome.row_metric == LOST_WORK:
+        return None
+    has_effects = outcome.seed_count > 0
+    lines = [[outcome.column.upper(), *outcome.labels, *["EFFECT"] * has_effects]]
+    for value in values[:most]:
+        hours = (shown(run.metric(LOST_WORK, value), "hours") for run in outcome.runs)
+        effect = [_effect_text(outcome.effect(len(outcome.runs) - 1, LOST_WORK, value))] if has_effects else []
+        lines.append([value_text(value), *hours, *effect])
+    title = f"{METRICS[LOST_WORK].title}, by {outcome.column}, where the runs differ:"
+    return ByTable(title, lines, _not_shown(row=len(values) - len(lines[1:])))
 
 
 def _not_shown(**counts: int) -> str:
@@ -183,7 +201,8 @@ def _verdict_text(verdict: Verdict | None) -> str:
         return "-"
     count = f"in {verdict['met_in']:,} of {verdict['resamples']:,}"
     if verdict["met"]:
-        return f"met; {count}" if verdict["resamples"] else "met"
+        stuck = f" ({verdict['stuck_in_both']:,} stuck)" if verdict["stuck_in_both"] else ""
+        return f"met{stuck}; {count}" if verdict["resamples"] else f"met{stuck}"
     return Missed(f"MISSED; met {count}" if verdict["resamples"] else "MISSED")
 
 
@@ -206,16 +225,23 @@ def goal_lines(outcome: Outcome) -> Iterator[str]:
 
 def verdict_evidence(verdict: Verdict) -> str:
     if verdict["never_placed"]:
-        return f"jobs that never started: {verdict['never_placed']:,}"
+        return f"{counted(verdict['never_placed'], 'job')} never started"
     if verdict["stopped"]:
-        return f"jobs that failed or got stuck: {verdict['stopped']:,}"
+        return f"{counted(verdict['stopped'], 'job')} failed or got stuck"
     if verdict["measured"] is None:
         return f"there is no {verdict['metric']} to measure"
     if verdict["limit"] is None:
         return f"the first run has no {verdict['metric']} to compare with"
     unit = metric_named(verdict["metric"]).unit
     limit = "" if verdict["baseline"] is None else f", against a limit of {shown(max(0, verdict['limit']), unit)}"
-    return shown(verdict["measured"], unit) + limit
+    whose = " for the jobs that run" if verdict["stuck_in_both"] else ""
+    return shown(verdict["measured"], unit) + whose + limit
+
+
+def queue_lines(outcome: Outcome, most: int = _MOST_ROWS) -> list[str]:
+    """A sentence for each problem of the last run's queues. Empty if the finding has named them all."""
+    check = outcome.queue_check
+    return check.lines(most) if max(len(check.failures), len(check.doubts)) > 1 else []
 
 
 def in_blocks(cells: Cells, width: int) -> str:

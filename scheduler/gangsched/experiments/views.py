@@ -17,7 +17,9 @@ from gangsched.experiments.tables import (
     cause_cells,
     goal_lines,
     in_blocks,
+    lost_work_table,
     metric_cells,
+    queue_lines,
     short_by_table,
 )
 from gangsched.replay.results.causes.text import LEGEND, SplitDocument
@@ -36,6 +38,7 @@ class Shown:
 
     outcome: Outcome
     finding: Sequence[str]
+    details: Sequence[str] = ()
     recorded: Row | None
     by_size: Sequence[Row]
     causes: Sequence[SplitDocument | None]
@@ -51,10 +54,12 @@ def as_text(shown: Shown, width: int, *, wide: bool) -> str:
     if causes := cause_cells(outcome.labels, shown.causes):
         parts.append(f"{_wrapped([f'{LEGEND}, by cause:'], width)}\n{in_blocks(causes, width)}")
     if outcome.by is not None and outcome.values:
-        table = by_table(outcome, None) if wide else short_by_table(outcome, width)
-        footnote = f"\n{table.footnote}; -o wide shows all" if table.footnote else ""
-        parts.append(f"{_wrapped([table.title], width)}\n{in_blocks(table.cells, width)}{footnote}")
-    parts += [_wrapped([*shown.matches, *shown.difference], width), _wrapped(goal_lines(outcome), width)]
+        rows = by_table(outcome, None) if wide else short_by_table(outcome, width)
+        for table in filter(None, [rows, lost_work_table(outcome, None) if wide else lost_work_table(outcome)]):
+            footnote = f"\n{table.footnote}; -o wide shows all" if table.footnote else ""
+            parts.append(f"{_wrapped([table.title], width)}\n{in_blocks(table.cells, width)}{footnote}")
+    parts.append(_wrapped([*goal_lines(outcome), *queue_lines(outcome)], width))
+    parts.append(_wrapped([*shown.details, *shown.matches, *shown.difference], width))
     return "\n\n".join(filter(None, [*parts, not_judged_text(shown.not_judged, width, every=wide)]))
 
 
@@ -74,18 +79,20 @@ def _first(texts: Sequence[str]) -> list[str]:
 
 
 def as_markdown(shown: Shown) -> str:
-    """The goals come first, because a reader of a pull request wants to know why the check failed."""
+    """The finding comes first, with its verdict in bold. The rows follow, because they show who is hurt."""
     outcome = shown.outcome
-    goals = sorted(goal_lines(outcome), key=lambda line: not isinstance(line, Missed))
-    parts = [markdown.bold(line) if isinstance(line, Missed) else markdown.text(line) for line in goals]
-    parts.append(markdown.bullets(shown.finding))
+    parts = [*map(markdown.bold, shown.finding[:1]), markdown.bullets(shown.finding[1:])]
     if outcome.by is not None and outcome.values:
-        table = by_table(outcome, _MOST_ROWS_OF_COMMENT)
-        parts += [_sentence(table.title), markdown_table(table.cells), _sentence(table.footnote)]
+        tables = by_table(outcome, _MOST_ROWS_OF_COMMENT), lost_work_table(outcome, _MOST_ROWS_OF_COMMENT)
+        for table in filter(None, tables):
+            parts += [_sentence(table.title), markdown_table(table.cells), _sentence(table.footnote)]
     parts.append(markdown_table(metric_cells(outcome, shown.recorded, shown.by_size, wide=False)))
     if causes := cause_cells(outcome.labels, shown.causes):
         parts += [_sentence(f"{LEGEND}, by cause:"), markdown_table(causes)]
-    parts += map(markdown.text, shown.matches[:1])  # only the setting of today should match the history
+    goals = sorted(goal_lines(outcome), key=lambda line: not isinstance(line, Missed))
+    problems = (line[:_LONGEST_GAP] for line in queue_lines(outcome))
+    match = shown.matches[:1]  # only the setting of today should match the history
+    parts.append(markdown.bullets([*goals, *problems, *shown.details, *match]))
     return "\n\n".join(filter(None, [*parts, not_judged_markdown(shown.not_judged)]))
 
 

@@ -65,9 +65,9 @@ def test_the_causes_are_stacked_and_all_runs_have_the_same_scales():
     assert tuple(where.images[0].get_extent()) == (1, 10, 1, 0)
     assert [axes.get_title() for axes in figure.axes] == ["calm", "", "", "busy", "", ""]
     assert [axes.get_xlabel() for axes in figure.axes] == ["", "", "minutes"] * 2
-    titles = ["jobs in line", "idle GPUs\nthat they want", "nodes, by their\nlargest queue"]
+    titles = ["queued jobs", "idle GPUs\nthat they want", "nodes, by their\nlargest queue"]
     assert [axes.get_ylabel() for axes in figure.axes] == [*titles, "", "", ""]
-    assert [texts(axes.texts) for axes in calm] == [["no job was in line"], ["no job was in line"], []]
+    assert [texts(axes.texts) for axes in calm] == [["no job was queued"], ["no job was queued"], []]
 
 
 def test_a_run_without_causes_or_pods_has_empty_panels_and_no_legend():

@@ -82,7 +82,7 @@ def test_a_curve_of_time_in_line_leaves_out_the_jobs_whose_time_is_open_or_unkno
     jobs = job("a", 0, 0, queued=2), job("never", 0, None, queued=3), job("b", 0, 0, queued=None), job("c", 0, 0)
     (axes,) = charts.time_in_line_cdf([run("r", *jobs)]).axes
     assert at(axes.lines[0], 0, 1, 12) == [0.25, 0.25, 0.5]
-    assert (axes.get_xlabel(), axes.get_ylabel()) == ("time in line", "jobs in line for at most this time")
+    assert (axes.get_xlabel(), axes.get_ylabel()) == ("time queued", "jobs queued for at most this time")
     assert axes.get_xlim() == (0, 12)
     assert 0.2 < axes.get_ylim()[0] < 0.25
 

@@ -244,3 +244,10 @@ def test_the_command_exits_with_1_if_no_setting_meets_the_goal_and_says_what_was
     for text in (results["table"].stdout, results["markdown"].stdout, Path("page.html").read_text(encoding="utf-8")):
         assert text.index("No addition meets") < text.index("Not judged") < text.index("arrive after 20h")
     assert {row["goals_met"] for row in csv.DictReader(io.StringIO(results["csv"].stdout))} == {"False"}
+
+
+def test_each_policy_of_a_cluster_is_judged_separately():
+    """On one node, the short job waits six hours under fifo, and the long one waits one hour under sjf."""
+    trace = table((0, 6, 8, "a"), (0, 1, 8, "a"))
+    result = sweep(trace, "1..2x8gpu,model=X", policies=["fifo", "sjf"], price="X=1", require="queued_max<=2h")
+    assert (result.cheapest["policy"], result.cheapest["nodes"]) == ("sjf", "1x8gpu,model=X")

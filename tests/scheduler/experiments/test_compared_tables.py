@@ -124,7 +124,7 @@ def test_a_run_that_lacks_the_recorded_wait_of_a_job_has_only_the_figures_of_its
     expected = {"waiting_seconds": WAITS, "jobs": 2, "wait_mean": 20, "wait_p50": 10, "wait_max": 30}
     result = Comparison([recorded(10, None)])
     assert result.recorded == result.document()["recorded"] == expected
-    assert result.finding["sentences"][-1] == "The trace recorded a mean wait of 20s."
+    assert result.finding["details"][-1] == "The trace recorded a mean wait of 20s."
 
 
 def test_the_first_run_that_has_every_recorded_wait_gives_the_other_figures():
@@ -263,7 +263,9 @@ def test_each_later_run_has_an_effect_on_every_metric_and_the_rows_on_time_in_li
     ]
     assert {(row["run"], row["against"]) for row in result.effects} == {("sjf", "fifo")}
     assert [(row["value"], row["metric"]) for row in result.effects if row["value"]] == [
-        (queue, metric) for queue in "ab" for metric in ("queued_mean", "queued_p90", "wait_max")
+        (queue, metric)
+        for queue in "ab"
+        for metric in ("queued_mean", "queued_p90", "wait_max", "queued_max", "lost_gpu_hours")
     ]
     assert result.warnings == []
 

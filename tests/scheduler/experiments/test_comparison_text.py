@@ -33,7 +33,7 @@ EVERY_KIND = dict(wait_max=1, wait_mean=1, cost_per_day=0, node_hours=1, queued_
 @pytest.mark.parametrize(
     "metrics, require, titles",
     [
-        (EVERY_KIND, (), ["time in line, mean", "node hours", "wait, mean"]),
+        (EVERY_KIND, (), ["time queued, mean", "node hours", "wait, mean"]),
         (dict(wait_max=1, evictions=0), ["wait_max<=1", "evictions<=0"], ["evictions", "wait, max"]),
         (dict(wait_mean=1, cost_per_day=2, evictions=1), (), ["evictions", "cost per day", "wait, mean"]),
         (dict(goodput=0.5, gpu_held=0, gpu_lost=0), (), []),
@@ -66,8 +66,8 @@ def test_the_wide_table_has_counts_first_then_time_in_line_and_its_cost_and_the_
         ["never placed", "0", "-"],
         ["evictions", "0", "-"],
         ["stopped by outages", "2", "-"],
-        ["time in line, mean", "1s", "-"],
-        ["time in line, p50", "1s", "-"],
+        ["time queued, mean", "1s", "-"],
+        ["time queued, p50", "1s", "-"],
         ["node hours", "1.00", "-"],
         ["cost per day", "0.00", "-"],
         ["wait, mean", "1s", "-"],
@@ -83,7 +83,7 @@ def test_the_clearly_best_cell_is_marked_and_so_is_that_of_a_missed_goal_of_the_
     own = outcome(*runs, seeds=2, require=["wait_mean<=5", "queued_max<=9"])
     cells = metric_cells(own, {"wait_mean": 1}, [], wide=False)
     assert (marked(cells, Best), marked(cells, Missed)) == (
-        [("time in line, mean", 2), ("wait, mean", 2)],
+        [("time queued, mean", 2), ("wait, mean", 2)],
         [("wait, mean", 3)],
     )
     assert cells[-1] == ["wait, mean", "20s", "2s", "10s", "1s"]
@@ -133,7 +133,7 @@ def test_a_row_has_each_runs_value_the_effect_of_the_last_and_the_verdict():
     own = outcome(before, before, after, by="team", seeds=2, require=["node_hours<=1", "queued_p90<=1m"])
     table = by_table(own, None)
     assert table == (
-        "time in line, p90, by team (EFFECT: c against a, if other days would agree):",
+        "time queued, p90, by team (EFFECT: c against a, if other days would agree):",
         [
             ["TEAM", "JOBS", "a", "b", "c", "EFFECT", "GOAL"],
             ["<none>", "1", "-", "-", "1s", "-", "met; in 2 of 2"],
@@ -206,8 +206,8 @@ def test_no_cell_takes_more_than_half_of_a_line(width, name):
     [
         ("wait_max<=1m", 0, dict(wait_max=60), "met under b: 1m"),
         ("wait_max<=1m", 0, dict(wait_max=61), "MISSED under b: 1m 1s"),
-        ("wait_max<=1m", 0, dict(never_placed=1200, stopped=1), "MISSED under b: jobs that never started: 1,200"),
-        ("wait_max<=1m", 0, dict(wait_max=1, stopped=2), "MISSED under b: jobs that failed or got stuck: 2"),
+        ("wait_max<=1m", 0, dict(never_placed=1200, stopped=1), "MISSED under b: 1,200 jobs never started"),
+        ("wait_max<=1m", 0, dict(wait_max=1, stopped=2), "MISSED under b: 2 jobs failed or got stuck"),
         ("wait_max<=1m", 0, {}, "MISSED under b: there is no wait_max to measure"),
         ("wait_max<=2x", None, dict(wait_max=1), "MISSED under b: the first run has no wait_max to compare with"),
         ("wait_max<=2x", 30, dict(wait_max=1), "met under b: 1s, against a limit of 1m"),
@@ -241,6 +241,7 @@ def with_every_part():
     return shown(
         outcome(teams(x=5), teams(x=90), by="team", require=["jobs<=1", "queued_p90<=1m"]),
         finding=["The first sentence is long, and keeps strict-fifo whole.", "Another."],
+        details=["A detail."],
         causes=[split(order=1), split(order=2)],
         matches=["a: it matches.", "b: it does not."],
         difference=["They differ."],
@@ -248,37 +249,37 @@ def with_every_part():
     )
 
 
-def test_the_text_opens_with_the_finding_and_ends_with_the_goals_and_what_was_not_judged():
+def test_the_text_opens_with_the_finding_and_ends_with_the_details_and_what_was_not_judged():
     assert as_text(with_every_part(), 46, wide=False).split("\n\n") == [
         "The first sentence is long, and keeps\n  strict-fifo whole.\nAnother.",
         "       a   b\njobs   1   1",
-        "job hours in line (idle GPU hours that those\n"
+        "job hours queued (idle GPU hours that those\n"
         "  jobs wanted), by cause:\n"
         "                a           b\n"
         "order   1.0 (2.0)   2.0 (4.0)",
         "jobs, by team:\n"
         "TEAM   JOBS   a   b   jobs<=1   queued_p90<=1m\n"
         "x         1   1   1       met           MISSED",
-        "a: it matches.\nb: it does not.\nThey differ.",
         "Goal jobs<=1 is met under b for every team.\n"
         "Goal queued_p90<=1m is MISSED under b in 1 of\n  1 rows: x (1m 30s).",
+        "A detail.\na: it matches.\nb: it does not.\nThey differ.",
         "Not judged:\n  -\n    a-name-that-is-longer-than-a-line-of-this-narrow-terminal\n    and more",
     ]
 
 
-def test_a_comment_opens_with_the_missed_goals_and_has_the_match_of_the_first_run_only():
+def test_a_comment_opens_with_the_verdict_in_bold_and_has_the_match_of_the_first_run_only():
     assert as_markdown(with_every_part()).split("\n\n") == [
-        "**Goal queued_p90<=1m is MISSED under b in 1 of 1 rows: x (1m 30s).**",
-        "Goal jobs<=1 is met under b for every team.",
-        "- The first sentence is long, and keeps strict-fifo whole.\n- Another.",
+        "**The first sentence is long, and keeps strict-fifo whole.**",
+        "- Another.",
         "Jobs, by team:",
         "| TEAM | JOBS | a | b | jobs<=1 | queued_p90<=1m |\n"
         "| --- | --: | --: | --: | --: | --: |\n"
         "| x | 1 | 1 | 1 | met | MISSED |",
         "|  | a | b |\n| --- | --: | --: |\n| jobs | 1 | 1 |",
-        "Job hours in line (idle GPU hours that those jobs wanted), by cause:",
+        "Job hours queued (idle GPU hours that those jobs wanted), by cause:",
         "|  | a | b |\n| --- | --: | --: |\n| order | 1.0 (2.0) | 2.0 (4.0) |",
-        "a: it matches.",
+        "- Goal queued_p90<=1m is MISSED under b in 1 of 1 rows: x (1m 30s).\n"
+        "- Goal jobs<=1 is met under b for every team.\n- A detail.\n- a: it matches.",
         "**Not judged**",
         "- a-name-that-is-longer-than-a-line-of-this-narrow-terminal and more",
     ]

@@ -32,7 +32,7 @@ def test_each_setting_is_marked_by_its_verdict_and_only_the_cheapest_that_meets_
     assert limits_of(axes) == {"queued_max<=1m": 1}
     assert texts(axes.get_legend().get_texts()) == [*points_of(axes), "queued_max<=1m"]
     assert [(name.get_text(), name.xy) for name in axes.texts] == [("lucky", (2000, 0.5))]
-    assert (axes.get_xlabel(), axes.get_ylabel()) == ("cost per day", "time in line, max (minutes)")
+    assert (axes.get_xlabel(), axes.get_ylabel()) == ("cost per day", "time queued, max (minutes)")
     assert (axes.xaxis.get_major_formatter()(1_250_000, 0), axes.get_ylim()[0]) == ("1,250,000", 0)
 
 
@@ -42,7 +42,7 @@ def test_without_goals_the_p90_is_drawn_and_up_to_twelve_settings_are_named(coun
     (axes,) = cost_against_goal(choice(*settings, require=())).axes
     assert points_of(axes) == {"setting": [[size, 100 - size] for size in range(count)]}
     assert (len(axes.texts), limits_of(axes), axes.get_legend()) == (named, {}, None)
-    assert (axes.get_xlabel(), axes.get_ylabel()) == ("node hours", "time in line, p90 (seconds)")
+    assert (axes.get_xlabel(), axes.get_ylabel()) == ("node hours", "time queued, p90 (seconds)")
 
 
 def test_a_part_is_drawn_as_a_percentage():
@@ -60,7 +60,7 @@ def test_the_worst_row_is_drawn_and_no_limit_if_each_row_has_its_own():
     own = setting(node_hours=1, by={"x": dict(queued_max=10), "y": dict(queued_max=20)})
     (axes,) = cost_against_goal(choice(own, require="queued_max<=2x", by="team")).axes
     assert (points_of(axes), limits_of(axes)) == ({"meets the goals": [[1, 20]]}, {})
-    assert axes.get_ylabel() == "time in line, max, worst team (seconds)"
+    assert axes.get_ylabel() == "time queued, max, worst team (seconds)"
 
 
 def test_each_load_has_a_panel():

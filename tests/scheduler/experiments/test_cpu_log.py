@@ -51,7 +51,7 @@ def test_a_sweep_shows_the_resource_that_the_jobs_ask_for(result):
 def test_the_report_opens_with_its_finding_and_marks_no_winner_of_one_run(result):
     result.write_report("r.html")
     page = Path("r.html").read_text(encoding="utf-8")
-    assert '"finding"><p>The mean time in line is 33s under easy and 1m 36s under strict-fifo, in this one run.' in page
+    assert '"finding"><p>In this one run, jobs spend more time queued under strict-fifo than under easy.' in page
     assert "The trace recorded a mean wait of 1m 50s." in page
     assert "<td>wait, max</td><td>1m 40s</td><td>3m 10s</td><td>3m 30s</td>" in page
     assert "<td>CPU utilisation</td><td>78.1%</td><td>62.5%</td>" in page

@@ -127,7 +127,7 @@ def test_a_true_effect_has_a_winner():
     result = compare(week(), policies=MORE_NODES, seeds=4, by="queue", quiet=True)
     assert (result.finding["winner"], headline(result, "team-0")["direction"]) == (MORE_NODES[1], "less")
     before, after = (row["queued_mean"] for row in result.table)
-    assert f"jobs spend {1 - after / before:.0%} less time in line" in result.finding["sentences"][0]
+    assert f"({1 - after / before:.0%} less)" in result.finding["sentences"][1]
 
 
 def test_a_policy_against_itself_gives_exactly_one():
@@ -147,7 +147,7 @@ def test_fewer_than_three_whole_days_give_no_interval_and_no_winner(days, has_in
     effect = headline(result)
     assert (effect["ci_low"] is not None, result.finding["winner"] is not None) == (has_interval, has_interval)
     assert (effect["estimate"], effect["less_in"], effect["days"]) == (-300, 2, int(days))
-    assert ("More days would help, and more seeds would not." in result.finding["sentences"]) != has_interval
+    assert ("needs jobs on 3 whole days" in result.finding["sentences"][-1]) != has_interval
 
 
 def test_a_row_counts_only_the_days_on_which_it_has_jobs():
@@ -165,7 +165,7 @@ def test_a_metric_of_the_cluster_has_no_interval():
 def test_one_run_names_no_winner():
     result = compare(week(), "1x8gpu", policies=["strict-fifo", "sjf"], quiet=True)
     assert (result.finding["winner"], result.effects) == (None, [])
-    assert "in this one run" in repr(result)
+    assert "In this one run" in repr(result)
 
 
 def test_a_sweep_of_two_single_runs_says_that_they_may_be_noise():
@@ -211,16 +211,14 @@ def test_the_words_for_an_effect(before, after, text, helps):
 
 def test_a_run_does_not_win_by_leaving_jobs_out():
     found = finding(outcome({"queued_mean": 100}, {"queued_mean": 10, "never_placed": 2}), None)
-    assert (found["winner"], found["sentences"][-1]) == (
-        None,
-        "Jobs that never started skew the times, for better or worse: 2 under b.",
-    )
+    assert (found["winner"], found["sentences"][0]) == (None, "Under b, fewer jobs are served than under a.")
 
 
 def test_the_winner_beats_each_other_run_and_its_price_is_named():
     a, b, c = ({"queued_mean": mean, "queued_max": most} for mean, most in ((100, 200), (10, 400), (50, 200)))
     found = finding(outcome(a, b, c), None)
-    assert (found["winner"], found["sentences"][2]) == ("b", "But its longest time in line is 100% more.")
+    price = "Under b, the maximum moves the other way, from 3m 20s to 6m 40s (100% more)."
+    assert (found["winner"], found["sentences"][2]) == ("b", price)
     assert finding(outcome(a, b, b), None)["winner"] is None
 
 

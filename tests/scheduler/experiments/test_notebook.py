@@ -53,7 +53,7 @@ def test_the_charts_name_their_sizes_and_say_why_a_panel_is_empty():
     result = compare(JOBS[:1], "1x8gpu", policy="fifo", causes=True, quiet=True)
     (label,) = result.chart("waiting_by_size").axes[0].get_xticklabels()
     assert label.get_text().endswith("n = 1")
-    assert "no job was in line" in [text.get_text() for axes in result.chart("causes").axes for text in axes.texts]
+    assert "no job was queued" in [text.get_text() for axes in result.chart("causes").axes for text in axes.texts]
 
 
 def test_the_distribution_of_time_in_line_counts_the_time_after_an_eviction_but_no_job_that_never_starts():

@@ -39,51 +39,51 @@ def shares_of(*resources):
 
 # --- the first screen -------------------------------------------------------------------------------------------------
 
-ONE_RUN = "One run cannot tell an effect from noise. Compare on a trace with --seeds 8 for an interval."
 UNCHANGED = "The figures are those of the unchanged trace."
 GREEN = f"{UNCHANGED} A run that is marked green is clearly the best, and would be on other days like these."
-OF_TWO = "Do jobs spend less time in line under b than under a?"
-OF_THREE = "Under which of these 3 settings do jobs spend the least time in line?"
+OF_TWO = "Do jobs spend less time queued under b than under a?"
+OF_THREE = "Under which of these 3 settings do jobs spend the least time queued?"
 
 
 @pytest.mark.parametrize(
-    "means, seeds, question, finding, cells, note",
+    "means, seeds, question, cells, note",
     [
-        ([9], 0, "How long are jobs in line under a, and why?", [], "9s", []),
-        ([9, 1], 0, OF_TWO, [], "9s|1s", [ONE_RUN]),
-        ([9, 9], 2, OF_TWO, [], "9s|9s", [UNCHANGED]),
-        ([9, 1, 1], 0, OF_THREE, [], "9s|1s|1s", [ONE_RUN]),
-        ([9, 1, 1], 1, OF_THREE, ["None is clearly the best."], "9s|1s|1s", [UNCHANGED]),
-        ([9, 1, 9], 2, OF_THREE, [], "9s|*1s*|9s", [GREEN]),
+        ([9], 0, "How long are jobs queued under a, and why?", "9s", []),
+        ([9, 1], 0, OF_TWO, "9s|1s", []),
+        ([9, 9], 2, OF_TWO, "9s|9s", [UNCHANGED]),
+        ([9, 1, 1], 0, OF_THREE, "9s|1s|1s", []),
+        ([9, 1, 1], 1, OF_THREE, "9s|1s|1s", [UNCHANGED]),
+        ([9, 1, 9], 2, OF_THREE, "9s|*1s*|9s", [GREEN]),
     ],
 )
-def test_the_first_screen_asks_a_question_and_says_how_sure_the_answer_is(means, seeds, question, finding, cells, note):
+def test_the_first_screen_asks_a_question_and_says_how_sure_the_answer_is(means, seeds, question, cells, note):
     own = outcome(*(figures(queued_mean=mean) for mean in means), seeds=seeds)
     title, heading, _, *rest = lines_of(opening(own, finding=["The finding."]))
     assert title == heading == question
     assert [line for line in rest if not line.startswith(("|", "jobs|"))] == [
-        *finding,
         "The finding.",
-        f"time in line, mean|{cells}",
+        f"time queued, mean|{cells}",
         *note,
     ]
 
 
-def test_a_missed_goal_stands_above_the_question_and_all_but_two_warnings_are_folded_away():
+def test_a_failed_check_stands_above_the_question_and_all_but_two_warnings_are_folded_away():
     own = outcome(figures(), figures(), figures(), require=["jobs<=1", "jobs<=0"])
     runs = [run("a", causes=split(capacity=1, order=3)), run("b", causes=split(order=0)), run("c")]
-    parts = dict(finding=["<b>old"], recorded={"jobs": 2}, not_judged=["a gap"], warnings=["one", "two", "three"])
+    parts = dict(
+        finding=["It FAILS.", "<b>old"], recorded={"jobs": 2}, not_judged=["a gap"], warnings=["one", "two", "three"]
+    )
     assert lines_of(opening(own, runs, **parts)) == [
         OF_THREE,
-        "*Goal jobs<=0 is MISSED under c: 1.*",
+        "It FAILS.",
         OF_THREE,
         "The jobs.",
         "<b>old",
-        "Goal jobs<=1 is met under c: 1.",
         "|a|b|c|recorded",
         "jobs|1|1|*1*|2",
-        "main cause of time in line|order, 75%|-|-|-",
-        ONE_RUN,
+        "main cause of time queued|order, 75%|-|-|-",
+        "Goal jobs<=1 is met under c: 1.",
+        "*Goal jobs<=0 is MISSED under c: 1.*",
         "Not judged: a gap.",
         "Warning: one.",
         "More warnings: 2",
@@ -133,13 +133,13 @@ def queues(count):
 @pytest.mark.parametrize(
     "by, runs, has_causes, lines",
     [
-        ("queue", 1, False, ["Queues", "Time in line, p90, by queue.", "QUEUE|JOBS|a", "q0|1|0s", "q1|1|1s"]),
-        ("team", 2, True, ["By team", "Time in line, p90, by team.", "TEAM|JOBS|a|b", "q0|1|0s|0s", "q1|1|1s|1s"]),
+        ("queue", 1, False, ["Queues", "Time queued, p90, by queue.", "QUEUE|JOBS|a", "q0|1|0s", "q1|1|1s"]),
+        ("team", 2, True, ["By team", "Time queued, p90, by team.", "TEAM|JOBS|a|b", "q0|1|0s|0s", "q1|1|1s|1s"]),
         (
             "queue",
             1,
             True,
-            ["Queues", "Time in line, p90, by queue.", "QUEUE|JOBS|a|MAIN CAUSE", "q0|1|0s|-", "q1|1|1s|order, 100%"],
+            ["Queues", "Time queued, p90, by queue.", "QUEUE|JOBS|a|MAIN CAUSE", "q0|1|0s|-", "q1|1|1s|order, 100%"],
         ),
     ],
 )
@@ -160,7 +160,7 @@ def test_only_the_rows_of_queues_have_a_main_cause(by, runs, has_causes, lines):
 def test_eight_rows_are_shown_and_the_rest_is_folded_away(runs, require, has_causes, ending):
     every = [*[run("")] * (runs - 1), run("", causes_by_queue={"q1": split(order=1)} if has_causes else {})]
     _, text, *lines = lines_of(page._breakdown(outcome(*[queues(10)] * runs, by="queue", require=require), every, 9))
-    assert text == f"Time in line, p90, by queue. {ending}"
+    assert text == f"Time queued, p90, by queue. {ending}"
     longest = [f"q{at}" for at in range(9, 0, -1)]
     first_cells = ["QUEUE", *longest[:8], "All 10 rows", "QUEUE", *longest, "not shown: 1 row"]
     assert [line.partition("|")[0] for line in lines] == first_cells
@@ -266,8 +266,8 @@ def test_the_details_of_a_report(monkeypatch):
         drawn
         == [title for title in sections if title in drawn]
         == [
-            "Why jobs are in line",
-            "Time in line",
+            "Why jobs are queued",
+            "Time queued",
             "Waiting time",
             "Waiting by gang size",
             "Utilisation and backlog",
@@ -276,8 +276,8 @@ def test_the_details_of_a_report(monkeypatch):
             "Allocated against deserved",
         ]
     )
-    assert sections["Why jobs are in line"] == [
-        "job hours in line (idle GPU hours that those jobs wanted)|full|bare",
+    assert sections["Why jobs are queued"] == [
+        "job hours queued (idle GPU hours that those jobs wanted)|full|bare",
         "capacity: too little is free in total|1.0 (2.0)|-",
         "of_a_later_release|2.0 (4.0)|-",
         "Not every run has recorded its causes. Replay it with --causes, or with causes=True.",
@@ -320,7 +320,7 @@ def test_the_details_of_a_report(monkeypatch):
 def test_a_report_leaves_out_what_its_runs_do_not_have():
     sections, _ = sections_of(Comparison([run("a", job("x", 0, 0, gpus=0), causes={}, shares=shares_of(GPU))]))
     assert {"Queues", "Causes by queue", "Where the GPU time went"}.isdisjoint(sections)
-    assert sections["Why jobs are in line"] == [
+    assert sections["Why jobs are queued"] == [
         "Each point is the mean over 1s. In the last row, a paler node is less in use, and nodes that never had a pod "
         "are left out."
     ]

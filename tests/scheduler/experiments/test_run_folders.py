@@ -331,8 +331,8 @@ def test_a_summary_with_a_bad_part_is_named(folder, damage):
     "change, message",
     [
         (lambda lines: lines[:-1], "run: groups.csv or pods.csv does not have the rows that summary.json counts"),
-        (lambda lines: [*lines, "a,b"], "run/pods.csv:4: found 2 cells, but expected 14 as in the header"),
-        (lambda lines: [*lines, "," * 13 + "x"], "run/pods.csv:4: pod: found an empty cell, but expected a value"),
+        (lambda lines: [*lines, "a,b"], "run/pods.csv:4: found 2 cells, but expected 15 as in the header"),
+        (lambda lines: [*lines, "," * 13 + "x,0"], "run/pods.csv:4: pod: found an empty cell, but expected a value"),
         (lambda lines: [*lines, '"a"b'], "run/pods.csv: cannot be read: ',' expected after '\"'"),
     ],
     ids=["a row is missing", "a short row", "an empty cell", "a stray quote"],

@@ -225,7 +225,7 @@ QUOTA = [kueue.kueue("ResourceFlavor", "a"), *kueue.queue("default", 8)]
 
 def advice(share, policy="kueue"):
     return [
-        f"under Kueue, new nodes bring no quota, and up to {share} of the time in line is for quota; "
+        f"under Kueue, new nodes bring no quota, and up to {share} of the time queued is for quota; "
         f"try larger quotas with --policy {policy}+queues=FILE"
     ]
 

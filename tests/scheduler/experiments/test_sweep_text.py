@@ -22,7 +22,7 @@ def cells_of(text):
 
 
 def two_policies(not_judged=()):
-    """sjf halves the time in line on the trace and in both resamples."""
+    """sjf halves the time queued on the trace and in both resamples."""
     runs = [
         row(policy, seed, queued_mean=seed * mean) for policy, mean in (("fifo", 20), ("sjf", 10)) for seed in (1, 2)
     ]
@@ -38,12 +38,16 @@ def with_goals(count=2, **more):
 # --- means and effects ------------------------------------------------------------------------------------------------
 
 
+SHORT_HISTORY = "With less than two weeks of jobs (3 whole days), the true size may well lie outside the interval."
+
+
 def test_the_means_have_their_intervals_and_the_effects_follow():
     assert two_policies(["a gap"]).text().split("\n\n") == [
-        "POLICY   RUNS   MEAN IN LINE   P90 IN LINE   NODE HOURS   SLOWDOWN   UNPLACED\n"
-        "fifo        2    30s ± 2m 7s             -            -          -          -\n"
-        "sjf         2    15s ± 1m 3s             -            -          -          -",
-        "POLICY   AGAINST   MEAN TIME IN LINE\nsjf      fifo      50% less (95%: 50% less; less in 2 of 2 resamples)",
+        "POLICY   RUNS   MEAN QUEUED   P90 QUEUED   NODE HOURS   SLOWDOWN   UNPLACED\n"
+        "fifo        2   30s ± 2m 7s            -            -          -          -\n"
+        "sjf         2   15s ± 1m 3s            -            -          -          -",
+        "POLICY   AGAINST   MEAN TIME QUEUED\nsjf      fifo      50% less (95%: 50% less; less in 2 of 2 resamples)",
+        SHORT_HISTORY,
         "Not judged:\n  - a gap",
     ]
 
@@ -51,7 +55,7 @@ def test_the_means_have_their_intervals_and_the_effects_follow():
 def test_each_block_of_a_narrow_table_repeats_the_names_of_the_settings():
     blocks = Sweep([row(nodes="a"), row(nodes="b")], 0).text(60).split("\n\n")
     assert [cells_of(block)[0] for block in blocks[:2]] == [
-        ["POLICY", "NODES", "RUNS", "MEAN IN LINE", "P90 IN LINE"],
+        ["POLICY", "NODES", "RUNS", "MEAN QUEUED", "P90 QUEUED"],
         ["POLICY", "NODES", "NODE HOURS", "SLOWDOWN", "UNPLACED"],
     ]
     assert blocks[2:] == [NOISE.replace("whether ", "whether\n  ")]
@@ -59,9 +63,10 @@ def test_each_block_of_a_narrow_table_repeats_the_names_of_the_settings():
 
 def test_a_comment_opens_with_the_effects():
     assert two_policies(["a gap"]).markdown().split("\n\n") == [
-        "| POLICY | AGAINST | MEAN TIME IN LINE |\n| --- | --- | --- |\n"
+        "| POLICY | AGAINST | MEAN TIME QUEUED |\n| --- | --- | --- |\n"
         "| sjf | fifo | 50% less (95%: 50% less; less in 2 of 2 resamples) |",
-        "| POLICY | RUNS | MEAN IN LINE | P90 IN LINE | NODE HOURS | SLOWDOWN | UNPLACED |\n"
+        SHORT_HISTORY,
+        "| POLICY | RUNS | MEAN QUEUED | P90 QUEUED | NODE HOURS | SLOWDOWN | UNPLACED |\n"
         "| --- | --: | --: | --: | --: | --: | --: |\n"
         "| fifo | 2 | 30s ± 2m 7s | \\- | \\- | \\- | \\- |\n"
         "| sjf | 2 | 15s ± 1m 3s | \\- | \\- | \\- | \\- |",
@@ -92,7 +97,7 @@ def test_only_single_runs_of_several_settings_are_said_to_be_noise(runs, advice)
     ],
 )
 def test_costs_and_utilisations_have_a_column_only_if_they_say_something(metrics, titles):
-    always = ["POLICY", "RUNS", "MEAN IN LINE", "P90 IN LINE", "NODE HOURS", "SLOWDOWN", "UNPLACED"]
+    always = ["POLICY", "RUNS", "MEAN QUEUED", "P90 QUEUED", "NODE HOURS", "SLOWDOWN", "UNPLACED"]
     header, _ = cells_of(Sweep([row(**metrics)], 0).text())
     assert [title for title in header if title not in always] == titles
 
@@ -151,9 +156,9 @@ def test_only_a_sweep_with_goals_has_settings_and_a_verdict():
 
 def test_the_verdict_stands_under_the_settings():
     assert with_goals(not_judged=["a gap"]).text().split("\n\n") == [
-        "NODES   COST PER DAY   TIME IN LINE, MAX   GOAL\n"
-        "n0                 1              1m 30s   MISSED\n"
-        "n1                 2                  0s   cheapest, met",
+        "NODES   COST PER DAY   TIME QUEUED, MAX   GOAL\n"
+        "n0                 1             1m 30s   MISSED\n"
+        "n1                 2                 0s   cheapest, met",
         VERDICT.replace("the jobs", "the\n  jobs"),
         "Not judged:\n  - a gap",
     ]
@@ -163,7 +168,7 @@ def test_the_verdict_stands_under_the_settings():
 def test_a_comment_opens_with_the_verdict_which_is_bold_if_no_setting_meets_the_goals():
     assert with_goals(1, not_judged=["a gap"]).markdown().split("\n\n") == [
         "**No setting meets queued_max<=1m. The closest is fifo (1m 30s).**",
-        "| POLICY | COST PER DAY | TIME IN LINE, MAX | GOAL |\n| --- | --: | --: | --: |\n"
+        "| POLICY | COST PER DAY | TIME QUEUED, MAX | GOAL |\n| --- | --: | --: | --: |\n"
         "| fifo | 1 | 1m 30s | MISSED |",
         "**Not judged**",
         "- a gap",
@@ -192,7 +197,7 @@ def test_the_report_opens_with_a_missed_goal():
         '<div class="warning"><p>Not judged: a gap.</p></div>',
         "<p>Each point is a setting, replayed on the unchanged trace.</p>(chart)",
         '<div><table class="figures">'
-        "<tr><th>POLICY</th><th>COST PER DAY</th><th>TIME IN LINE, MAX</th><th>GOAL</th></tr>",
+        "<tr><th>POLICY</th><th>COST PER DAY</th><th>TIME QUEUED, MAX</th><th>GOAL</th></tr>",
         "<tr><td>fifo</td><td>1</td><td>1m 30s</td><td>MISSED</td></tr>",
         "</table></div>",
         "<details><summary>Reproduce</summary>",

@@ -191,7 +191,7 @@ def test_a_relative_goal_is_missed_where_the_replay_of_the_first_setting_failed(
 @pytest.mark.parametrize(
     "far, close, why",
     [
-        (dict(never_placed=1, stopped=1), dict(stopped=1, wait_max=99), "jobs that failed or got stuck: 1"),
+        (dict(never_placed=1, stopped=1), dict(stopped=1, wait_max=99), "1 job failed or got stuck"),
         (dict(stopped=1), dict(queued_max=999, wait_max=999), "16m 39s"),
         (dict(queued_max=61, wait_max=11), dict(queued_max=999), "16m 39s"),
         (dict(wait_max=30), dict(queued_max=120), "2m"),  # 200 % and 100 % above their limits
@@ -260,7 +260,7 @@ def test_the_table_has_the_cheapest_setting_first_and_a_failed_one_last(seeds):
     )
     met, missed = ("met; in 2 of 2", "MISSED; met in 0 of 2") if seeds else ("met", "MISSED")
     assert cells == [
-        ["NODES", "COST PER DAY", "TIME IN LINE, MAX", "GOAL"],
+        ["NODES", "COST PER DAY", "TIME QUEUED, MAX", "GOAL"],
         ["tiny", "0.00", "0s", "MISSED; unserved jobs"],
         ["stuck", "1", "0s", "MISSED; unserved jobs"],
         ["slow", "2", "1m 1s", missed],
@@ -283,7 +283,7 @@ def test_each_metric_of_the_goals_has_one_column_with_its_worst_row():
     assert list(zip(*table(choice(own, require=goals, by="team")), strict=True)) == [
         ("POLICY", "fifo"),
         ("COST PER DAY", "1"),
-        ("TIME IN LINE, MAX, WORST TEAM", "9s"),
+        ("TIME QUEUED, MAX, WORST TEAM", "9s"),
         ("JOBS, WORST TEAM", "3"),
         ("GOODPUT", "50.0%"),
         ("WAIT_MEAN_1_GPUS", "1s"),

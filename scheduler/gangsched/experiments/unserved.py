@@ -1,0 +1,70 @@
+"""The sentences about jobs that never start, fail or get stuck.
+
+Such jobs skew a run's times either way: they lighten its load, but one that waits is queued until the replay ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched.documents.columns import listed
+from gangsched.experiments.figures import Unserved, value_text
+from gangsched.experiments.outcome import Outcome
+from gangsched.experiments.pairing import Pair
+from gangsched.experiments.wording import counted
+
+
+def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
+    """Count the jobs that the first run serves and the run at ``index`` does not, and name their rows."""
+    pair = outcome.pair(index)
+    if not pair.newly_unserved:
+        return ""
+    counts = {value: count for value in outcome.named_values if (count := outcome.pair(index, value).newly_unserved)}
+    rows = [f"{value_text(value)} ({counts[value]:,})" for value in sorted(counts, key=lambda value: -counts[value])]
+    where = f", in {outcome.column} {listed(rows)}" if rows else ""
+    return f"Under {outcome.labels[index]} but not under {outcome.labels[0]}, {_newly(pair)}{where}."
+
+
+def newly_served_sentence(outcome: Outcome) -> str:
+    """Count the jobs that the last run serves and the first does not."""
+    pair = outcome.pair(-1).reversed()
+    if len(outcome.runs) < 2 or not pair.newly_unserved:
+        return ""
+    return f"Under {outcome.labels[0]} but not under {outcome.labels[-1]}, {_newly(pair)}, which skews the times."
+
+
+def always_unserved_sentence(outcome: Outcome) -> str:
+    """Name the jobs that neither the first run nor the last serves."""
+    jobs = outcome.pair(-1).stuck_in_both
+    if not jobs:
+        return ""
+    runs = outcome.labels[0] if len(outcome.runs) == 1 else f"both {outcome.labels[0]} and {outcome.labels[-1]}"
+    is_left_out = any(verdict["stuck_in_both"] for verdict in outcome.verdicts)
+    result = "which misses no relative goal" if is_left_out else "which skews the times"
+    return f"Under {runs}, {named_jobs(jobs)}, {result}."
+
+
+def resamples_sentence(outcome: Outcome) -> str:
+    """Say if the runs serve equally many jobs on the history, but not in the resamples."""
+    in_resamples = {outcome.unserved(index) for index in range(len(outcome.runs))}
+    if len(in_resamples) > 1 and len({run.whole.unserved for run in outcome.runs}) == 1:
+        return "In the resamples, the runs differ in how many jobs never start, fail or get stuck."
+    return ""
+
+
+def named_jobs(jobs: Sequence[Unserved]) -> str:
+    """Such as ``2 jobs never start (a, b)``."""
+    stopped = sum(job.is_stopped for job in jobs)
+    return f"{_what_happens(len(jobs) - stopped, stopped)} ({listed(job.name for job in jobs)})"
+
+
+def _newly(pair: Pair) -> str:
+    return _what_happens(pair.newly_unplaced, pair.newly_stopped)
+
+
+def _what_happens(never_placed: int, stopped: int) -> str:
+    count = never_placed + stopped
+    if count == 1:
+        return "1 job never starts" if never_placed else "1 job fails or gets stuck"
+    verbs = "never start" if not stopped else "never start, fail or get stuck" if never_placed else "fail or get stuck"
+    return f"{counted(count, 'job')} {verbs}"
