@@ -76,7 +76,17 @@ _SKIPPED_LOOPS = (
     f"after {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay jumped over each loop to the next arrival or end, "
     "so it counts too few victims; change the configuration, or use --evicted lost"
 )
-_ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling", "tracing", "logging", "idle")
+_ENGINE_OPTIONS = (
+    "policy",
+    "retry",
+    "plugins",
+    "node_order",
+    "group_scheduling",
+    "tracing",
+    "logging",
+    "idle",
+    "plugin_args",
+)
 
 
 class _Cluster(NamedTuple):
