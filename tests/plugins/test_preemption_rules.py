@@ -84,6 +84,27 @@ def test_a_plugins_own_limit_is_checked_again_through_add_pod_remove_pod_and_fil
     assert (evicted(engine), len(bound(engine, "w"))) == (["p0", "p1"][:size], size)
 
 
+def test_the_members_of_a_gang_see_each_others_reserve_while_victims_are_put_back():
+    class FourSlots:
+        def __init__(self):
+            self.reserved = set()
+
+        def filter(self, state, pod, node):
+            running = sum(other.name.startswith("p") for other in node.pods.values())
+            return unschedulable("no slot") if running + len(self.reserved) >= 4 else None
+
+        def reserve(self, state, pod, node_name):
+            self.reserved.add(pod.key)
+
+        def unreserve(self, state, pod, node_name):
+            self.reserved.discard(pod.key)
+
+    engine = engine_of(None, [node("n", 64), *small(4)], plugins=[FourSlots])
+    engine.apply(gang("w", 2, 1, priority=99))
+    engine.step()
+    assert evicted(engine) == ["p0", "p1"]
+
+
 @both_points
 def test_a_preemptor_that_is_not_eligible_is_told_why(size):
     class Picky(Anyone):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
 from attrs import frozen
 
@@ -13,6 +14,9 @@ from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.units import Unit
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error, unschedulable
+
+if TYPE_CHECKING:
+    from gangsched_framework.framework import Framework
 
 SUBJECT = "preemption"
 """The subject of preemption's steps in a trace."""
@@ -61,6 +65,8 @@ class Trial:
         self.snapshot = handle.snapshot
         self.checks_queue = False
         """Whether the preemptor may be at a limit, so that victims on any node may be needed to get below it."""
+        self.reserving: Framework | None = None
+        """The profile whose Reserve runs for each pod that fits, so that the next pods of a group see what it holds."""
         self._kept: dict[str, None] = {}  # the nodes whose order of pods is already saved in the undo log
 
     def mark(self) -> int:
@@ -102,11 +108,7 @@ class Trial:
 
         ``anywhere`` is True if some units may be on nodes that the preemptor does not use.
         """
-        local = (
-            anywhere
-            and not self.checks_queue
-            and all(is_local(self._framework, preemptor.state) for preemptor in preemptors)
-        )
+        local = anywhere and self.is_local(preemptors)
         victims: list[Unit] = []
         for unit in units:
             concerned = _on_nodes_of(unit, preemptors) if local else preemptors
@@ -121,6 +123,12 @@ class Trial:
                 return failure
         return victims
 
+    def is_local(self, preemptors: Sequence[PreemptorPod]) -> bool:
+        """Whether only the units on a pod's own node can keep it from fitting."""
+        if self.checks_queue or self.reserving is not None:
+            return False
+        return all(is_local(self._framework, preemptor.state) for preemptor in preemptors)
+
     def _trace(self, unit: Unit, preemptors: Sequence[PreemptorPod], refused: Refused | None) -> None:
         """Trace each victim, and each reprieved unit that shares a node with the preemptor."""
         if refused is not None:
@@ -131,6 +139,7 @@ class Trial:
     def refusal(self, preemptors: Sequence[PreemptorPod]) -> Refused | None:
         """Filter and assume the pods in order. Returns the first that fails, or None if all fit."""
         mark = self.snapshot.mark()
+        reserving, reserved = self.reserving, list[PreemptorPod]()
         try:
             for preemptor in preemptors:
                 if self.checks_queue and self._limits.refuse(preemptor.state, preemptor.pod, preemptor.node):
@@ -139,7 +148,13 @@ class Trial:
                 if status is not None:
                     return Refused(preemptor, status)
                 self.snapshot.assume(preemptor.pod, preemptor.node.name)
+                if reserving is not None:  # as upstream, a failure is ignored
+                    reserved.append(preemptor)
+                    reserving.run_reserve(preemptor.state, preemptor.pod, preemptor.node.name)
         finally:
+            while reserving is not None and reserved:
+                last = reserved.pop()
+                reserving.run_unreserve(last.state, last.pod, last.node.name)
             self.snapshot.rollback(mark)
         return None
 
