@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import zip_longest
+from operator import itemgetter
 from typing import NamedTuple
 
 from gangsched.experiments.metrics import shown
@@ -21,30 +23,44 @@ def first_difference(one: Run, other: Run) -> Row | None:
 
     At equal times, a removal comes before a bind. Further ties go to the pod that arrived first.
     """
-    steps = _steps(one), _steps(other)
-    pods = {pod["pod"]: pod for pod in reversed([*one.pods, *other.pods])}
+    identity = _identity(one, other)
+    steps = _steps(one, identity), _steps(other, identity)
+    pods = {identity(pod): pod for pod in reversed([*one.pods, *other.pods])}
     differences = []
     for key, pod in pods.items():
         for pair in zip_longest(*(each.get(key, ()) for each in steps)):
             if pair[0] != pair[1]:
                 first = min(filter(None, pair))
-                differences.append((first.time, first.action == "bind", pod["created"], key, pair))
+                differences.append((first.time, first.action == "bind", pod["created"], pod["pod"], key, pair))
                 break
     if not differences:
         return None
-    time, _, _, key, pair = min(differences)
-    name = next((job["name"] for job in (*one.jobs, *other.jobs) if job["job"] == pods[key]["job"]), key)
+    time, _, _, shown_key, key, pair = min(differences)
+    name = next((job["name"] for job in (*one.jobs, *other.jobs) if job["job"] == pods[key]["job"]), shown_key)
     decisions = {run.name: step and step._asdict() for run, step in zip((one, other), pair, strict=True)}
-    return {"time": time, "pod": key, "job": name, "decisions": decisions}
+    return {"time": time, "pod": shown_key, "job": name, "decisions": decisions}
 
 
-def _steps(run: Run) -> dict[str, list[_Step]]:
+def _identity(*runs: Run) -> Callable[[Row], str]:
+    """How to recognise a pod in both runs: by its name alone, if no run has that name in two namespaces.
+
+    A table's job has the namespace of its ElasticQuota only in a run that reads the quota.
+    """
+
+    def name_of(pod: Row) -> str:
+        return str(pod["pod"]).rpartition("/")[2]
+
+    is_enough = all(len(set(map(name_of, run.pods))) == len({pod["pod"] for pod in run.pods}) for run in runs)
+    return name_of if is_enough else itemgetter("pod")
+
+
+def _steps(run: Run, identity: Callable[[Row], str]) -> dict[str, list[_Step]]:
     steps: dict[str, list[_Step]] = {}
     for pod in run.pods:
         if pod["bound"] is not None:
-            steps.setdefault(pod["pod"], []).append(_Step(pod["bound"], "bind", pod["node"] or ""))
+            steps.setdefault(identity(pod), []).append(_Step(pod["bound"], "bind", pod["node"] or ""))
             if pod["deleted"] is not None:
-                steps[pod["pod"]].append(_Step(pod["deleted"], "remove", pod["node"] or ""))
+                steps[identity(pod)].append(_Step(pod["deleted"], "remove", pod["node"] or ""))
     return steps
 
 

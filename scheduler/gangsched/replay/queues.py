@@ -100,6 +100,8 @@ class ReplayQueues:
         self._replaced_custom_kinds = {obj.kind for obj in self._given.custom}
         if isinstance(source, WorkloadList):
             self._take_listed(source)
+        elif isinstance(source, TableTrace):
+            self._give_namespaces(source)
         is_by_weight = self._in_kueue and self._is_given and "ClusterQueue" not in self._given.kinds
         if is_by_weight and not (self._given.volcano or self._is_plain_table or self._has_lost_its_queues):
             tell(as_warning(_EQUAL_SHARES))
@@ -125,6 +127,14 @@ class ReplayQueues:
         if others.has_resource_quota and self._in_kueue and has_only_pods:
             self._tell(as_warning("the ResourceQuotas of --queues hold back no job of a history or a table"))
         return given
+
+    def _give_namespaces(self, table: TableTrace) -> None:
+        """A table has no namespaces, so a job's queue stands for the namespace of a given ElasticQuota or the like."""
+        table.queue_namespaces = namespaces = {obj.namespace for obj in self._given.custom} - {""}
+        if namespaces and "default" not in namespaces and namespaces.isdisjoint(job.queue for job in table.jobs()):
+            kinds = ", ".join(sorted({obj.kind for obj in self._given.custom if obj.namespace}))
+            text = f"no {kinds} of --queues applies, because no job's queue is named like its namespace"
+            self._tell(as_warning(f"{text}; choose the column with --columns queue=NAME"))
 
     def _take_listed(self, workloads: WorkloadList) -> None:
         """A list of Workloads has no events for its other objects, so they exist from the start."""

@@ -84,6 +84,8 @@ class TableTrace:
         """Whether a pod that uses part of a GPU requests only that part."""
         self.kueue_requests: KueueRequests | None = None
         """Set if Kueue chooses the nodes. A job's topology then goes to its pods, and not to its group."""
+        self.queue_namespaces: Collection[str] = ()
+        """A job whose queue has one of these names runs in that namespace, and any other job in ``default``."""
         self._layout = layout
         self._on_default_nodes = False
         self.reader = JobReader(table, layout, columns, complaints)
@@ -261,14 +263,14 @@ class TableTrace:
             gangs, for_kueue = self.kueue_requests.of(job, gangs, self.topology.label_of(job))
         is_tree = len(rows) > 1 and self.gangs == "tree" and self.scheduler != VOLCANO and self._has_tree_gate
         if is_tree:
-            fields = _group_fields("CompositePodGroup", name, job, of_job)
+            fields = self._group_fields("CompositePodGroup", name, job, of_job)
             yield CompositePodGroup(**fields, minimum=len(rows), topology_key=self._label_of_group(job))
         elif self.decoder.groups:
             yield self._only_group(name, job, gangs, of_job)
         for role, gang in gangs.items():
             prefix = f"{name}-{role}" if role else name
             if is_tree:
-                fields = _group_fields("PodGroup", prefix, job, annotations[role])
+                fields = self._group_fields("PodGroup", prefix, job, annotations[role])
                 yield PodGroup(**fields, minimum=gang.minimum, parent_name=name)
             of_pods = annotations[role] | {TASK_NAME: role} if role else annotations[role]
             of_pods = of_pods | for_kueue if for_kueue else of_pods
@@ -287,7 +289,7 @@ class TableTrace:
         has_roles, label = len(gangs) > 1, self._label_of_group(job)
         if self.gangs == "none" or has_roles:
             annotations = {**annotations, NEEDS: needs_text(minimums)}
-        fields = _group_fields("PodGroup", name, job, annotations)
+        fields = self._group_fields("PodGroup", name, job, annotations)
         fields["minimum"] = sum(minimums.values())
         needed = tuple((gang, gang.minimum) for gang in gangs.values())
         if self.gangs == "none":
@@ -304,12 +306,12 @@ class TableTrace:
         )
 
     def _pods(self, job: Job, gang: Gang, prefix: str, group: str, annotations: Mapping[str, str]) -> Iterator[Pod]:
-        labels = _labels(job.queue)
+        labels, namespace = _labels(job.queue), self._namespace_of(job)
         for number, spec in enumerate(_kept_apart(gang.specs, job.number) if gang.one_per_node else gang.specs):
             yield Pod(
-                "default",
+                namespace,
                 f"{prefix}-{number}",
-                f"Pod|default/{prefix}-{number}#1",
+                f"Pod|{namespace}/{prefix}-{number}#1",
                 spec,
                 labels=labels,
                 annotations=annotations,
@@ -319,20 +321,23 @@ class TableTrace:
                 group_name=group if self.decoder.groups else "",
             )
 
+    def _group_fields(self, kind: str, name: str, job: Job, annotations: Mapping[str, str]) -> dict[str, Any]:
+        """The fields that all groups of a job share."""
+        namespace = self._namespace_of(job)
+        return {
+            "namespace": namespace,
+            "name": name,
+            "uid": f"{kind}|{namespace}/{name}#1",
+            "priority": job.priority,
+            # Evict the group as a whole: a job below its minimum stops, and its other pods would only block nodes.
+            "disruption_mode": "single" if job.priority is None else "all",
+            "labels": _labels(job.queue),
+            "annotations": annotations,
+            "creation_timestamp": job.submit,
+        }
 
-def _group_fields(kind: str, name: str, job: Job, annotations: Mapping[str, str]) -> dict[str, Any]:
-    """The fields that all groups of a job share."""
-    return {
-        "namespace": "default",
-        "name": name,
-        "uid": f"{kind}|default/{name}#1",
-        "priority": job.priority,
-        # Evict the group as a whole: a job below its minimum stops, and its other pods would only block nodes.
-        "disruption_mode": "single" if job.priority is None else "all",
-        "labels": _labels(job.queue),
-        "annotations": annotations,
-        "creation_timestamp": job.submit,
-    }
+    def _namespace_of(self, job: Job) -> str:
+        return job.queue if job.queue in self.queue_namespaces else "default"
 
 
 @lru_cache(maxsize=4096)

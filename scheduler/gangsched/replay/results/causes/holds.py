@@ -23,7 +23,7 @@ from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE, VOLCANO
 from gangsched_plugins import names
 
 _SHARES = frozenset({names.PROPORTION, names.CAPACITY, "proportion", "capacity"})
-_LIMITS = _SHARES | {"overcommit", "resourcequota"}
+_LIMITS = _SHARES | {"overcommit", "resourcequota", names.CAPACITY_SCHEDULING}
 _RESERVATIONS = frozenset({names.EASY_BACKFILL, names.CONSERVATIVE_BACKFILL, names.NO_BACKFILL})
 _SEEN_ON_NODES = frozenset(
     {
