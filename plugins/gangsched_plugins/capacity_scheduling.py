@@ -29,7 +29,7 @@ from gangsched_framework.api import (
 class Quota(NamedTuple):
     """An ElasticQuota. Without a ``max`` there is no limit."""
 
-    name: str
+    source: CustomObject
     min: Resources
     max: Resources | None
 
@@ -45,9 +45,7 @@ class Excess(NamedTuple):
 
 def read_quota(obj: CustomObject) -> Quota:
     low, high = obj.spec.get("min"), obj.spec.get("max")
-    return Quota(
-        obj.name, parse_resources(low, "spec.min"), None if high is None else parse_resources(high, "spec.max")
-    )
+    return Quota(obj, parse_resources(low, "spec.min"), None if high is None else parse_resources(high, "spec.max"))
 
 
 ELASTIC_QUOTA = CustomKind("scheduling.x-k8s.io/v1alpha1", "ElasticQuota", validate=read_quota)
@@ -83,7 +81,7 @@ class CapacityScheduling(Preemption):
     # --- the limits ---------------------------------------------------------------------------------------------------
 
     def pre_filter(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> tuple[None, Status | None]:
-        excess = self.excess([pod])
+        excess = next(self.excesses([pod]), None)
         if excess is None:
             return None, None
         why = f"ElasticQuota {pod.namespace} is more than Max"
@@ -91,18 +89,17 @@ class CapacityScheduling(Preemption):
             why = "total ElasticQuota used is more than min"
         return None, unschedulable(f"Pod {pod.key} is rejected in PreFilter because {why}")
 
-    def excess(self, pods: Sequence[Pod]) -> Excess | None:
-        """The first limit that these waiting pods of one job would exceed together, or None."""
+    def excesses(self, pods: Sequence[Pod]) -> Iterator[Excess]:
+        """The limits that these waiting pods of one job would exceed together."""
         quota = self.quotas.get(pods[0].namespace)
         if quota is None:
-            return None
+            return
         own, of_others = self._requests_with_nominated(pods)
         if quota.max is not None:
             limited = [name for name in own.scalars if name in quota.max.scalars]  # the others have no limit
-            if excess := _excess("max", own.plus(self._used(pods[0].namespace)), quota.max, limited):
-                return excess
+            yield from _above("max", own.plus(self._used(pods[0].namespace)), quota.max, limited)
         total = _sum([own, of_others, *map(self._used, self.quotas)])
-        return _excess("min", total, _sum(each.min for each in self.quotas.values()), total.scalars)
+        yield from _above("min", total, _sum(each.min for each in self.quotas.values()), total.scalars)
 
     def _requests_with_nominated(self, pods: Sequence[Pod]) -> tuple[Resources, Resources]:
         """What the pods and the nominated pods ahead of them request: in their namespace, and in the others."""
@@ -123,7 +120,7 @@ class CapacityScheduling(Preemption):
         return self.handle.snapshot.requested_by(namespace)
 
     def _borrows(self, namespace: str, used: Resources) -> bool:
-        return _excess("min", used, self.quotas[namespace].min, used.scalars) is not None
+        return bool(_above("min", used, self.quotas[namespace].min, used.scalars))
 
     # --- the victims --------------------------------------------------------------------------------------------------
 
@@ -132,7 +129,7 @@ class CapacityScheduling(Preemption):
         if namespace not in self.quotas:
             return [unit for unit in lower if unit.namespace not in self.quotas]
         own, _ = self._requests_with_nominated(preemptor.pods)
-        if _excess("min", own.plus(self._used(namespace)), self.quotas[namespace].min, own.scalars):
+        if _above("min", own.plus(self._used(namespace)), self.quotas[namespace].min, own.scalars):
             return [unit for unit in lower if unit.namespace == namespace]
         return self._borrowed(unit for unit in running if unit.namespace != namespace and unit.namespace in self.quotas)
 
@@ -171,9 +168,7 @@ def _sum(amounts: Iterable[Resources]) -> Resources:
     return reduce(Resources.plus, amounts, Resources())
 
 
-def _excess(limit: str, wanted: Resources, allowed: Resources, extended: Iterable[str]) -> Excess | None:
+def _above(limit: str, wanted: Resources, allowed: Resources, extended: Iterable[str]) -> list[Excess]:
     """Compare cpu, memory, storage and the ``extended`` resources. One that ``allowed`` does not list counts as 0."""
-    for name in ("cpu", "memory", "ephemeral-storage", *sorted(extended)):
-        if wanted.get(name) > allowed.get(name):
-            return Excess(limit, name, wanted.get(name), allowed.get(name))
-    return None
+    names = ("cpu", "memory", "ephemeral-storage", *sorted(extended))
+    return [Excess(limit, n, wanted.get(n), allowed.get(n)) for n in names if wanted.get(n) > allowed.get(n)]

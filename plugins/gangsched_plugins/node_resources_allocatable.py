@@ -12,7 +12,7 @@ from gangsched_framework.api import Columns, CycleState, Handle, Node, NodeInfo,
 from gangsched_framework.columns import DomainScore, Scores, View
 from gangsched_framework.node_table import NodeTable
 
-_DEFAULT_RESOURCES = ({"name": "cpu", "weight": 1 << 20}, {"name": "memory", "weight": 1})
+_DEFAULT_WEIGHTS = {"cpu": 1 << 20, "memory": 1}
 """A millicore weighs as much as a MiB."""
 
 
@@ -24,7 +24,8 @@ class NodeResourcesAllocatable:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._sign = 1 if args.get("mode") == "Most" else -1
-        self._weights = {each["name"]: each["weight"] for each in args.get("resources") or _DEFAULT_RESOURCES}
+        given: dict[str, int] = {each["name"]: each["weight"] for each in args.get("resources") or ()}
+        self._weights = given or _DEFAULT_WEIGHTS
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int:
         return self._raw_score(node.node)
@@ -36,10 +37,8 @@ class NodeResourcesAllocatable:
 
     def _raw_score(self, node: Node) -> int:
         """The weighted mean of what the node offers, whatever its pods use. As upstream, pod slots count as 0."""
-        total: int = sum(
-            node.allocatable.get(name) * weight for name, weight in self._weights.items() if name != "pods"
-        )
-        return self._sign * (total // int(sum(self._weights.values())))
+        total = sum(node.allocatable.get(name) * weight for name, weight in self._weights.items() if name != "pods")
+        return self._sign * (total // sum(self._weights.values()))
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
         """The same scores for all nodes at once. This is optional, and only saves time."""

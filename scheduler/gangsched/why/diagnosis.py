@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.why.causes.elastic_quota import over_elastic_quota
 from gangsched.why.causes.pools import lacks_node_of_pool
 from gangsched.why.causes.shortage import Shortage
 from gangsched.why.state.cluster import Cluster, Finding
@@ -20,7 +21,7 @@ def diagnose(cluster: Cluster, goal: Goal) -> Finding:
         return Finding(None, "nothing refuses it; it waits for its next attempt, or for evicted pods to end.")
     shortage = Shortage(cluster, goal, attempt)
     finding = shortage.finding()
-    finding = lacks_node_of_pool(cluster, goal, finding) or finding
+    finding = over_elastic_quota(shortage, finding) or lacks_node_of_pool(cluster, goal, finding) or finding
     lines = dict.fromkeys(line for detail in row_of(finding).details for line in detail(shortage))
     finding.details += [line[0].upper() + line[1:] for line in lines if line and line not in finding.summary]
     return finding

@@ -88,7 +88,10 @@ class Shortage:
 
     def by_arithmetic(self) -> Verdict | None:
         """The causes that need no attempt of a scheduler: the job's size, the free resources and its node rules."""
-        return self.impossible() or self._resources() or self._excluded()
+        return self.impossible() or self.by_resources_and_rules()
+
+    def by_resources_and_rules(self) -> Verdict | None:
+        return self._resources() or self._excluded()
 
     # --- the causes, in the order they are looked for ---------------------------------------------------------------
 

@@ -1,0 +1,40 @@
+"""A job that CapacityScheduling refuses, because it exceeds an ElasticQuota's max or the sum of every min."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import evolve
+
+from gangsched.why.causes.shortage import Shortage
+from gangsched.why.state.cluster import Finding
+from gangsched.why.state.elastic_quota import excesses_of
+from gangsched.why.wording import amount, number
+
+if TYPE_CHECKING:
+    from gangsched_plugins.capacity_scheduling import Excess
+
+_DEFAULT_PREEMPTION_FAILED = "expected at least one victim pod"
+
+
+def over_elastic_quota(shortage: Shortage, on_nodes: Finding) -> Finding | None:
+    """The finding that replaces ``on_nodes``, unless the job is too large for any node."""
+    excesses = excesses_of(shortage.cluster, shortage.needed)
+    if not excesses or on_nodes.cause in ("pod-too-large", "unknown", "provisioning"):
+        return None
+    pod = shortage.needed[0]
+    first, *others = (_text(pod.namespace, excess) for excess in excesses)
+    details = [f"Also, {text}" for text in others]
+    if on_nodes_too := shortage.by_resources_and_rules():
+        details.append(f"Also, it {on_nodes_too[1]}")
+    if (condition := pod.condition("PodScheduled")) is not None and _DEFAULT_PREEMPTION_FAILED in condition.message:
+        details.append("CapacityScheduling is not asked for victims, because DefaultPreemption runs first and fails.")
+    return evolve(on_nodes, cause="quota", summary=first, details=details, row="elastic-quota")
+
+
+def _text(namespace: str, excess: Excess) -> str:
+    total, allowed = amount(excess.resource, excess.wanted), number(excess.resource, excess.allowed)
+    zero = "" if excess.allowed else " A resource that is not listed counts as 0."
+    if excess.limit == "max":
+        return f"with it, namespace {namespace} would use {total}, but the max of its ElasticQuota is {allowed}.{zero}"
+    return f"with it, all ElasticQuotas would use {total}, but their minimums add up to {allowed}.{zero}"
