@@ -26,6 +26,8 @@ _SHAPES_WITH_FIELDS = (
     *("ClusterQueueSpec", "CohortSpec", "LocalQueueSpec", "ResourceFlavorSpec", "KueueFairSharing"),
     *("FlavorFungibility", "ClusterQueuePreemption", "BorrowWithinCohort", "KueueResourceGroup", "FlavorResourceQuota"),
 )
+_SETTLED_SHAPES = ("LabelSelector", "LabelSelectorRequirement", "Taint", "Toleration")
+"""Kubernetes defines these, so no release of Kueue adds a field to them."""
 
 
 def problems(queues: QueueSet) -> Iterator[Problem]:
@@ -45,9 +47,11 @@ def _of_unknown_fields(key: str, manifest: Raw) -> Iterator[Problem]:
     if manifest["kind"] in READERS:
         shape(f"Kueue{manifest['kind']}").check(manifest, lambda name, owner: unknown.append((name, owner)))
     for name, owner in unknown:
-        is_misplaced = any(name in known_fields(other) for other in _SHAPES_WITH_FIELDS)
+        is_misplaced = owner.name in _SETTLED_SHAPES or any(name in known_fields(each) for each in _SHAPES_WITH_FIELDS)
         if is_misplaced and not is_from_server(manifest):
-            yield refusal(key, f"{name} is no field of {owner.name.removeprefix('Kueue')}; check its indentation")
+            yield refusal(
+                key, f"{printable(name)} is no field of {owner.name.removeprefix('Kueue')}; check its indentation"
+            )
         else:
             yield problem("doubt", key, f"has the field {printable(name)}, which {_RELEASE} does not have")
 

@@ -1,0 +1,24 @@
+"""The check agrees with a real Kueue on edits of its queues.
+
+Each line of real_answers.jsonl has an edit of queues.yaml, and what Kueue 0.19.2 on Kubernetes 1.34 made of it after
+``kubectl apply``: accepted, stopped (inactive by stopPolicy alone), refused, inactive, or not deleted (by a finalizer).
+The first 180 edits are random, and the others were chosen. ``differs`` says why the check gives the other answer.
+"""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.scheduler.queue_check.edits import check_of
+
+CASES = list(map(json.loads, Path(__file__).with_name("real_answers.jsonl").read_text().splitlines()))
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case["real"])
+def test_the_check_fails_for_exactly_the_edits_that_kueue_refuses_or_makes_inactive(case):
+    check = check_of(*case["edit"])
+    is_broken = case["real"] not in ("accepted", "stopped")
+    assert bool(check.failures) == (not is_broken if "differs" in case else is_broken), (case, check)
+    if case["real"] == "stopped":
+        assert any("stopPolicy" in each.message for each in check.doubts)
