@@ -34,8 +34,13 @@ def edited(*steps):
     return objects
 
 
+@cache
+def _empty_engine():
+    return Engine(on_warning=lambda _text: None)
+
+
 def queue_set(manifests):
-    engine = Engine(on_warning=lambda _text: None)
+    engine = _empty_engine().fork()  # a new engine costs far more
     engine.apply(list(manifests))
     return QueueSet.of(engine.decoder, engine.core)
 

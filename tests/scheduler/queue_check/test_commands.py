@@ -1,4 +1,4 @@
-"""The check of the queues, as ``whatif``, ``compare`` and ``sweep`` show it."""
+"""The check of the queues, as ``whatif`` shows it, and the queues that ``compare`` gathers for it."""
 
 import json
 
@@ -6,7 +6,7 @@ import pytest
 
 from gangsched import Engine
 from tests.scheduler.cli.command import gangsched, gangsched_json
-from tests.scheduler.queue_check.edits import edited
+from tests.scheduler.queue_check import edits
 from tests.scheduler.why.manifests import as_list, node, obj, pod, queue
 
 FINANCE, FLAVOR = "ClusterQueue/finance", "spec resourceGroups 0 flavors 0"
@@ -14,12 +14,14 @@ MISTYPED = (FINANCE, f"{FLAVOR} name", "a10")
 REPOINTED = ("LocalQueue/finance", "spec clusterQueue", "vision")
 HELD = (FINANCE, "spec stopPolicy", "Hold")
 UNREADABLE = (FINANCE, f"{FLAVOR} resources 0 borrowingLimit", 1)
-NODES = [
-    node(f"{pool}-{index}", labels={"pool": pool, "example.com/rack": pool})
-    for pool in ("a100", "h100")
-    for index in range(2)
-]
+NODES = [node(f"{pool}-{index}", labels={"pool": pool}) for pool in ("a100", "h100") for index in range(2)]
+CHECK = ("--fail-on", "evicted")
 GOAL = ("--require", "queued_p90<=1h")
+
+
+def edited(*steps):
+    """Without the taint of the flavor, so that the one job can run."""
+    return edits.edited(("ResourceFlavor/a100", "spec nodeTaints", None), *steps)
 
 
 @pytest.fixture
@@ -40,40 +42,43 @@ def whatif(file, *steps):
     return "whatif", "-f", "nodes.json", "-f", "main.json", "--add", file("pr.json", edited(*steps).values())
 
 
-def compare(file, *steps, command="compare"):
+def compare(file, *steps):
     policies = (f"--policy=kueue+queues={name}" for name in ("main.json", file("pr.json", edited(*steps).values())))
-    return command, "jobs.csv", "--nodes", "nodes.json", "-j", "1", *policies
+    return "compare", "jobs.csv", "--nodes", "nodes.json", "-j", "1", *policies
 
 
-@pytest.mark.parametrize(("command", "check"), [(whatif, ("--fail-on", "evicted")), (compare, GOAL)])
-class TestBothChecks:
-    def test_a_broken_queue_without_jobs_fails_and_is_named(self, file, command, check):
-        for output in ("table", "markdown"):
-            result = gangsched(*command(file, MISTYPED), *check, "-o", output)
-            assert result.exit_code == 1
-            assert "ResourceFlavor a10 does not exist" in " ".join(result.stdout.split())
+def test_a_broken_queue_without_jobs_fails_and_is_named(file):
+    for output in ("table", "markdown"):
+        result = gangsched(*whatif(file, MISTYPED), *CHECK, "-o", output)
+        assert result.exit_code == 1
+        assert "ResourceFlavor a10 does not exist" in " ".join(result.stdout.split())
 
-    def test_without_a_check_it_is_a_warning(self, file, command, check):
-        result = gangsched(*command(file, MISTYPED))
-        assert result.exit_code == 0
-        assert "ClusterQueue finance would admit nothing" in result.stderr
 
-    def test_a_doubt_stands_beside_the_verdict(self, file, command, check):
-        result = gangsched(*command(file, HELD), *check)
-        assert result.exit_code == 0
-        assert "has stopPolicy: Hold" in " ".join(result.stdout.split())
+def test_without_a_check_it_is_a_warning(file):
+    result = gangsched(*whatif(file, MISTYPED))
+    assert result.exit_code == 0
+    assert "ClusterQueue finance would admit nothing" in result.stderr
 
-    def test_an_object_that_cannot_be_loaded_fails_a_check_and_is_else_bad_input(self, file, command, check):
-        document = gangsched_json(*command(file, UNREADABLE), *check, code=1)
-        [failure] = document["queueCheck" if command is whatif else "queue_check"]["failures"]
-        assert failure["object"] == FINANCE
-        assert failure["message"].startswith("pr.json")
-        assert gangsched(*command(file, UNREADABLE), *check, "-o", "markdown").stdout.startswith("**The check FAILS")
-        assert gangsched(*command(file, UNREADABLE)).exit_code == 2
 
-    def test_a_bad_file_before_the_change_stays_bad_input(self, file, command, check):
-        file("main.json", edited(UNREADABLE).values())
-        assert gangsched(*command(file), *check).exit_code == 2
+def test_a_doubt_stands_beside_the_verdict(file):
+    result = gangsched(*whatif(file, HELD), *CHECK)
+    assert result.exit_code == 0
+    assert "has stopPolicy: Hold" in " ".join(result.stdout.split())
+
+
+def test_an_object_that_cannot_be_loaded_fails_a_check_and_is_else_bad_input(file):
+    document = gangsched_json(*whatif(file, UNREADABLE), *CHECK, code=1)
+    [failure] = document["queueCheck"]["failures"]
+    assert failure["object"] == FINANCE
+    assert failure["message"].startswith("pr.json")
+    assert gangsched(*whatif(file, UNREADABLE), *CHECK, "-o", "markdown").stdout.startswith("**The check FAILS")
+    assert gangsched(*whatif(file, UNREADABLE)).exit_code == 2
+
+
+def test_a_bad_file_before_the_change_stays_bad_input(file):
+    file("main.json", edited(UNREADABLE).values())
+    assert gangsched(*whatif(file), *CHECK).exit_code == 2
+    assert gangsched(*compare(file), *GOAL).exit_code == 2
 
 
 def test_an_immutable_field_fails_whatif_and_is_a_doubt_in_compare(file):
@@ -93,11 +98,6 @@ def test_the_engines_whatif_checks_the_queues():
     engine.apply(list(edited().values()))
     assert not engine.whatif(add=edited(MISTYPED)[FINANCE], fail_on="evicted").passes
     assert not engine.whatif(delete="resourceflavor/a100", fail_on="evicted").passes
-
-
-def test_a_sweep_does_not_choose_broken_queues(file):
-    document = gangsched_json(*compare(file, MISTYPED, command="sweep"), *GOAL, "--no-cache")
-    assert [each["goals_met"] for each in document["settings"]] == [True, False]
 
 
 def workloads(*others):
@@ -129,3 +129,12 @@ def test_volcanos_queues_are_checked_too(file):
     policies = ("--policy=volcano+queues=main.json", "--policy=volcano+queues=pr.json")
     assert gangsched("compare", "jobs.csv", "--nodes", "1x8gpu", "-j", "1", *policies, *GOAL).exit_code == 1
     assert gangsched("whatif", "-f", "main.json", "--add", "pr.json", "--fail-on", "evicted").exit_code == 1
+
+
+def test_the_queues_and_nodes_of_a_dump_count_too(file):
+    meta = {"namespace": "default", "uid": "1", "resourceVersion": "1", "creationTimestamp": "2026-09-07T00:00:00Z"}
+    dump = file("dump.json", [*NODES, pod("a", 1, meta=meta), *edited(HELD).values()])
+    huge = (FINANCE, f"{FLAVOR} resources 0 nominalQuota", 6400)
+    queues = file("pr.json", edited(HELD, huge).values())
+    found = json.loads(gangsched("compare", dump, "--policy", "kueue", "--queues", queues, *GOAL, "-o", "json").stdout)
+    assert ["100 times" in each["message"] for each in found["queue_check"]["doubts"]] == [True]

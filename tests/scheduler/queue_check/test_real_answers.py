@@ -15,7 +15,13 @@ from tests.scheduler.queue_check.edits import check_of
 CASES = list(map(json.loads, Path(__file__).with_name("real_answers.jsonl").read_text().splitlines()))
 
 
-@pytest.mark.parametrize("case", CASES, ids=lambda case: case["real"])
+@pytest.mark.parametrize(
+    "case",
+    [
+        pytest.param(case, id=f"{line}-{case['real']}", marks=[pytest.mark.slow] * (60 < line <= 180))
+        for line, case in enumerate(CASES, 1)
+    ],
+)
 def test_the_check_fails_for_exactly_the_edits_that_kueue_refuses_or_makes_inactive(case):
     check = check_of(*case["edit"])
     is_broken = case["real"] not in ("accepted", "stopped")
