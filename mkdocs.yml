@@ -58,6 +58,7 @@ nav:
   - docs/guides/agent.md
   - docs/guides/plugins.md
   - docs/guides/preemption.md
+  - docs/guides/permit.md
   - docs/guides/volcano-plugins.md
   - docs/guides/kinds.md
   - docs/guides/controllers.md
@@ -89,6 +90,7 @@ nav:
     - docs/reference/outputs.md
     - docs/reference/causes.md
     - docs/reference/comparisons.md
+    - docs/reference/queue-check.md
     - docs/reference/sweeps.md
     - docs/reference/fleet.md
   - The model:

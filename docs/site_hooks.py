@@ -30,13 +30,14 @@ NAMES = {
 
 MEMBERS = {
     "Scheduler": "from_config now add update delete pod node bound bind_failed binding activate advance next_due "
-    "peek pop step queue_state",
+    "peek pop step queue_state custom_kinds",
     "WorkloadKind": "api kind other_versions plural short_names expand is_service needs_all_pods role_label "
     "suspend_path new_template kueue_quota is_ready_in_part on_lost_pod edit_group add_replicas",
     "Workload": "manifest spec name role wrapped count unmodelled",
     "Gang": "name minimum scheduler queue priority_class",
     "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback",
     "Forest": "group groups root children pods scheduled_pods",
+    "Lister": "get all indexed version",
     "NodeClasses": "by_labels",
     "Speeds": "on cells_of",
 }
@@ -51,7 +52,8 @@ RESULTS = (
     *(f"gangsched_framework.queue_state.{name}" for name in ("QueueState", "EntityState")),
     *(f"gangsched_framework.accounting.shares.{name}" for name in ("SharesView", "QueueShare", "JobShare")),
     "gangsched.engine.kube.cycle.Cycle",
-    *(f"gangsched_framework.handle.{name}" for name in ("Clock", "PluginRunner")),
+    *(f"gangsched_framework.handle.{name}" for name in ("Clock", "PluginRunner", "WaitingPod")),
+    *(f"gangsched_framework.state.object_store.{name}" for name in ("Lister", "BasicLister")),
     "gangsched_framework.state.hierarchy.Forest",
     "gangsched_framework.state.node_classes.NodeClasses",
     "gangsched_framework.speeds.Speeds",
@@ -63,7 +65,7 @@ RESULTS = (
 _INTERNAL = (
     *("has_untried", "volcano_note", "share_watch", "with_decisions", "export_state", "restore_state"),
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out", "report_new_outcomes"),
-    *("with_phase", "is_dated"),
+    *("with_phase", "is_dated", "index_keys"),
     *(
         "before_1_37",
         "requires_equal_priority",

@@ -59,7 +59,7 @@ from gangsched_framework.preemption.rule import PreemptionUnit
 from gangsched_framework.resources import PodRequests, Resources
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.snapshot import Snapshot
-from gangsched_framework.status import Code, Status, error, skip, unresolvable, unschedulable
+from gangsched_framework.status import Code, Status, error, skip, unresolvable, unschedulable, wait
 
 __all__ = [
     "GPU",
@@ -134,4 +134,5 @@ __all__ = [
     "skip",
     "unresolvable",
     "unschedulable",
+    "wait",
 ]

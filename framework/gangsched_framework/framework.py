@@ -23,14 +23,14 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.profile import Profile
-from gangsched_framework.registry import Registry
+from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
 from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin
 from gangsched_framework.runtime.key_watch import KeyWatch, WatchedClock
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable, Unprepared
 from gangsched_framework.runtime.run_podgroup import Candidate
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.status import Code, Status, error
+from gangsched_framework.status import Code, Status
 
 __all__ = ["Framework", "NodePlugin"]
 
@@ -94,7 +94,7 @@ class Framework:
         self._permit = self._at("permit")
         self._pre_bind = self._at("preBind")
         self._bind = self._at("bind")
-        self._post_bind = self._at("postBind")
+        self._post_bind = [(each, post_bind_takes_state(registry.class_of(each.name))) for each in self._at("postBind")]
         self._generate = self._at("placementGenerate")
         self.evaluates_placements = bool(self._generate) or handle.feature_gates.get(_PLACING, False)
         """Whether groups are evaluated inside placements, even if a group only inherits its parent's placement."""
@@ -261,9 +261,12 @@ class Framework:
             self._bind, state, pod, node_name
         )
 
-    def run_post_bind(self, pod: Pod, node_name: str) -> None:
-        for plugin in self._post_bind:
-            plugin.post_bind(pod, node_name)
+    def run_post_bind(self, pod: Pod, node_name: str, state: CycleState | None = None) -> None:
+        for plugin, takes_state in self._post_bind:
+            if takes_state:
+                plugin.post_bind(state or CycleState(), pod, node_name)
+            else:
+                plugin.post_bind(pod, node_name)
 
     # --- one group ------------------------------------------------------------------------------------------------
 
@@ -280,7 +283,8 @@ class Framework:
             return (parent,), None
         placements, status = self._generate[0].generate_placements(state, group, parent)
         if status is not None and not status.ok:
-            return (), error(*status.reasons, plugin=self._generate[0].name)
+            code = status.code if status.rejected else Code.ERROR
+            return (), Status(code, status.reasons, self._generate[0].name)
         return placements, None
 
     def run_placement_feasible(

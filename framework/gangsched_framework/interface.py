@@ -162,12 +162,12 @@ class PreQueueingHintPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PreFilterPlugin(Plugin, Protocol):
-    """Checks the pod once, before Filter. ``nodes`` holds the nodes of the current placement.
+    """Checks the pod once, before Filter. ``nodes`` holds all nodes, also those outside the current placement.
 
     Returns the names of the only nodes worth filtering (None for all) and a status:
 
     - Skip: do not call this plugin's Filter for the pod.
-    - Unschedulable: reject the pod, but run the other PreFilter plugins.
+    - Unschedulable: reject the pod, but run the other PreFilter plugins. PostFilter then gets all nodes.
     - UnschedulableAndUnresolvable: reject the pod at once.
     - Any other failure makes the attempt an Error.
     """
@@ -258,8 +258,11 @@ class NormalizeScorePlugin(Plugin, Protocol):
 class ReservePlugin(Plugin, Protocol):
     """Records and releases whatever the plugin holds for a pod on its node.
 
-    ``reserve`` runs after the pod is assumed: while a group is tried, and again before binding. If it fails, the pod
-    fails and every plugin's ``unreserve`` runs, in reverse order. ``unreserve`` must be idempotent.
+    ``reserve`` runs after the pod is assumed. If it or a later step fails, every plugin's ``unreserve`` runs, in
+    reverse order. ``unreserve`` must be idempotent.
+
+    A pod without a group is reserved once, so ``unreserve`` means that it has failed. A member of a group is also
+    reserved and unreserved while its group is tried, before the ``reserve`` that precedes its binding.
     """
 
     def reserve(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
@@ -268,14 +271,19 @@ class ReservePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PermitPlugin(Plugin, Protocol):
-    """Accepts or rejects one pod just before binding. Wait is not supported, and counts as an Error."""
+    """Accepts or rejects one pod just before binding, or lets it wait with ``wait(timeout)``.
+
+    A waiting pod stays assumed on its node, and the next cycle starts at once. The pod is bound when every plugin that
+    let it wait has allowed it through ``handle.waiting_pods``. After a rejection or a timeout, Unreserve runs and the
+    pod returns to the queue.
+    """
 
     def permit(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
 
 
 @runtime_checkable
 class PreBindPlugin(Plugin, Protocol):
-    """Runs before the Bind decision is issued. A failure counts as a failed binding."""
+    """Runs before the Bind decision is issued. After a rejection or an Error, the pod is unreserved and backs off."""
 
     def pre_bind(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
 
@@ -289,7 +297,7 @@ class BindPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PostBindPlugin(Plugin, Protocol):
-    """Runs after the host confirms the binding."""
+    """Runs after the host confirms the binding. To read the cycle state, define ``(self, state, pod, node_name)``."""
 
     def post_bind(self, pod: Pod, node_name: str) -> None: ...
 
@@ -301,7 +309,7 @@ class PostBindPlugin(Plugin, Protocol):
 class PlacementGeneratePlugin(Plugin, Protocol):
     """Proposes sets of nodes for a group, within its parent's placement. Only the first such plugin runs.
 
-    An empty tuple rejects the group with "no feasible placements found". A failure is an Error.
+    An empty tuple rejects the group with "no feasible placements found". A rejection or an Error is the group's.
     """
 
     def generate_placements(

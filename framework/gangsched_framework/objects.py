@@ -16,6 +16,7 @@ from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
+from gangsched_framework.needs import NEEDS, needs_in
 from gangsched_framework.pod_requests import may_be_resized, requests_of_assigned
 from gangsched_framework.pod_spec import Container, LabelSelector, PodSpec
 from gangsched_framework.policies import (
@@ -380,6 +381,15 @@ class PodGroup(_Group):
     """A group of pods, and a leaf in a tree of groups. ``minimum`` is its ``minCount``."""
 
     kind = POD_GROUP
+
+    @property
+    def job_minimum(self) -> int:
+        """How many pods must run before the job makes progress.
+
+        That is ``required``, except in a replay with ``--gangs none``. There the group is no gang, and this is the
+        minimum from the job's table.
+        """
+        return max(self.required, needs_in(self.annotations).total()) if NEEDS in self.annotations else self.required
 
 
 @frozen(eq=False)

@@ -52,13 +52,25 @@ def is_also_plugin(controller: object) -> bool:
 def wrong_signature(cls: type[Any]) -> str:
     """Describe the first plugin method of the class that takes the wrong number of arguments, or return ''."""
     for method, contract in CONTRACT.items():
-        function = getattr(cls, method, None)
-        if function is None or not callable(function):
+        takes = _arguments_of(cls, method)
+        if takes is None or contract.parameters in takes or (method == "post_bind" and post_bind_takes_state(cls)):
             continue
-        takes = _positional(function, bound=not inspect.isfunction(inspect.getattr_static(cls, method)))
-        if takes is not None and contract.parameters not in takes:
-            return f"{method} takes {_count(takes)}, but is called with {contract.parameters}{_how_to_define(method)}"
+        return f"{method} takes {_count(takes)}, but is called with {contract.parameters}{_how_to_define(method)}"
     return ""
+
+
+def post_bind_takes_state(cls: type[Any]) -> bool:
+    """Return whether ``post_bind`` has upstream's three parameters, and not the two of earlier releases."""
+    takes = _arguments_of(cls, "post_bind")
+    return takes is not None and takes.start == 3 and 3 in takes
+
+
+def _arguments_of(cls: type[Any], method: str) -> range | None:
+    """Return how many arguments the method can take, or None if the class lacks it or the number is unknown."""
+    function = getattr(cls, method, None)
+    if not callable(function):
+        return None
+    return _positional(function, bound=not inspect.isfunction(inspect.getattr_static(cls, method)))
 
 
 class _Classes(UserDict[str, Any]):

@@ -6,12 +6,14 @@ A rejection is a value, never an exception. Wherever a plugin may return a statu
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from datetime import timedelta
 from enum import Enum
 
 import numpy as np
 from attrs import Factory, field, frozen
 from numpy.typing import NDArray
 
+from gangsched_framework.errors import GangschedError, is_timedelta, whole
 from gangsched_framework.values import value
 
 
@@ -42,7 +44,7 @@ class Code(Enum):
 
 
 # Before Python 3.12 a look-up on an Enum's class takes some ten times as long as a global name.
-_SUCCESS, _ERROR = Code.SUCCESS, Code.ERROR
+_SUCCESS, _ERROR, _PENDING = Code.SUCCESS, Code.ERROR, Code.PENDING
 _UNSCHEDULABLE, _UNRESOLVABLE = Code.UNSCHEDULABLE, Code.UNSCHEDULABLE_AND_UNRESOLVABLE
 _REJECTED = (_UNSCHEDULABLE, _UNRESOLVABLE, Code.PENDING)
 
@@ -79,6 +81,16 @@ class Status:
         return Status(self.code, (*self.reasons, *reasons), self.plugin)
 
 
+@value(eq=False)
+class WaitStatus(Status):
+    """The status of a pod that must wait at Permit. ``timeouts`` holds nanoseconds by the name of each plugin.
+
+    A plugin's own answer has one timeout under the empty name.
+    """
+
+    timeouts: Mapping[str, int] = field(kw_only=True)
+
+
 SUCCESS = Status(Code.SUCCESS)
 SKIP = Status(Code.SKIP)
 
@@ -96,6 +108,17 @@ def unresolvable(*reasons: str, plugin: str = "") -> Status:
 def error(*reasons: str, plugin: str = "") -> Status:
     """Fail the attempt for an unexpected reason. The pod is retried after a backoff."""
     return Status(_ERROR, reasons, plugin)
+
+
+def wait(timeout: timedelta) -> Status:
+    """From Permit: keep the pod on its node, unbound, until your plugin allows or rejects it.
+
+    Find the pod again in ``handle.waiting_pods``. When ``timeout`` has passed in simulated time, the pod is rejected.
+    As upstream, a timeout above 15 minutes counts as 15 minutes.
+    """
+    if not is_timedelta(timeout):
+        raise GangschedError(f"wait: found {timeout!r}, but expected a timedelta, such as timedelta(seconds=60)")
+    return WaitStatus(Code.WAIT, timeouts={"": whole("wait", timeout, "nanoseconds")})
 
 
 def skip() -> Status:
@@ -172,6 +195,20 @@ class FitError:
     pre_filter: Status | None = None
     unschedulable_plugins: frozenset[str] = frozenset()
     pending_plugins: frozenset[str] = frozenset()
+
+    @classmethod
+    def on_node(cls, node_name: str, status: Status) -> FitError:
+        """Return the error of a pod that Reserve or Permit rejects on its chosen node."""
+        return cls(1, {node_name: status}, unschedulable_plugins=frozenset({status.plugin} - {""}))
+
+    def plugins_pending(self) -> frozenset[str]:
+        """Return the rejecting plugins that answered Pending. Their hints let the pod skip its backoff."""
+        found, statuses = self.pending_plugins, self.node_statuses
+        distinct = (each for each, _ in statuses.groups) if isinstance(statuses, GroupedRefusals) else statuses.values()
+        for status in distinct:
+            if status.code is _PENDING:
+                found |= {status.plugin}
+        return found
 
     @property
     def message(self) -> str:

@@ -1,10 +1,12 @@
 """The queue's records as plain data, for a fork or a checkpoint.
 
-Between cycles no pod is in flight or pending. Restoring calls no plugin. Each entity returns to its store with the
-gating plugin and the sort key that it had.
+Between cycles no pod is pending, and only those that wait at Permit are in flight. Restoring calls no plugin. Each
+entity returns to its store with the gating plugin and the sort key that it had.
 """
 
 from __future__ import annotations
+
+from collections.abc import Container
 
 from attrs import fields
 
@@ -20,9 +22,12 @@ _TREE_FIELDS = tuple(field.name for field in fields(QueueingParams) if field.nam
 _POD_FIELDS = (*_TREE_FIELDS, "pod", "unschedulable_plugins", "pending_plugins")
 
 
-def export_queue(queue: SchedulingQueue) -> State:
-    """The queue's state as plain data. The caller must resume the suspended entities first."""
-    if queue.in_flight.marks:
+def export_queue(queue: SchedulingQueue, at_permit: Container[str] = ()) -> State:
+    """The queue's state as plain data. The caller must resume the suspended entities first.
+
+    ``at_permit`` holds the UIDs of the pods that wait at Permit.
+    """
+    if any(uid not in at_permit for uid in queue.in_flight.marks):
         raise GangschedError("an engine cannot be copied from inside a cycle")
     entities = []
     for entity, place in queue.waiting.entities():
@@ -31,6 +36,7 @@ def export_queue(queue: SchedulingQueue) -> State:
     return {
         "arrivals": queue.arrivals,
         "entities": entities,
+        "in_flight": queue.in_flight.export_state(),
         "incomplete": [(leaf, export_pod(info)) for leaf, pods in queue.incomplete.leaves() for info in pods.values()],
     }
 
@@ -38,6 +44,7 @@ def export_queue(queue: SchedulingQueue) -> State:
 def restore_queue(queue: SchedulingQueue, state: State) -> None:
     """Fill an empty queue whose forest is already restored."""
     queue.arrivals = state["arrivals"]
+    queue.in_flight.restore_state(state.get("in_flight", ()))
     for record, name, sort_key in state["entities"]:
         entity = restore_pod(record) if "pod" in record else _restore_tree(queue.waiting, record)
         _put_back(queue.waiting, entity, Place[name], sort_key)

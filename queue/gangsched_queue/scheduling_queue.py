@@ -23,7 +23,7 @@ from gangsched_queue.stores.incomplete_pods import IncompletePods
 from gangsched_queue.stores.pending_pods import PendingPods
 from gangsched_queue.waiting import ACTIVE, BACKOFF, PARKED, Place
 from gangsched_queue.wakeup.changes import pod_update_events
-from gangsched_queue.wakeup.registrations import Frameworks, Registrations
+from gangsched_queue.wakeup.registrations import MEMBER_ADD, Frameworks, Registrations
 from gangsched_queue.wakeup.requeue import (
     AFTER_BACKOFF,
     IMMEDIATELY,
@@ -80,7 +80,7 @@ class SchedulingQueue:
     def add(self, pod: Pod, announce: bool = True) -> None:
         """Queue a new pod. Upstream: ``Add``.
 
-        For a member this also sends the event UnscheduledPod/Add, which can ungate its tree. ``update`` passes
+        This also sends the event UnscheduledPod/Add, which can ungate a member's tree. ``update`` passes
         ``announce=False``, because upstream sends that event only for a pod that was created.
         """
         self.nominator.add(pod)  # even a gated pod's nomination counts for others
@@ -89,6 +89,8 @@ class SchedulingQueue:
         info = QueuedPodInfo(pod, self.clock.time, self.arrivals)
         if leaf is None:
             self.waiting.enter(info)
+            if announce and self.registrations.arrival_is_global:
+                self.move_all(MEMBER_ADD, None, pod, lambda other: other is not pod)
             return
         tree = self._place_member(leaf, info, announce)
         if not announce:

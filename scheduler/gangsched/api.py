@@ -37,6 +37,7 @@ from gangsched.host.options import KueueOptions
 from gangsched.host.playback import Playback
 from gangsched.host.sources import ClientObject
 from gangsched.host.targets import Target
+from gangsched.host.tried import Tried, wait_of
 from gangsched.host.units import seconds_warning
 from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
 from gangsched.host.view import ClusterView
@@ -316,7 +317,8 @@ class Engine:
     def run(self, max_cycles: int | None = None) -> list[CycleReport]:
         """Run cycles and skip over backoffs, until a whole round changes nothing or ``max_cycles`` have run.
 
-        It goes on until the pools have settled. With ``finish_by_duration``, it also runs until all work with a
+        It goes on until the pools have settled, and until each pod that waits at Permit has a verdict.
+        With ``finish_by_duration``, it also runs until all work with a
         duration has ended. It stops at an eviction loop, which ``eviction_loop`` then describes.
         """
         if not self.lifecycle.clock.enabled:
@@ -351,15 +353,16 @@ class Engine:
         if max_cycles is not None:
             whole("max_cycles", max_cycles, "cycles")
         reports: list[CycleReport] = []
-        tried: dict[EntityKey, None] = {}
+        tried, waiting = Tried(waits=1), self.core.waiting_pods
         in_front: set[EntityKey | None] = set()
         retried_at = 0
         self.lifecycle.reconcile()
         if wait:  # a pod whose retry was skipped would count as untried, and the clock would move on for it
             self.core.retries.try_every_pod()
+            tried.count_present_waits(waiting)
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
-            if head is None or (head in tried and head not in in_front and head != SESSION):
+            if head is None or (head in tried and head not in in_front and not self._needs_no_pop(head)):
                 if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
                     self.core.queue.resume_all()
                 if not wait or not self.has_untried(tried):
@@ -386,8 +389,13 @@ class Engine:
                 in_front.clear()
                 retried_at = 0
             else:
-                tried[report.entity] = None
+                tried.add(report.entity)
+            tried.note_waits(report, waiting)
         return reports
+
+    def _needs_no_pop(self, head: EntityKey) -> bool:
+        """Whether the next step is a session or the end of a wait at Permit. Neither repeats an earlier attempt."""
+        return head == SESSION or self.core.permits.has_work
 
     def _in_front_of_untried(self, tried: Collection[EntityKey]) -> set[EntityKey | None]:
         """Tried entities that must be popped again, because all untried ones are behind them in the active queue."""
@@ -417,6 +425,8 @@ class Engine:
     def has_untried(self, tried: Container[EntityKey]) -> bool:
         """Whether an entity that is not in ``tried`` could still be popped as time passes. If not, a run is over."""
         if self.core.volcano is not None and self.core.volcano.has_work and SESSION not in tried:
+            return True
+        if self.core.permits.has_work or any(wait_of(each.pod.key) not in tried for each in self.core.waiting_pods):
             return True
         state = self.queue_state()
         # An entity with a reason waits for an event, not for time.

@@ -46,7 +46,10 @@ def read(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     "page",
     [
-        *(f"guides/{name}" for name in ("embedding", "checkpoints", "volcano-plugins", "kinds", "controllers")),
+        *(
+            f"guides/{name}"
+            for name in ("embedding", "checkpoints", "volcano-plugins", "kinds", "controllers", "permit")
+        ),
         *(f"reference/{name}" for name in ("engine", "kinds")),
     ],
 )

@@ -426,10 +426,12 @@ def test_a_failed_pre_score_is_an_error() -> None:
         ),
         (
             scorer("A", {"n1": 0, "n2": 101}),
+            "applying score defaultWeights on Score plugins: "
             'plugin "A" returns an invalid score 101, it should in the range of [0, 100] after normalizing',
         ),
         (
             scorer("A", {"n1": -1, "n2": 0}),
+            "applying score defaultWeights on Score plugins: "
             'plugin "A" returns an invalid score -1, it should in the range of [0, 100] after normalizing',
         ),
     ],
@@ -479,7 +481,7 @@ BIND: dict[str, tuple[dict[str, Status | None], Status | None, tuple[str, str, s
     "the first that takes the pod decides": ({"A": skip(), "B": None, "C": ERROR}, None, ("Success", "", "")),
     "a failure ends it": ({"A": ERROR, "B": None}, None, ("Error", 'running Bind plugin "A": broken', "")),
     "nobody is an error": ({"A": skip()}, None, ("Error", "no bind plugin took the pod", "")),
-    "a failed PreBind ends it before": ({"A": None}, UU, ("Error", 'running PreBind plugin "P": never', "")),
+    "a failed PreBind ends it before": ({"A": None}, UU, ("UnschedulableAndUnresolvable", "never", "P")),
 }
 
 
@@ -520,11 +522,11 @@ def test_the_first_generator_decides() -> None:
     assert framework.run_generate_placements(PodGroupCycleState(), GROUP, ALL_NODES) == (racks, None)
 
 
-def test_a_generator_that_refuses_is_an_error() -> None:
+def test_a_generator_that_refuses_keeps_its_code() -> None:
     framework = build("placementGenerate", answering("generate_placements", "A", ((), UNSCHEDULABLE)))
     placements, status = framework.run_generate_placements(PodGroupCycleState(), GROUP, ALL_NODES)
     assert placements == ()
-    assert text(status) == ("Error", "busy", "A")
+    assert text(status) == ("Unschedulable", "busy", "A")
 
 
 @pytest.mark.parametrize(
@@ -564,17 +566,20 @@ def test_placement_scores_are_normalised_weighted_and_summed() -> None:
 
 
 @pytest.mark.parametrize(
-    "scoring",
+    ("scoring", "step"),
     [
-        answering("score_placement", "A", ERROR),
-        plugin("A", score_placement=lambda *_: 0, normalize_placement_score=lambda *_: ERROR),
+        (answering("score_placement", "A", ERROR), "PlacementScore"),
+        (
+            plugin("A", score_placement=lambda *_: 0, normalize_placement_score=lambda *_: ERROR),
+            "NormalizePlacementScore on PlacementScore",
+        ),
     ],
 )
-def test_a_failed_placement_score_is_an_error(scoring: type[Any]) -> None:
+def test_a_failed_placement_score_is_an_error(scoring: type[Any], step: str) -> None:
     candidate = (PlacementCycleState(PodGroupCycleState()), ALL_NODES, ())
     status = build("placementScore", scoring).run_placement_score(PodGroupCycleState(), GROUP, [candidate])
     assert isinstance(status, Status)
-    assert text(status) == ("Error", 'running PlacementScore plugins: plugin "A" failed with: broken', "")
+    assert text(status) == ("Error", f'running {step} plugins: plugin "A" failed with: broken', "")
 
 
 FOUND = PodGroupPostFilterResult({"default/p": "n1"})

@@ -504,7 +504,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "        self.world.delete_pod(pod)\n        if self._responsible(pod):\n            self.queue.delete(pod)",
     ),
     _engine(
-        "kube/binding_cycle",
+        "kube/submit",
         "a failed binding wakes nobody",
         "lambda other: other.uid != pod.uid",
         "lambda other: False",
@@ -722,12 +722,12 @@ MUTATIONS: tuple[Mutation, ...] = (
         "placed = Failure(status)",
     ),
     _engine(
-        "kube/requeue",
+        "kube/submit",
         "old rejectors stay",
         "info.unschedulable_plugins = described.unschedulable",
         "info.unschedulable_plugins |= described.unschedulable",
     ),
-    _engine("kube/requeue", "an assigned pod is requeued", "if current.node_name:", "if False:"),
+    _engine("kube/submit", "an assigned pod is requeued", "if current.node_name:", "if False:"),
     _engine("placing/commit", "a bound pod keeps its nomination", "world.nominator.delete(pod)", "pass"),
     _engine("placing/commit", "a condition goes to pods of another status", " or last[0] is not old", ""),
     _engine(
@@ -737,7 +737,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "if current is None:",
     ),
     _engine(
-        "kube/requeue",
+        "kube/submit",
         "a gate met on the way back is missing from the verdict",
         "if info.unschedulable_plugins is described.unschedulable:",
         "if True:",
@@ -757,7 +757,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "context.outbox.take()",
     ),
     _engine(
-        "kube/requeue",
+        "kube/submit",
         "a replaced pod is treated as the failed one",
         "if current is not pod and current.uid != pod.uid:",
         "if False:",

@@ -160,6 +160,7 @@ def _node_plugins(
     }
     pre_filter, filtering, pre_score = at("preFilter"), at("filter"), at("preScore")
     asked = (*filtering, *(plugin for plugin in pre_filter if plugin not in judges), *at("score"))
+    asked += tuple(plugin for plugin in pre_score if not isinstance(plugin, ColumnarPlugin))
     found = []
     for plugin in {id(plugin): plugin for plugin in asked}.values():  # a plugin need not be hashable
         filters, weight = plugin in filtering, weights.get(plugin.name, 0)

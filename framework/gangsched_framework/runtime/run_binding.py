@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.interface import BindPlugin, PermitPlugin, PreBindPlugin, ReservePlugin
 from gangsched_framework.objects import Pod
-from gangsched_framework.status import Code, Status, error
+from gangsched_framework.status import Code, Status, WaitStatus, error
 
 
 def run_reserve(plugins: Sequence[ReservePlugin], state: CycleState, pod: Pod, node_name: str) -> Status | None:
@@ -29,14 +29,19 @@ def run_unreserve(plugins: Sequence[ReservePlugin], state: CycleState, pod: Pod,
 
 
 def run_permit(plugins: Sequence[PermitPlugin], state: CycleState, pod: Pod, node_name: str) -> Status | None:
-    """The first refusal wins; Wait counts as an Error (no thread waits in the engine)."""
+    """Return the first rejection or Error, or else one ``WaitStatus`` for all plugins that let the pod wait."""
+    timeouts: dict[str, int] = {}
     for plugin in plugins:
         status = plugin.permit(state, pod, node_name)
-        if status is not None and not status.ok:
-            if status.rejected:
-                return status.with_plugin(plugin.name)
-            return error(f'running Permit plugin "{plugin.name}": {status.message}')
-    return None
+        if status is None or status.ok:
+            continue
+        if status.rejected:
+            return status.with_plugin(plugin.name)
+        if not isinstance(status, WaitStatus):
+            lacks_timeout = "a Wait needs a timeout, so return wait(timedelta(…))" if status.code is Code.WAIT else ""
+            return error(f'running Permit plugin "{plugin.name}": {status.message or lacks_timeout}')
+        timeouts[plugin.name] = status.timeouts[""]
+    return WaitStatus(Code.WAIT, timeouts=timeouts) if timeouts else None
 
 
 def run_pre_bind(plugins: Sequence[PreBindPlugin], state: CycleState, pod: Pod, node_name: str) -> Status | None:
@@ -44,6 +49,8 @@ def run_pre_bind(plugins: Sequence[PreBindPlugin], state: CycleState, pod: Pod, 
     for plugin in plugins:
         status = plugin.pre_bind(state, pod, node_name)
         if status is not None and not status.ok:
+            if status.rejected:
+                return status.with_plugin(plugin.name)
             return error(f'running PreBind plugin "{plugin.name}": {status.message}')
     return None
 
@@ -54,6 +61,8 @@ def run_bind(plugins: Sequence[BindPlugin], state: CycleState, pod: Pod, node_na
         status = plugin.bind(state, pod, node_name)
         if status is None or status.ok:
             return None
+        if status.rejected:
+            return status.with_plugin(plugin.name)
         if status.code is not Code.SKIP:
             return error(f'running Bind plugin "{plugin.name}": {status.message}')
     return error("no bind plugin took the pod")

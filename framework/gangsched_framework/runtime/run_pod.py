@@ -54,41 +54,64 @@ class Unprepared:
         return error(self.complaint)
 
 
+_ANSWERS = "PreFilter/answers"
+_Answers = dict[str, tuple[frozenset[str] | None, Status | None]]
+
+
 def run_pre_filter(
-    plugins: Sequence[PreFilterPlugin], state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
+    plugins: Sequence[PreFilterPlugin],
+    state: CycleState,
+    pod: Pod,
+    nodes: Sequence[NodeInfo],
+    *,
+    keep_answers: bool = False,
 ) -> PreFilterOutcome:
-    """Run every PreFilter plugin, and intersect their node sets. ``state`` records which plugins returned Skip."""
+    """Run every PreFilter plugin, and intersect their node sets. ``state`` records which plugins returned Skip.
+
+    With ``keep_answers``, the next run on this state reuses the answers. An accelerator may run some plugins and leave
+    the rest to the plain algorithm, and each plugin must still be called only once in an attempt.
+    """
     skipped: list[str] = []
-    outcome = _ask_pre_filter(plugins, state, pod, nodes, skipped)
+    answers: _Answers = state.read(_ANSWERS) or {}
+    outcome = _ask_pre_filter(plugins, state, pod, nodes, skipped, answers)
+    if keep_answers:
+        state.write(_ANSWERS, answers)
+    else:
+        state.delete(_ANSWERS)
     state.skip_filter, state.prepared = frozenset(skipped), True
     return outcome
 
 
 def _ask_pre_filter(
-    plugins: Sequence[PreFilterPlugin], state: CycleState, pod: Pod, nodes: Sequence[NodeInfo], skipped: list[str]
+    plugins: Sequence[PreFilterPlugin],
+    state: CycleState,
+    pod: Pod,
+    nodes: Sequence[NodeInfo],
+    skipped: list[str],
+    answers: _Answers,
 ) -> PreFilterOutcome:
     narrowed: list[str] = []
     names: frozenset[str] | None = None
     refused: Status | None = None
     for plugin in plugins:
-        result, status = plugin.pre_filter(state, pod, nodes)
+        result, status = answers[plugin.name] = answers.get(plugin.name) or plugin.pre_filter(state, pod, nodes)
         if status is not None and status.code is _SKIP:
             skipped.append(plugin.name)
             continue
         if status is not None and not status.ok:
             if status.code is _UNRESOLVABLE:
                 return PreFilterOutcome(status=status.with_plugin(plugin.name), plugins=(plugin.name,))
-            if not status.rejected:
+            if status.code is not Code.UNSCHEDULABLE:
                 text = f'running PreFilter plugin "{plugin.name}": {status.message}'
                 return PreFilterOutcome(status=error(text, plugin=plugin.name))
             refused = status.with_plugin(plugin.name)
-        if result is not None:
+        elif result is not None:
             narrowed.append(plugin.name)
             names = result if names is None else names & result
             if not names:
                 return PreFilterOutcome(names, _no_common_node(narrowed), tuple(narrowed))
     if refused is not None:
-        return PreFilterOutcome(names, refused, (refused.plugin,))
+        return PreFilterOutcome(names, refused, (*narrowed, refused.plugin))
     return PreFilterOutcome(names, None, tuple(narrowed))
 
 
@@ -140,7 +163,7 @@ def run_post_filter(
             return result, status
         if not status.rejected:
             return None, error(status.message, plugin=plugin.name)
-        kept = result if result is not None else kept
+        kept = result if result is not None and result.nominated_node is not None else kept
         rejector = rejector or plugin.name
         reasons += status.reasons
     return kept, Status(Code.UNSCHEDULABLE, tuple(reasons), rejector)
@@ -196,10 +219,15 @@ def run_score(
                 return error(f'running Normalize on Score plugins: plugin "{name}" failed with: {status.message}')
         for value in scores:
             if not 0 <= value <= MAX_NODE_SCORE:
-                return error(
-                    f'plugin "{name}" returns an invalid score {value}, it should in the range of [0, '
-                    f"{MAX_NODE_SCORE}] after normalizing"
-                )
+                return invalid_score("Score", name, value)
         table.normalized[name], table.weights[name] = scores, weight
         table.total = [total + weight * value for total, value in zip(table.total, scores, strict=True)]
     return table
+
+
+def invalid_score(point: str, plugin: str, score: int) -> Status:
+    """Return the Error for a normalised score outside 0 to 100, in upstream's words."""
+    return error(
+        f'applying score defaultWeights on {point} plugins: plugin "{plugin}" returns an invalid score {score}, '
+        f"it should in the range of [0, {MAX_NODE_SCORE}] after normalizing"
+    )

@@ -10,6 +10,7 @@ from attrs import frozen
 from gangsched_framework.cycle_state import PlacementCycleState, PodGroupCycleState
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import (
+    MAX_NODE_SCORE,
     PlacementScorePlugin,
     PodGroupPostFilterPlugin,
     PodGroupPostFilterResult,
@@ -18,6 +19,7 @@ from gangsched_framework.interface import (
 from gangsched_framework.placement import Assignment, Placement
 from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.preemption.guard import NOT_CACHED
+from gangsched_framework.runtime.run_pod import invalid_score
 from gangsched_framework.status import Code, Status, error
 
 Candidate = tuple[PlacementCycleState, Placement, Sequence[Assignment]]
@@ -72,7 +74,11 @@ def weigh_placement_score(
     if normalize is not None:
         status = normalize(state, scores)
         if status is not None and not status.ok:
-            return _score_error(plugin.name, status)
+            failed = f'plugin "{plugin.name}" failed with: {status.message}'
+            return error(f"running NormalizePlacementScore on PlacementScore plugins: {failed}")
+    if scores and (min(scores) < 0 or max(scores) > MAX_NODE_SCORE):
+        first_invalid = next(score for score in scores if not 0 <= score <= MAX_NODE_SCORE)
+        return invalid_score("PlacementScore", plugin.name, first_invalid)
     return scores if weight == 1 else [weight * value for value in scores]
 
 

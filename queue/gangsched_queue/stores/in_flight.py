@@ -6,9 +6,13 @@ Such an event may be the one that a failing pod needs, so it is kept. Upstream: 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterable
+from operator import itemgetter
+from typing import Any
 
 from gangsched_framework.claims.stored import Stored
-from gangsched_framework.events import ClusterEvent
+from gangsched_framework.custom_objects import CustomKind
+from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.values import value
@@ -117,6 +121,26 @@ class InFlight:
         events = self._events
         while events and events[0].position < oldest:
             events.popleft()
+
+    def export_state(self) -> list[tuple[Any, ...]]:
+        """Return the pods in flight and the events that some of them have missed, in the order of their positions."""
+        oldest = min((position for position, _ in self.marks.values()), default=self.position)
+        entries: list[tuple[int, tuple[Any, ...]]] = [(position, (pod,)) for position, pod in self.marks.values()]
+        for missed in self._events:
+            if missed.position > oldest:
+                resource, action = missed.event.resource, int(missed.event.action)
+                name = (resource.api_version, resource.kind) if isinstance(resource, CustomKind) else resource.value
+                entries.append((missed.position, (name, action, missed.old, missed.new, missed.only)))
+        return [entry for _, entry in sorted(entries, key=itemgetter(0))]
+
+    def restore_state(self, entries: Iterable[tuple[Any, ...]]) -> None:
+        for entry in entries:
+            if len(entry) == 1:
+                self.mark(*entry)
+            else:
+                name, action, old, new, only = entry
+                resource = Resource(name) if isinstance(name, str) else CustomKind(*name)
+                self.record(ClusterEvent(resource, Action(action)), old, new, only)
 
     def _check(self) -> None:
         marks = [position for position, _ in self.marks.values()]

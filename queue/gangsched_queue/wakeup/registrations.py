@@ -31,7 +31,7 @@ Interested = Mapping[str, tuple[ClusterEventWithHint, ...]]
 
 
 MEMBER_ADD = ClusterEvent(Resource.UNSCHEDULED_POD, Action.ADD)
-"""The event of a new pod that belongs to a group and has no node."""
+"""The event of a new pod that has no node."""
 
 
 class Audience:

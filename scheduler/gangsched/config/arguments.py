@@ -9,11 +9,11 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.config import affinity_argument
-from gangsched.config.durations import canonical, nanoseconds
+from gangsched.config.durations import nanoseconds
 from gangsched.config.problems import Problem, duplicate, forbidden, invalid, required, unsupported
 from gangsched.config.schema import Bool, Fields, Int, ListOf, Text, TextMap
 from gangsched.documents.yaml_lines import ValuePath
-from gangsched_framework.durations import parse_duration
+from gangsched_framework.durations import go_duration, parse_duration
 from gangsched_framework.matching.labels import label_key_errors
 from gangsched_framework.registry import Registry
 from gangsched_plugins import names
@@ -243,7 +243,7 @@ def _volume_problems(args: Args) -> Iterator[Problem]:
 def _claims(args: Args) -> dict[str, Any]:
     timeouts = {"filterTimeout": "10s", "bindingTimeout": "10m", **args}
     found = {key: nanoseconds(text) for key, text in timeouts.items()}
-    return {key: timeouts[key] if nanos is None else canonical(nanos) for key, nanos in found.items()}
+    return {key: timeouts[key] if nanos is None else go_duration(nanos) for key, nanos in found.items()}
 
 
 def _claims_problems(args: Args) -> Iterator[Problem]:

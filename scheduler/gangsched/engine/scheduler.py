@@ -1,7 +1,8 @@
 """The core's front door: it takes objects and time, and gives decisions.
 
 Each method passes its work on. Events go to ``kube/event_handlers.py``, cycles to ``kube/pod_cycle.py`` and
-``kube/group_cycle.py``, and the answers to bindings to ``kube/binding_cycle.py``. ``wiring.py`` builds the parts.
+``kube/group_cycle.py``, the ends of waits at Permit to ``kube/permit_cycle.py``, and the answers to bindings to
+``kube/binding_cycle.py``. ``wiring.py`` builds the parts.
 
 To follow kube-scheduler's algorithm, skip the calls to ``_sessions`` (Volcano), and read ``retries`` as the scheduling
 queue.
@@ -103,6 +104,8 @@ class Scheduler:
         self._handle = parts.handle
         self._events = parts.events
         self._bindings = parts.bindings
+        self.waiting_pods = parts.handle.at_permit
+        self.permits = parts.permits
         self._sessions = parts.sessions
         self._registry = registry
         self._cycles_begun = 0  # sessions count, skipped retries do not
@@ -248,13 +251,21 @@ class Scheduler:
         of_cycles = tuple(each.info.pod.key for each in self._context.submitter.binding.values())
         return self._sessions.binding + of_cycles
 
+    def binding_node(self, pod: Pod) -> str:
+        """The node of a pod whose binding is under way, or ''. A pod that waits at Permit may never be bound."""
+        return "" if pod.uid in self.waiting_pods.by_uid else self.world.assumed_node(pod)
+
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def advance(self, nanoseconds: int | timedelta) -> None:
-        """Move the clock, in nanoseconds. Backoffs are flushed each second, and unschedulable pods every 30 seconds."""
+        """Move the clock, in nanoseconds. Backoffs are flushed each second, and unschedulable pods every 30 seconds.
+
+        A pod whose wait at Permit times out returns to the queue at that time. The next ``step`` reports it.
+        """
         target = self.clock.time + whole("advance", nanoseconds, "nanoseconds")
         self.queue.resume_all()
-        while (due := self.queue.next_due()) is not None and due <= target:
+        self._release_rejected()
+        while (due := _earliest(self.queue.next_due(), self.waiting_pods.next_timeout())) is not None and due <= target:
             self.clock.time = max(self.clock.time, due)
             self.flush()
         self.clock.time = target
@@ -269,23 +280,32 @@ class Scheduler:
         self.clock.time = time
 
     def flush(self) -> None:
-        """Move expired backoffs to activeQ. Every 30 seconds, also requeue what has been unschedulable too long."""
+        """Fire the timers of Permit, and move expired backoffs to activeQ.
+
+        Every 30 seconds, also requeue what has been unschedulable too long.
+        """
+        self._release_rejected()
         self.queue.flush_backoff()
         if self.clock.time % LEFTOVER_PERIOD == 0:
             self.queue.flush_leftovers()
 
+    def _release_rejected(self) -> None:
+        if self.waiting_pods.by_uid:
+            self.permits.release_rejected(self.clock.time)
+
     def next_due(self) -> int | None:
         """The engine time of the next timer, or None if there is none."""
-        retry = self.retries.next_due()
-        session = self._sessions.next_due()
-        if session is None:
-            return retry
-        return session if retry is None else min(retry, session)
+        if self.permits.has_work:
+            return self.clock.time
+        due = _earliest(self.retries.next_due(), self._sessions.next_due())
+        return _earliest(due, self.waiting_pods.next_timeout()) if self.waiting_pods.by_uid else due
 
     # --- cycles -------------------------------------------------------------------------------------------------------
 
     def step(self, root: EntityKey | None = None) -> CycleReport | None:
         """Run one cycle, as upstream's ``ScheduleOne`` does. Returns None when nothing is ready.
+
+        If pods have been allowed or rejected at Permit, the cycle binds or requeues those first, and pops nothing.
 
         ``root`` names a waiting group to try out of turn, such as a gang that is bound in part. After an exception
         inside a cycle, the core refuses all further calls.
@@ -300,12 +320,20 @@ class Scheduler:
         except BaseException as problem:
             give_up(self, problem)
             raise
-        self.retries.attempted(report)
+        if not report.ends_waits:
+            self.retries.attempted(report)
         return report
 
     def peek(self) -> EntityKey | None:
         """Key of the entity ``step`` would take, or ``SESSION``; None when nothing is ready."""
-        return SESSION if self._sessions.is_due() else self.retries.peek()
+        if self._sessions.is_due():
+            return SESSION
+        return (self._ended_wait() if self.permits.has_work else None) or self.retries.peek()
+
+    def _ended_wait(self) -> EntityKey | None:
+        """Activate the pods that plugins have named. Return the next entity whose wait at Permit has ended, if any."""
+        self.permits.activate_noted()
+        return self.permits.peek()
 
     def pop(self) -> Cycle | None:
         """The next entity's cycle; None when nothing is ready. Raises GangschedError while another is open."""
@@ -322,6 +350,9 @@ class Scheduler:
     def _next_cycle(self, root: EntityKey | None = None) -> EntityCycle | None:
         if self._open is not None:
             self.require_closed("pop")
+        if self.permits.has_work and self._ended_wait() is not None and root is None:
+            self._cycles_begun += 1
+            return self.permits.next_cycle(self._cycles_begun + self.retries.skipped)
         entity = self.retries.pop() if root is None else self.retries.pop_tree(root)
         if entity is None:
             return None
@@ -360,7 +391,11 @@ class Scheduler:
     def evaluate(self, key: EntityKey) -> Evaluation:
         """The algorithm's result for a waiting entity of the kube cycle, without preemption. Nothing changes."""
         self.require_closed("evaluate")
-        return evaluate(self._context, key)
+        self._handle.rehearsal = True
+        try:
+            return evaluate(self._context, key)
+        finally:
+            self._handle.rehearsal = False
 
     def queue_state(self) -> QueueState:
         """Every waiting pod and group, and the queue that holds it."""
@@ -383,7 +418,8 @@ class Scheduler:
             "skipped_retries": self.retries.skipped,
             "next_start": self.algorithm.next_start,
             "speeds": ([tuple(rule) for rule in self.speeds.rules], self.speeds.nodes),
-            "queue": export_queue(self.queue),
+            "queue": export_queue(self.queue, self.waiting_pods.by_uid),
+            "permits": self.permits.export_state(),
             "world": self.world.export_state(),
             "binding": self._context.submitter.export_state(),
             "outbox": self._context.outbox.peek(),
@@ -406,6 +442,8 @@ class Scheduler:
             restore_plugins(self.frameworks[name].plugins, saved)
         restore_queue(self.queue, state["queue"])
         self._context.submitter.restore_state(state["binding"])
+        if "permits" in state:
+            self.permits.restore_state(state["permits"])
         self._sessions.restore_state(state.get("volcano"))
         for decision in state["outbox"]:
             self._context.outbox.emit(decision)
@@ -463,3 +501,7 @@ class Scheduler:
     def before_update(self, obj: ClusterObject) -> tuple[Decision, ...]:
         """Call this before you update or delete a pod or group. Returns the conditions of its skipped retries."""
         return self.retries.before_update(self.known(obj))
+
+
+def _earliest(one: int | None, other: int | None) -> int | None:
+    return other if one is None else one if other is None else min(one, other)

@@ -23,8 +23,9 @@ from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.binding_cycle import BindingCycle
 from gangsched.engine.kube.context import CycleContext
 from gangsched.engine.kube.event_handlers import EventHandlers
-from gangsched.engine.kube.requeue import Submitter
+from gangsched.engine.kube.permit_cycle import Permits
 from gangsched.engine.kube.retries import Retries
+from gangsched.engine.kube.submit import Submitter
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.settings import BASE_GATES, Settings
 from gangsched.engine.model.stage_log import StageLog
@@ -61,6 +62,7 @@ class Parts:
     handle: EngineHandle
     events: EventHandlers
     bindings: BindingCycle
+    permits: Permits
     context: CycleContext
     accelerators: Accelerators | None
     retries: Retries
@@ -95,14 +97,15 @@ def wire(
     queue = _queue(handle, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
     accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
-    committer = Committer(world, clock, outbox)
+    committer = Committer(world, clock, outbox, handle.at_permit)
+    events = EventHandlers(world, queue, handle.frameworks, handle.at_permit)
     context = CycleContext(
         world,
         snapshot,
         queue,
         algorithm,
         committer,
-        Submitter(world, queue, committer, outbox),
+        Submitter(world, queue, committer, outbox, events.forget_claims),
         outbox,
         tracer,
         handle.frameworks,
@@ -112,9 +115,12 @@ def wire(
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
     retries = _retries(context, registry, accelerators)
-    events = EventHandlers(world, queue, handle.frameworks)
+    permits = Permits(context, handle.at_permit, retries)
+    handle.on_activate = permits.activate
     sessions = Sessions(partial(_volcano, registry, handle) if has_sessions else None, volcano, context.log)
-    return Parts(clock, handle, events, BindingCycle(context, events), context, accelerators, retries, sessions)
+    return Parts(
+        clock, handle, events, BindingCycle(context, events), permits, context, accelerators, retries, sessions
+    )
 
 
 def _build_frameworks(profiles: Sequence[Profile], registry: Registry, handle: EngineHandle) -> None:

@@ -118,8 +118,8 @@ class JobIndex:
         return self._grouping("group", _group_of)
 
     def by_node(self) -> Grouping:
-        """The pods by the node that they are bound to or assumed on."""
-        return self._grouping("node", lambda pod: pod.node_name or self._world.assumed_node(pod))
+        """The pods by the node that they are bound to, or are being bound to. One that waits at Permit has none."""
+        return self._grouping("node", lambda pod: pod.node_name or self.core.binding_node(pod))
 
     def daemons_by_node(self) -> Grouping:
         """The pods of DaemonSets, by the node that each is bound or tied to."""

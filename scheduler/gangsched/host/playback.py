@@ -13,12 +13,20 @@ from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.observer import Observer
+from gangsched.host.tried import Tried
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
+from gangsched_framework.queue_state import QueueState
 
 LOOP_EVICTIONS_PLAYED = 1000
 """This many evictions in loops are simulated before time skips ahead.
 
 Most loops end sooner, when a job ends or arrives.
+"""
+
+PERMIT_WAITS_PLAYED = 10
+"""When nothing else is ahead, each pod may wait at Permit so often before the simulation ends.
+
+Gangs that block each other's nodes time out, and may find all their nodes in a later round.
 """
 
 
@@ -28,6 +36,8 @@ class _Engine(Protocol):
     on_skipped: list[Callable[[SkippedRetries], None]]
 
     def has_untried(self, tried: Container[EntityKey]) -> bool: ...
+
+    def queue_state(self) -> QueueState: ...
 
 
 class Playback(Observer):
@@ -44,7 +54,7 @@ class Playback(Observer):
         self.last_change = engine.core.now
         self.skipped_loops = False
         """Whether time has jumped over a part of an eviction loop, or the simulation has ended in one."""
-        self._tried: dict[EntityKey, None] = {}
+        self._tried = Tried(waits=PERMIT_WAITS_PLAYED)
         # The number of retries that the core had skipped at the time of the last change.
         self._retries_before = engine.core.idle_retries
         self._loop_evictions = 0
@@ -59,11 +69,19 @@ class Playback(Observer):
 
     def changed(self) -> None:
         """The cluster has changed, so every waiting job may fit now."""
-        self.try_again()
+        self._tried.forget_waits()
+        self._note_change()
+
+    def _note_change(self) -> None:
+        self._retry_refused()
         self.last_change, self._is_only_retrying = self._core.now, False
 
     def try_again(self) -> None:
         """Like ``changed``, but without moving ``last_change``, so that the simulation does not count as longer."""
+        self._tried.forget_waits()
+        self._retry_refused()
+
+    def _retry_refused(self) -> None:
         self._tried.clear()
         self._is_only_retrying = True
         self._retries_before = self._core.idle_retries
@@ -114,11 +132,23 @@ class Playback(Observer):
         catches up on the skipped retries of the whole backlog.
         """
         just_changed = not self._tried and self._core.idle_retries == self._retries_before
+        if self._is_queue_blocked():
+            return False
         return (just_changed and self._core.has_retry_to_run) or self._engine.has_untried(self._tried)
+
+    def _is_queue_blocked(self) -> bool:
+        """Whether pods that fail at Permit keep activating each other, so that no job behind them is ever popped.
+
+        Such a pod is back at the head of activeQ when the instant ends, although it has used up its waits.
+        """
+        if not self._tried.out_of_waits:
+            return False
+        head = next((each.key for each in self._engine.queue_state().active if not each.reason), None)
+        return head in self._tried.out_of_waits
 
     def _note_skipped(self, retries: SkippedRetries) -> None:
         if retries.serial > self._retries_before:
-            self._tried[retries.entity] = None
+            self._tried.add(retries.entity)
 
     def applied(self, obj: ClusterObject) -> None:
         if self._lifecycle.acting is not None:  # the caller reports its own requests
@@ -128,11 +158,12 @@ class Playback(Observer):
 
     def cycle_ended(self, report: CycleReport) -> None:
         if not report.changed:
-            self._tried[report.entity] = None
+            self._tried.add(report.entity)
         elif self._is_only_retrying and not any(isinstance(each, Bind | Evict) for each in report.decisions):
-            self.try_again()  # after a repair, Volcano may admit a job that still finds no node
+            self._retry_refused()  # after a repair, Volcano may admit a job that still finds no node
         else:
-            self.changed()
+            self._note_change()
+        self._tried.note_waits(report, self._core.waiting_pods)
 
     def replaced(self, old: Pod, new: Pod) -> None:
         # Requeueing a pod that never ran changes nothing for any other, so it does not make the simulation longer.

@@ -30,7 +30,7 @@ class NodeView:
     node: Node
     """The API object, with labels, taints and ``allocatable``."""
     pods: tuple[Pod, ...]
-    """The pods that are bound to the node or assumed on it."""
+    """The pods that are bound to the node or assumed on it. One that waits at Permit has no ``node_name`` yet."""
 
     @property
     def name(self) -> str:
@@ -110,7 +110,12 @@ class ClusterView:
         for name, node in self._world.nodes.items():
             view = known.get(name)
             views[name] = view if view is not None and view.node is node else NodeView(node, tuple(by_node.pods(name)))
-        return MappingProxyType(views.copy())
+        shown = views.copy()
+        for waiting in self._engine.core.waiting_pods:
+            view, pod = shown.get(waiting.node_name), waiting.pod
+            if view is not None and self._world.is_assumed(pod):
+                shown[view.name] = NodeView(view.node, (*view.pods, pod))
+        return MappingProxyType(shown)
 
     @property
     def pods(self) -> Mapping[str, Pod]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.why.causes.binding import stopped_before_binding
 from gangsched.why.causes.elastic_quota import over_elastic_quota
 from gangsched.why.causes.pools import lacks_node_of_pool
 from gangsched.why.causes.shortage import Shortage
@@ -18,7 +19,8 @@ def diagnose(cluster: Cluster, goal: Goal) -> Finding:
     if attempt.error:
         return Finding("invalid", f"{attempt.error}.")
     if attempt.fits and not attempt.queue:
-        return Finding(None, "nothing refuses it; it waits for its next attempt, or for evicted pods to end.")
+        unrefused = Finding(None, "nothing refuses it; it waits for its next attempt, or for evicted pods to end.")
+        return stopped_before_binding(cluster, goal) or unrefused
     shortage = Shortage(cluster, goal, attempt)
     finding = shortage.finding()
     finding = over_elastic_quota(shortage, finding) or lacks_node_of_pool(cluster, goal, finding) or finding

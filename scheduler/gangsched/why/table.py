@@ -8,6 +8,7 @@ from attrs import frozen
 
 from gangsched.why.causes import details
 from gangsched.why.causes.admission import below_quorum, broken_group, gated, no_scheduler
+from gangsched.why.causes.binding import waits_at_permit
 from gangsched.why.causes.creation import not_created
 from gangsched.why.causes.eviction_loop import in_eviction_loop
 from gangsched.why.causes.hypernodes import topology_finding
@@ -116,6 +117,7 @@ TABLE: Mapping[str, Row] = {
     "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),
     "pool": Row(remedies=(raise_pool_maximum,)),
     "controller": Row(),  # only its author knows what a user's controller waits for
+    "binding": Row(waits_at_permit),  # and only its author knows what a Permit plugin waits for
     "gated": Row(gated, remedies=(remove_gates,)),
     "topology": Row(
         topology_finding,

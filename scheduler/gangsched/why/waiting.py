@@ -73,6 +73,8 @@ def why_not_queued(core: Scheduler, queue: QueueState, pod: Pod) -> str:
         return f"no profile for scheduler {pod.scheduler_name}; a configuration (-c) may bring one"
     if pod.deleting:
         return "is being deleted"
+    if at_permit := Inspector(core).wait_at_permit(pod):
+        return at_permit
     if pod.group_key is not None and _incomplete(queue, pod):
         return _why_incomplete(Inspector(core).forest, pod.group_key)
     return ""

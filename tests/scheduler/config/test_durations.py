@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from gangsched.config.durations import canonical, nanoseconds
+from gangsched.config.durations import nanoseconds
+from gangsched_framework.durations import go_duration
 
 CASES = {
     "0": 0,
@@ -55,4 +56,4 @@ PRINTED = {
 def test_printed_as_go_does(text: str) -> None:
     nanos = nanoseconds(text)
     assert nanos is not None
-    assert canonical(nanos) == PRINTED[text]
+    assert go_duration(nanos) == PRINTED[text]

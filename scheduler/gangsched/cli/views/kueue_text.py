@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from gangsched.config.durations import canonical
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.documents.narrow import blocks
 from gangsched.why.wording import number
+from gangsched_framework.durations import go_duration
 
 if TYPE_CHECKING:
     from gangsched.host.kueue.quota import Queue
@@ -56,8 +56,8 @@ def settings_document(config: KueueConfig) -> dict[str, Any]:
     requeuing = "waitForPodsReady.requeuingStrategy"
     return {
         "fairSharing.preemptionStrategies": list(config.fair_strategies),
-        "waitForPodsReady.timeout": canonical(config.ready_timeout),
-        "waitForPodsReady.recoveryTimeout": canonical(config.recovery_timeout),
+        "waitForPodsReady.timeout": go_duration(config.ready_timeout),
+        "waitForPodsReady.recoveryTimeout": go_duration(config.recovery_timeout),
         "waitForPodsReady.blockAdmission": config.blocks_admission,
         f"{requeuing}.timestamp": "Creation" if config.requeues_by_creation else "Eviction",
         f"{requeuing}.backoffLimitCount": config.backoff_limit,

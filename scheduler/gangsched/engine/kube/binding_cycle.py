@@ -6,11 +6,8 @@ from gangsched.engine.kube.context import CycleContext
 from gangsched.engine.kube.event_handlers import EventHandlers
 from gangsched.engine.model.decisions import Decision, RecordEvent, event_note
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
-from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.objects import Pod
 from gangsched_framework.status import error
-
-_ASSIGNED_POD_DELETE = ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE)
 
 
 class BindingCycle:
@@ -26,7 +23,7 @@ class BindingCycle:
         outcome = self._context.submitter.answered(key, uid)
         if self._has_post_bind:
             pod = outcome.info.pod
-            self._context.frameworks[pod.scheduler_name].run_post_bind(pod, outcome.node)
+            self._context.frameworks[pod.scheduler_name].run_post_bind(pod, outcome.node, outcome.state)
         return outcome.node
 
     def failed(self, key: str, uid: str, message: str) -> tuple[Decision, ...]:
@@ -50,6 +47,6 @@ class BindingCycle:
         return (RecordEvent("Warning", "FailedScheduling", pod.key, note),)
 
     def _forget(self, pod: Pod, node: str) -> None:
-        """Free the pod's resources. To the other waiting pods, this looks like the deletion of an assigned pod."""
+        """Free the pod's resources, and wake the pods that wait for them."""
         self._context.world.forget(pod)
-        self._context.queue.move_all(_ASSIGNED_POD_DELETE, pod.bound_to(node), None, lambda other: other.uid != pod.uid)
+        self._context.submitter.announce_freed_node(pod, node)

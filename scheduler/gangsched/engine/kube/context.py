@@ -8,7 +8,7 @@ from attrs import define, field
 
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
-from gangsched.engine.kube.requeue import Submitter
+from gangsched.engine.kube.submit import Submitter
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched.engine.model.stage_log import StageLog

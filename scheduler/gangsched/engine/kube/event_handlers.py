@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from attrs import define
 
 from gangsched.engine.cluster.store import event_of
+from gangsched.engine.cluster.waiting_pods import NODE_DELETED, REMOVED, WaitingPods
 from gangsched.engine.cluster.world import World
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.custom_objects import CustomObject
@@ -56,6 +57,7 @@ class EventHandlers:
     world: World
     queue: SchedulingQueue
     profiles: Mapping[str, object]
+    waiting: WaitingPods
 
     def add(self, obj: ClusterObject) -> None:
         """Add or update an object that is not a pod."""
@@ -93,6 +95,9 @@ class EventHandlers:
             self._delete_pod(known)
         elif isinstance(known, Node):
             self.world.delete_node(known.name)
+            for waiting in self.waiting:
+                if waiting.node_name == known.name:
+                    self.waiting.interrupt(waiting.pod.uid, NODE_DELETED)
             self.queue.move_all(_NODE_DELETE, known, None)
         elif isinstance(known, PodGroup | CompositePodGroup):
             root = self.world.forest.root(known.key)
@@ -207,6 +212,8 @@ class EventHandlers:
 
     def update_pod(self, old: Pod, new: Pod) -> None:
         """Apply an update of a known pod."""
+        if self.waiting.by_uid and (new.deleting or new.node_name):
+            self.waiting.interrupt(old.uid, REMOVED)
         lost_node = old.node_name and not new.node_name  # it was assigned, and now waits again
         if old.uid != new.uid or lost_node or new.terminal:
             self._delete_pod(old)
@@ -266,6 +273,7 @@ class EventHandlers:
             self.world.delete_pod(pod)
             self.queue.move_all(_POD_DELETE, pod, None)
             return
+        self.waiting.interrupt(pod.uid, REMOVED)  # the end of its wait wakes the pods that need its node
         # Delete from the queue before the world, as upstream does. PreEnqueue then still counts the deleted pod towards
         # the gang's minimum.
         if self._responsible(pod):

@@ -252,9 +252,11 @@ class GroupCycle:
 
         verdicts: dict[EntityKey, GroupVerdict] = {}
         waiting_on_preemption = final.groups.nominations is not None
+        waits_at_permit = bool(context.committer.waiting.by_uid) and self._waits_at_permit()
         for info in tree.walk():
             status = final.groups.after[info.key]
-            context.committer.write_group(info.group, status)
+            if not (status.ok and waits_at_permit):  # ``Permits`` marks such a group when the waits have ended
+                context.committer.write_group(info.group, status)
             verdicts[info.key] = GroupVerdict(status, waiting_on_preemption)
         if context.log.on:
             self._log("submitted", pods=len(pods))
@@ -265,6 +267,12 @@ class GroupCycle:
         if not final.root.ok:
             context.accelerator.requeued(framework, self.entity.key)
         return self._report(final.root, final.raw, verdicts, pods)
+
+    def _waits_at_permit(self) -> bool:
+        """Whether a pod of this tree waits at Permit, from this cycle or an earlier one."""
+        root_of = self.context.world.forest.root
+        leaves = (each.pod.group_key for each in self.context.committer.waiting.by_uid.values())
+        return any(leaf is not None and root_of(leaf) == self.entity.key for leaf in leaves)
 
     # --- preemption ---------------------------------------------------------------------------------------------------
 
@@ -288,7 +296,9 @@ class GroupCycle:
         self._log("post_filtered", reason=message)
         if status is not None and status.code is Code.ERROR:
             return Completed(before, dict.fromkeys(before, status)), None
-        nominations = result.nominations if result is not None and (status is None or status.ok) else None
+        if status is not None and not status.ok:
+            result = None  # only a success evicts
+        nominations = None if result is None else result.nominations
         return Completed(before, append_reasons(before, message), nominations), result
 
     def _rerun(self, attempt: Attempt, state: PodGroupCycleState, more_than: int) -> RootAttempt:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from attrs import define
+from attrs import define, evolve
 
 from gangsched.engine.kube.context import CycleContext
 from gangsched.engine.model.report import CycleReport, PodVerdict, Refused
@@ -50,8 +50,8 @@ class PodCycle:
             context.submitter.skip(entity.pod)
         elif outcome.status is None:
             transaction = context.transactions[entity.pod.scheduler_name]
-            counted = transaction.close(context.world)
-            pods = context.submitter.submit(transaction.framework, (outcome,), counted)
+            counted = transaction.close_reserved(context.world, entity.pod)
+            pods = context.submitter.submit(transaction.framework, (outcome,), counted, True)
         else:
             pods[entity.pod.key] = self._fail(outcome, outcome.status)
         if context.log.on:
@@ -68,7 +68,7 @@ class PodCycle:
         if outcome is None:
             return
         self.context.transactions[self.entity.pod.scheduler_name].revert(START)
-        if outcome.fit_error is not None:
+        if outcome.fit_error is not None and not outcome.clear_nomination:
             self._post_filter(outcome, outcome.fit_error)
 
     def _fail(self, outcome: PodOutcome, status: Status) -> Refused:
@@ -77,9 +77,9 @@ class PodCycle:
         pod = self.entity.pod
         fit_error = outcome.fit_error
         nominate = NOMINATION_CLEARED if outcome.clear_nomination else None
-        if fit_error is None:
+        if fit_error is None or outcome.clear_nomination:  # after an Error, or a rejection at Reserve
             context.world.release()
-            return context.submitter.fail(self.entity, Failure(status, nominate, self._without_nodes()))
+            return context.submitter.fail(self.entity, Failure(status, nominate, fit_error or self._without_nodes()))
         if not self._framework.has_post_filter:  # without preemption, v1.37.2 drops an old nomination
             nominate = NOMINATION_CLEARED
         result, message = self._post_filter(outcome, fit_error)
@@ -115,6 +115,8 @@ class PodCycle:
             # As upstream, PreFilter's status stands for every node, so victims on any of them may help.
             statuses = dict.fromkeys(self.context.snapshot.table.names, refusal)
         result, answer = framework.run_post_filter(outcome.state, self.entity.pod, statuses)
+        if result is not None and result.victims and answer is not None and not answer.ok:
+            result = evolve(result, victims=())  # only a success evicts
         message = answer.message if answer is not None else ""
         if message:
             self.context.trace.add("post-filter", self.entity.key, message)

@@ -21,7 +21,8 @@ SESSION = EntityKey("session//volcano")
 class Refused:
     """The verdict of a pod that got no node. ``status.message`` says why, and ``plugins`` names who rejected it.
 
-    ``nominated`` is the node that this attempt nominated, not one kept from an earlier attempt.
+    ``nominated`` is the node that this attempt nominated, not one kept from an earlier attempt. If the code of
+    ``status`` is Wait, the pod waits at Permit for ``plugins``, and a later report gives its final verdict.
     """
 
     status: Status
@@ -57,6 +58,7 @@ class CycleReport:
         decisions: What the host must carry out.
         trace: The steps of the cycle, if tracing is on.
         jobs: For a session, the keys in ``pods`` of each job that changed.
+        ends_waits: True if nothing was popped, and the report is on pods whose wait at Permit has ended.
     """
 
     cycle: int
@@ -71,6 +73,7 @@ class CycleReport:
     decisions: tuple[Decision, ...] = ()
     trace: tuple[TraceStep, ...] = ()
     jobs: Mapping[EntityKey, tuple[str, ...]] | None = None
+    ends_waits: bool = False
 
     @property
     def changed(self) -> bool:
@@ -92,6 +95,7 @@ class CycleReport:
             decisions,
             self.trace,
             self.jobs,
+            self.ends_waits,
         )
 
     def per_job(self) -> list[CycleReport]:

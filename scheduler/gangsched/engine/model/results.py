@@ -11,7 +11,7 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.placement import Placement
-from gangsched_framework.status import Code, FitError, Status
+from gangsched_framework.status import Code, FitError, Status, unschedulable
 from gangsched_framework.values import value
 
 Leaves = Mapping[EntityKey, Sequence[QueuedPodInfo]]
@@ -22,9 +22,9 @@ NOMINATION_CLEARED = ""
 
 @define(eq=False)
 class PodOutcome:
-    """A tried pod. If ``status`` is None, it found ``node``. ``fit_error`` is set if no node passed the filters.
+    """A tried pod. If ``status`` is None, it found ``node``. ``fit_error`` is set if plugins rejected it.
 
-    With ``clear_nomination``, the pod loses its nomination.
+    With ``clear_nomination``, the pod loses its nomination. That is so after an Error, and if Reserve has failed.
     """
 
     info: QueuedPodInfo
@@ -94,6 +94,16 @@ class Failure:
     status: Status
     nominate: str | None = None
     fit_error: FitError | None = None
+    frees_node: bool = False
+    """Whether the pod gives back a node after Permit. As upstream, the other pods then get an event."""
+
+    @classmethod
+    def on_node(cls, node_name: str, status: Status, *, frees_node: bool = False) -> Failure:
+        """Return the failure of a pod that Reserve or Permit stops. A rejection counts as a fit error on one node."""
+        if not status.rejected:
+            return cls(status, NOMINATION_CLEARED, None, frees_node)
+        fit_error = FitError.on_node(node_name, status)
+        return cls(unschedulable(fit_error.message), NOMINATION_CLEARED, fit_error, frees_node)
 
 
 Record = tuple[Code, tuple[Code, ...], tuple[tuple[Code, frozenset[str]], ...]]

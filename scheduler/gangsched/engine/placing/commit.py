@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from attrs import define, frozen
 
+from gangsched.engine.cluster.waiting_pods import PREEMPTED, REMOVED, WaitingPod, WaitingPods
 from gangsched.engine.cluster.world import World
 from gangsched.engine.model.conditions import group_condition, pod_condition
 from gangsched.engine.model.decisions import (
@@ -16,13 +17,11 @@ from gangsched.engine.model.decisions import (
     event_note,
 )
 from gangsched.engine.model.outbox import Outbox
-from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
-from gangsched_framework.claims.writes import ClaimWrite
-from gangsched_framework.cycle_state import CycleState
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, PodOutcome
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Clock
 from gangsched_framework.objects import Condition, EntityKey, Group, Pod, PodStatus
-from gangsched_framework.status import FitError, Status, error, unschedulable
+from gangsched_framework.status import Status, WaitStatus, error
 
 
 @frozen
@@ -41,54 +40,84 @@ class Committer:
     world: World
     clock: Clock
     outbox: Outbox
+    waiting: WaitingPods
     _written: tuple[PodStatus, Status, int, Condition | None] | None = None
     """The last pod status, failure and time that ``write_pod`` saw, and the condition they gave."""
 
     # --- pods -------------------------------------------------------------------------------------------------------
 
     def bind(
-        self, framework: Framework, pod: Pod, node: str, state: CycleState | None = None, counted: bool = False
-    ) -> Bind | Failure:
+        self, framework: Framework, outcome: PodOutcome, counted: bool = False, reserved: bool = False
+    ) -> Bind | Failure | WaitingPod:
         """Assume the pod in the world, run Reserve, Permit, PreBind and Bind, and emit the decision.
 
         Upstream: ``prepareForBindingCycle`` and ``runBindingCycle``, up to the API call.
 
-        A rejection fails this pod alone. ``counted`` is True if the node table counts the pod already.
+        A rejection fails this pod alone. If Permit lets the pod wait, ``end_wait`` goes on later. ``counted`` is True
+        if the node table counts the pod already, and ``reserved`` if Reserve has run.
         """
-        world = self.world
+        world, pod, node = self.world, outcome.info.pod, outcome.node
         if not world.assume(pod, node, counted):  # someone else assigned it meanwhile
+            if reserved:
+                framework.run_unreserve(outcome.state, pod, node)
             status = error(f"pod {pod.uid}({pod.key}) is in the cache, so can't be assumed")
             return Failure(status, NOMINATION_CLEARED)
         if world.nominator.node_of:
             world.nominator.delete(pod)
-        claims: tuple[ClaimWrite, ...] = ()
         if not framework.capabilities.for_spec[pod.spec].binds_plainly:
-            failure = self._ask_binding_plugins(framework, state or CycleState(), pod, node)
-            if failure is not None:
-                return failure
-            claims = world.store.assumed(pod.uid)
-            # The pod was deleted during its cycle, so no later event would free its claims.
-            if not world.is_assumed(pod):
-                world.store.forget(pod.uid)
-                claims = ()
-        bind = Bind(pod.key, pod.uid, node, claims)
+            return self._ask_binding_plugins(framework, outcome, reserved)
+        bind = Bind(pod.key, pod.uid, node, ())
         self.outbox.emit(bind)
         return bind
 
-    def _ask_binding_plugins(self, framework: Framework, state: CycleState, pod: Pod, node: str) -> Failure | None:
-        """Run Reserve, Permit, PreBind and Bind. If one fails, forget the assumed pod and return the failure."""
+    def _ask_binding_plugins(
+        self, framework: Framework, outcome: PodOutcome, reserved: bool
+    ) -> Bind | Failure | WaitingPod:
+        """Run Reserve and Permit, and go on to bind the pod unless it fails or has to wait."""
+        state, pod, node = outcome.state, outcome.info.pod, outcome.node
         state.placement = None  # plugins must not see the group's cycle state during binding
-        status = framework.run_reserve(state, pod, node)
+        if not reserved and (status := framework.run_reserve(state, pod, node)) is not None:
+            self.world.forget(pod)
+            return Failure.on_node(node, status)
+        status = framework.run_permit(state, pod, node)
         if status is None:
-            status = framework.run_permit(state, pod, node) or framework.run_bind(state, pod, node)
-            if status is None:
-                return None
-            framework.run_unreserve(state, pod, node)
-        self.world.forget(pod)
-        if not status.rejected:
-            return Failure(status, NOMINATION_CLEARED)
-        fit_error = FitError(1, {node: status}, unschedulable_plugins=frozenset({status.plugin}))
-        return Failure(unschedulable(fit_error.message), NOMINATION_CLEARED, fit_error)
+            return self._bind_permitted(framework, outcome)
+        if isinstance(status, WaitStatus):
+            if not self.waiting.refusal:
+                return self._begin_wait(outcome, status)
+            status = error(f'running Permit plugin "{next(iter(status.timeouts))}": {self.waiting.refusal}')
+        self._unreserve_and_forget(framework, outcome)
+        return Failure.on_node(node, status)
+
+    def _begin_wait(self, outcome: PodOutcome, status: WaitStatus) -> WaitingPod:
+        waiting = self.waiting.add(outcome, self.clock.time, status.timeouts)
+        if not self.world.is_assumed(waiting.pod):  # it was deleted during its cycle
+            self.waiting.decide(waiting, REMOVED)
+        self.waiting.time_out(self.clock.time)  # a timeout may be 0
+        return waiting
+
+    def end_wait(self, framework: Framework, outcome: PodOutcome, verdict: Status) -> Bind | Failure:
+        """Bind a pod that has waited at Permit, or give its node back."""
+        if verdict.ok:
+            return self._bind_permitted(framework, outcome)
+        self._unreserve_and_forget(framework, outcome)
+        return Failure.on_node(outcome.node, verdict, frees_node=True)
+
+    def _bind_permitted(self, framework: Framework, outcome: PodOutcome) -> Bind | Failure:
+        """Run PreBind and Bind, and emit the decision."""
+        world, pod = self.world, outcome.info.pod
+        if (status := framework.run_bind(outcome.state, pod, outcome.node)) is not None:
+            self._unreserve_and_forget(framework, outcome)
+            return Failure(status, NOMINATION_CLEARED, frees_node=True)
+        if not world.is_assumed(pod):  # it was deleted during its cycle, so no later event would free its claims
+            world.store.forget(pod.uid)
+        bind = Bind(pod.key, pod.uid, outcome.node, world.store.assumed(pod.uid))
+        self.outbox.emit(bind)
+        return bind
+
+    def _unreserve_and_forget(self, framework: Framework, outcome: PodOutcome) -> None:
+        framework.run_unreserve(outcome.state, outcome.info.pod, outcome.node)
+        self.world.forget(outcome.info.pod)
 
     def write_pod(self, pod: Pod, failure: Failure) -> None:
         """Write PodScheduled=False and the nomination, unless the pod shows both already.
@@ -121,17 +150,21 @@ class Committer:
     def evict(self, victims: tuple[Pod, ...], by: Preemptor, node: str) -> None:
         """Emit a DisruptionTarget condition, an eviction and an event for each victim that is not terminating already.
 
-        As in v1.37.2, only the pods get the condition, even when a whole group is evicted.
+        As in v1.37.2, only the pods get the condition, even when a whole group is evicted. A victim that waits at
+        Permit has not started, so it returns to the queue instead.
         """
         for victim in victims:
             current = self.world.pods.get(victim.key)
             if current is None or current.deleting:
                 continue
-            message = f"{by.scheduler_name}: preempting to accommodate a higher priority {by.key.kind}"
-            condition = Condition("DisruptionTarget", "True", "PreemptionByScheduler", message, self.clock.time)
-            self.outbox.emit(SetCondition(current.key, condition))
-            self.outbox.emit(Evict(current.key, current.uid, by.key, by.uid, node))
             note = f"Preempted by {by.key.kind} {by.uid} on node {node}"
+            if self.waiting.interrupt(current.uid, PREEMPTED):
+                note += " (in kube-scheduler memory)."
+            else:
+                message = f"{by.scheduler_name}: preempting to accommodate a higher priority {by.key.kind}"
+                condition = Condition("DisruptionTarget", "True", "PreemptionByScheduler", message, self.clock.time)
+                self.outbox.emit(SetCondition(current.key, condition))
+                self.outbox.emit(Evict(current.key, current.uid, by.key, by.uid, node))
             self.outbox.emit(RecordEvent("Normal", "Preempted", current.key, event_note(note)))
 
     def clear_nominations(self, pods: tuple[Pod, ...]) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from attrs import define, field
 
 from gangsched.engine.cluster.world import World
-from gangsched.engine.model.results import PodOutcome
+from gangsched.engine.model.results import Failure, PodOutcome
 from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE, Accelerator, Simulation
@@ -90,7 +90,8 @@ class Transaction:
         outcome = PodOutcome(info, node, state=state)
         if self.framework.capabilities.for_spec[pod.spec].reserves and (status := self._reserve(outcome)) is not None:
             snapshot.rollback(snapshot.mark() - 1)
-            return PodOutcome(info, status=status, clear_nomination=True, state=state)
+            failure = Failure.on_node(node, status)
+            return PodOutcome(info, "", failure.status, failure.fit_error, clear_nomination=True, state=state)
         if self.trace.on:
             self.trace.add("pod", pod.key, f"-> {node}")
         return outcome
@@ -148,11 +149,21 @@ class Transaction:
             _, outcome = self._reserved.pop()
             self.framework.run_unreserve(outcome.state, outcome.info.pod, outcome.node)
 
+    def close_reserved(self, world: World, pod: Pod) -> bool:
+        """Like ``close``, for a pod without a group. It keeps its Reserve, which was no trial."""
+        self._reserved.clear()
+        if not world.held:
+            return self.close(world)
+        writes = world.store.assumed(pod.uid)
+        self.close(world)
+        world.store.assume(pod.uid, writes)  # the revert has dropped what Reserve assumed for the pod's claims
+        return False
+
     def close(self, world: World) -> bool:
         """End the transaction and release the world. Returns True if the node table still counts the assumed pods.
 
-        This always runs Unreserve for the placed pods, even after a success, because their Reserve was only a trial.
-        ``Committer.bind`` runs Reserve again for each pod that it binds.
+        This always runs Unreserve for a group's placed pods, even after a success, because their Reserve was only a
+        trial. ``Committer.bind`` runs Reserve again for each pod that it binds.
 
         If events arrived during the cycle, the pods are also reverted, so that the events apply to the table as it
         was. ``Committer.bind`` then counts each pod again.

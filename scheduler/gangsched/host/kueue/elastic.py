@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 
 from gangsched.host.kueue.workload import PodSet, Workload
-from gangsched.host.needs import NEEDS, needs_of
+from gangsched_framework.needs import NEEDS, needs_in
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.task_minimums import task_of
 
@@ -45,7 +45,7 @@ def _dispensable(
     if group is None or not (group.gang or NEEDS in group.annotations):
         return 0
     in_group = sum(size for (other, _), size in sizes.items() if other == key)
-    task_minimum = max(needs_of(group)[task], group.min_task_member.get(task, 0))
+    task_minimum = max(needs_in(group.annotations)[task], group.min_task_member.get(task, 0))
     return min(in_group - group.required, sizes[key, task] - task_minimum)
 
 

@@ -63,6 +63,9 @@ class LiveHost:
         self._guard = guard = EvictionGuard(setup.preemptions)
         engine = Engine(setup.config, plugins=setup.plugins)
         engine.host.controllers.enabled = False
+        engine.core.waiting_pods.refusal = (
+            "gangsched schedule cannot let a pod wait at Permit; use a PodGroup for a gang"
+        )
         self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False, kinds=engine.decoder.context.kinds)
         self._decoder.heed_gates(engine.gates)
         self._decoder.context.has_cluster_pods = True

@@ -20,10 +20,15 @@ class CheckFailed(GangschedError):
     """The engine violated an invariant. This is a bug in gangsched."""
 
 
-def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool = False) -> None:
-    """Raise CheckFailed unless both invariants hold for the pods that one cycle bound."""
+def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool = False, alone: bool = False) -> None:
+    """Raise CheckFailed unless both invariants hold for the pods that one cycle bound.
+
+    With ``alone``, a member may be bound without the rest of its gang.
+    """
     for record in bound:
         _check_node(ledger, record)
+        if alone:
+            continue
         own = ledger.groups.get(record.pod.group_key) if record.pod.group_key else None
         if (sessions and record.pod.scheduler_name == VOLCANO) or (own is not None and own.api_group == VOLCANO_API):
             _check_volcano_gang(ledger, record)

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
 from gangsched.host.clock import Progress, Work
@@ -136,7 +136,10 @@ class GpuMeter:
                     self.lost_by_run[record] += ran
                 else:
                     self._useful += ran
-        return GpuTime.of(whole, self._useful, self._held, self.lost_by_run.total())
+        # A pod that waits at Permit is not bound, so the ledger counts its GPUs as idle. No other pod can have them.
+        at_permit = sum(each.pod.milli_gpus * (each.end(end) - each.since) for each in self._ledger.all_permit_waits())
+        by_use = GpuTime.of(whole, self._useful, self._held + at_permit, self.lost_by_run.total())
+        return evolve(by_use, idle=by_use.idle - at_permit)
 
     def _settled(self, work: Work, progress_lost: int) -> None:
         account, now = self._accounts.get(work), self._ledger.now

@@ -13,7 +13,7 @@ from functools import lru_cache
 from attrs import define, field, frozen
 
 from gangsched.host.controller import GateQueue
-from gangsched.host.needs import NEEDS, meets_needs, needs_of
+from gangsched.host.needs import meets_needs
 from gangsched.host.owners import top_owner_key
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
@@ -118,7 +118,7 @@ class GangRecord:
 
     def __attrs_post_init__(self) -> None:
         self.name, self.row = source_of(self.group)
-        self.minimum = _minimum_of(self.group)
+        self.minimum = self.group.job_minimum
         self.recorded, self.columns = Recorded.of(self.group), columns_of(self.group)
 
     def shrink(self, members: Iterable[PodRecord]) -> None:
@@ -146,6 +146,20 @@ class GangRecord:
     @property
     def arrived(self) -> int:
         return self.created
+
+
+@define(eq=False)
+class PermitWait:
+    """A time in which a pod took its place on a node without running, because it waited at Permit."""
+
+    pod: PodRecord
+    node: str
+    since: int
+    until: int | None = None
+
+    def end(self, replay_end: int) -> int:
+        """Return when the wait ended, but no later than the replay did."""
+        return max(self.since, replay_end if self.until is None else min(self.until, replay_end))
 
 
 @frozen
@@ -185,6 +199,8 @@ class Ledger:
     arrived: Integrals = Integrals()
     now: int = 0
     failed_jobs: int = field(default=0, kw_only=True)
+    permit_waits: list[PermitWait] = field(init=False, factory=list)
+    _open_waits: dict[str, PermitWait] = field(init=False, factory=dict)
     _before_outages: Integrals = Integrals()
     _trees_named: Counter[EntityKey] = field(factory=Counter)
     _failed: set[Hashable] = field(init=False, factory=set)
@@ -257,7 +273,7 @@ class Ledger:
         self.groups[group.key] = group
         if isinstance(group, PodGroup):
             self.gangs[group.key].group = group
-            self.gangs[group.key].minimum = _minimum_of(group)
+            self.gangs[group.key].minimum = group.job_minimum
 
     def group_deleted(self, key: EntityKey) -> None:
         parent = self.groups.pop(key).parent_key
@@ -304,6 +320,22 @@ class Ledger:
             self.pod_finished(pod.key)
 
     # --- what becomes of pods ---------------------------------------------------------------------------------------
+
+    def wait_began(self, key: str, node: str) -> None:
+        """A pod begins to wait at Permit."""
+        self._open_waits[key] = PermitWait(self.pods[key], node, self.now)
+
+    def wait_ended(self, key: str) -> None:
+        """A pod that waited at Permit is bound or rejected. A wait that took no time is not kept."""
+        wait = self._open_waits.pop(key, None)
+        if wait is not None and wait.since < self.now:
+            wait.until = self.now
+            self.permit_waits.append(wait)
+
+    def all_permit_waits(self) -> Iterator[PermitWait]:
+        """Yield the waits at Permit that have ended, and then those that have not."""
+        yield from self.permit_waits
+        yield from self._open_waits.values()
 
     def pod_bound(self, key: str, node: str) -> PodRecord:
         """A pod starts to run on a node."""
@@ -452,10 +484,6 @@ def gpus_in(requests: Mapping[str, int]) -> float:
     """The GPUs of any vendor among some requests. An int unless they include part of a GPU."""
     count = sum(amount for name, amount in requests.items() if name.endswith("/gpu"))
     return count + requests[GPU_MILLI] / WHOLE_GPU if requests.get(GPU_MILLI) else count
-
-
-def _minimum_of(group: PodGroup) -> int:
-    return max(group.required, needs_of(group).total()) if NEEDS in group.annotations else group.required
 
 
 def requested(pod: Pod) -> dict[str, int]:

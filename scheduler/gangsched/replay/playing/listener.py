@@ -23,6 +23,7 @@ class Listener(Observer):
 
     def __init__(self, ledger: Ledger, jobs: JobIndex, digest: DecisionHash, log: OutcomeLog | None, check: bool):
         self._ledger, self._jobs, self._hash, self._log, self._check = ledger, jobs, digest, log, check
+        self._core = jobs.core
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -107,6 +108,7 @@ class Listener(Observer):
     # --- decisions ----------------------------------------------------------------------------------------------------
 
     def cycle_ended(self, report: CycleReport) -> None:
+        permit_decided = (report.ends_waits or bool(self._core.waiting_pods.by_uid)) and self._note_waits(report)
         bound = []
         for decision in report.decisions:
             self._hash.add(report.time, decision)
@@ -116,10 +118,23 @@ class Listener(Observer):
             self.note_gate_queue(record)
             self.note_queue_and_priority(record.gang)
         if self._check:
-            check_bindings(self._ledger, bound, sessions=report.jobs is not None)
+            check_bindings(self._ledger, bound, sessions=report.jobs is not None, alone=permit_decided)
         if self._log is not None:
             self._log.add(report)
         self._note_refusals(report.groups, report.pods)
+
+    def _note_waits(self, report: CycleReport) -> bool:
+        """Record the waits at Permit that the cycle began or ended. Returns whether there were any."""
+        if report.ends_waits:
+            for key in report.pods:
+                self._ledger.wait_ended(key)
+            return True
+        at_permit = self._core.waiting_pods.by_uid
+        pods = filter(None, map(self._core.pod, report.pods))
+        began = [at_permit[pod.uid] for pod in pods if pod.uid in at_permit]
+        for waiting in began:
+            self._ledger.wait_began(waiting.pod.key, waiting.node_name)
+        return bool(began)
 
     def skipped(self, retries: SkippedRetries) -> None:
         """Record skipped retries in the same way as retries that ran."""
@@ -166,7 +181,7 @@ class Listener(Observer):
                 shared, message = refused.status, refused.status.message
             if record := ledger.pods.get(key_of_pod):
                 record.why = message
-            if refused.plugins:
-                gang = ledger.gang_of(ledger.pods[key_of_pod].pod)
+            if record and refused.plugins:
+                gang = ledger.gang_of(record.pod)
                 if gang is not None and gang.placed is None:
                     gang.why = message

@@ -11,7 +11,6 @@ from attrs import frozen
 
 from gangsched.host.controller import GateQueue
 from gangsched.host.jobs import workload_name
-from gangsched.host.needs import NEEDS
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.playing.player import ReplayResult
@@ -23,6 +22,7 @@ from gangsched.traces.annotations import JOB_NAME, source_of
 from gangsched.traces.timeline import Recorded
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.job_rules import queue_of
+from gangsched_framework.needs import NEEDS
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME
 
 _QueueNames = Mapping[GateQueue | None, str]

@@ -9,7 +9,6 @@ from typing import Any, Literal
 
 from attrs import evolve
 
-from gangsched.host.needs import NEEDS, needs_text
 from gangsched.manifests import Decoder
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.names import LABEL_VALUE
@@ -35,6 +34,7 @@ from gangsched_framework.gpus import GPU, GPU_MILLI
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
+from gangsched_framework.needs import NEEDS, needs_text
 from gangsched_framework.objects import (
     DEFAULT_SCHEDULER,
     QUEUE_NAME,

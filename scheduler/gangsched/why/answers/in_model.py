@@ -8,6 +8,7 @@ from attrs import evolve
 
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.findings import answer_of, nothing_waits
+from gangsched.why.causes.binding import permit_lines
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.landing import landing_lines
@@ -51,6 +52,7 @@ def cause_and_remedies(case: Case) -> Answer:
     after_run, pods, waiting = case.after_run, _remaining_pods(case), _waiting_jobs(case)
     goal = after_run.jobs.goal(waiting[0], case.part)
     finding = diagnose(after_run, goal)
+    finding.details += [line for line in permit_lines(case.given, case.goal) if line not in finding.details]
     finding.details += [*victim_lines(case.given, after_run, case.jobs, pods), *_scope_lines(case, goal, waiting)]
     if not case.wants_search:
         return answer_of(after_run, goal, finding, case.name, pods)

@@ -92,11 +92,12 @@ def explain(core: Scheduler, pod: Pod) -> Explanation:
         nodes, chosen, message = _Explainer(view, tried).look()
         by_nodes = view.why_no_columns(tried)
     entity = entity_of(core, pod)
-    waits = not stands and not pod.node_name
+    node = view.node_of(pod)  # a pod that waits at Permit stands on a node, but is not bound to it
+    waits = not node
     return Explanation(
         pod=pod.key,
         entity=entity,
-        node=stands or pod.node_name,
+        node=node,
         nodes=tuple(sorted(nodes, key=_rank)),
         chosen=chosen,
         message=message,

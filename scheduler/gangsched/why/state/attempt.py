@@ -81,6 +81,9 @@ def _refused(outcome: PodOutcome) -> Attempt:
     pod, error = outcome.info.pod, outcome.fit_error
     if outcome.status.code is Code.ERROR:
         return Attempt(error=outcome.status.message)
+    if error is not None and outcome.clear_nomination:  # Reserve has rejected it on one node
+        (status,) = error.node_statuses.values()
+        return Attempt(pod=pod, refusal=status.message, plugin=status.plugin)
     if error is None or error.pre_filter is not None:
         status = (error.pre_filter if error else None) or outcome.status
         if status.plugin in _QUEUE_PLUGINS:

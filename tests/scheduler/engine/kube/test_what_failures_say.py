@@ -11,7 +11,7 @@ from gangsched.engine.model.decisions import SetCondition, SetGroupCondition
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import Condition
 from gangsched_framework.status import unschedulable
-from tests.scheduler.engine.kube.cycles.harness import Cluster, FilterByPod, ReserveByPod, leaf, messages, node, pod
+from tests.scheduler.engine.kube.cycles.harness import Cluster, FilterByPod, PermitByPod, leaf, messages, node, pod
 
 
 def _room_comes(cluster: Cluster) -> None:
@@ -39,10 +39,10 @@ REJECTED: dict[str, tuple[Cluster, Callable[[Cluster], None], tuple[str, ...]]] 
         _room_comes,
         ("DefaultPreemption", "NodeResourcesFit"),
     ),
-    "a pod that its reservation refuses and a gate holds": (
-        Cluster(node("n"), pod("p"), plugins=[("reserve", ReserveByPod, {"answers": {"p": unschedulable("no")}})]),
+    "a pod that Permit refuses and a gate holds": (
+        Cluster(node("n"), pod("p"), plugins=[("permit", PermitByPod, {"answers": {"p": unschedulable("no")}})]),
         _gated_as_room_comes,
-        ("ReserveByPod", "SchedulingGates"),
+        ("PermitByPod", "SchedulingGates"),
     ),
 }
 

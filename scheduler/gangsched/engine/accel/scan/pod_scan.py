@@ -48,7 +48,7 @@ class PodScan:
         plugins = [each for each in self._framework.pre_filter_plugins if every_plugin or each.name in self._answers]
         names = None
         if plugins:
-            outcome = run_pod.run_pre_filter(plugins, state, self._pod, self._snapshot.all_nodes)
+            outcome = run_pod.run_pre_filter(plugins, state, self._pod, self._snapshot.all_nodes, keep_answers=True)
             names, state.prepared = outcome.names, every_plugin
             if outcome.status is not None:
                 raise NeedsPlainSearch

@@ -10,12 +10,12 @@ from typing import NamedTuple
 from attrs import evolve, frozen
 
 from gangsched.api import Engine
-from gangsched.host.needs import NEEDS, needs_of
 from gangsched.manifests.kueue.topology import REQUIRED
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord, milli_gpus_in
 from gangsched.replay.results.causes.model import Shape
 from gangsched_framework.backfill import Need, need_of
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology
+from gangsched_framework.needs import NEEDS, needs_in
 from gangsched_framework.objects import POD, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.task_minimums import missing_by_task, task_of
 from gangsched_framework.volcano.topology import Topology
@@ -166,7 +166,11 @@ class Lacking:
 
 def _missing_by_role(group: Group, running: Sequence[PodRecord]) -> Counter[str]:
     pods = [record.pod for record in running]
-    return needs_of(group) - Counter(map(task_of, pods)) if NEEDS in group.annotations else missing_by_task(group, pods)
+    return (
+        needs_in(group.annotations) - Counter(map(task_of, pods))
+        if NEEDS in group.annotations
+        else missing_by_task(group, pods)
+    )
 
 
 def _needs(pods: Sequence[Pod]) -> tuple[Need, ...]:

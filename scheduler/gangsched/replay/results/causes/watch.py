@@ -190,6 +190,8 @@ class CauseWatch(Observer):
                 request = requests.get(id(asks)) or requests.setdefault(id(asks), request_of(asks))
                 left = record.gone if record.finished is None else record.finished
                 yield Stay(record.bound, end if left is None else left, record.node, request)
+        for wait in self._ledger.all_permit_waits():
+            yield Stay(wait.since, wait.end(end), wait.node, request_of(wait.pod.pod.incoming.requested))
 
     def _waits(self, records: Records) -> Iterator[Wait]:
         """Cut each job's time in line where its notes change. So the causes add up to that time, whatever they are."""

@@ -1,12 +1,12 @@
 """Binds or requeues each pod at the end of its cycle.
 
-Despite the file's name, both outcomes are here. A pod with a node gets a Bind decision, and is tracked until the host
-answers it. Any other pod returns to the scheduling queue with its event and condition.
+A pod with a node gets a Bind decision, and is tracked until the host answers it. If Permit lets it wait, it stays in
+flight until ``end_wait``. Any other pod returns to the scheduling queue with its event and condition.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from attrs import define, field
 
@@ -22,13 +22,17 @@ from gangsched.engine.model.report import PodVerdict, Refused
 from gangsched.engine.model.results import Failure, PodOutcome
 from gangsched.engine.placing.commit import Committer
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import NO_PLUGINS, QueuedPodInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.saved_state import State
+from gangsched_framework.status import Code, Status
 from gangsched_framework.values import value
 from gangsched_queue.checkpoint import export_pod, restore_pod
 from gangsched_queue.scheduling_queue import SchedulingQueue
+
+_ASSIGNED_POD_DELETE = ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE)
 
 
 @value(eq=False)
@@ -46,7 +50,7 @@ class _Described:
         status, fit_error = failure.status, failure.fit_error
         unschedulable = pending = NO_PLUGINS
         if fit_error is not None:
-            unschedulable, pending = fit_error.unschedulable_plugins, fit_error.pending_plugins
+            unschedulable, pending = fit_error.unschedulable_plugins, fit_error.plugins_pending()
         verdict = Refused(status, failure.nominate or "", tuple(sorted(unschedulable)))
         return cls(failure, event_note(status.message), unschedulable, pending, verdict)
 
@@ -59,28 +63,53 @@ class Submitter:
     queue: SchedulingQueue
     committer: Committer
     outbox: Outbox
+    forget_claims: Callable[[Pod], None]
+    """Reverts a pod's assumed claims, and wakes the pods that wait for them."""
     binding: dict[str, PodOutcome] = field(factory=dict)
     _described: _Described | None = None
 
-    def submit(self, framework: Framework, ends: Sequence[End], counted: bool = False) -> dict[str, PodVerdict]:
-        """Bind or fail each pod in order. For ``counted``, see ``Committer.bind``."""
+    def submit(
+        self, framework: Framework, ends: Sequence[End], counted: bool = False, reserved: bool = False
+    ) -> dict[str, PodVerdict]:
+        """Bind or fail each pod in order. For ``counted`` and ``reserved``, see ``Committer.bind``."""
         verdicts: dict[str, PodVerdict] = {}
-        answer: Bind | Failure
         for end in ends:
             if not isinstance(end, PodOutcome):
-                info, answer = end
+                verdicts[end[0].pod.key] = self.fail(*end)
             elif end.status is not None:
-                info, answer = end.info, own_failure(end)
+                verdicts[end.info.pod.key] = self.fail(end.info, own_failure(end))
+            elif isinstance(answer := self.committer.bind(framework, end, counted, reserved), Bind):
+                self.binding[answer.uid] = end
+                self.queue.in_flight.done(answer.uid)
+                verdicts[answer.pod] = answer
+            elif isinstance(answer, Failure):
+                verdicts[end.info.pod.key] = self._fail_on_node(end, answer)
             else:
-                info = end.info
-                answer = self.committer.bind(framework, info.pod, end.node, end.state_if_any, counted)
-                if isinstance(answer, Bind):
-                    self.binding[answer.uid] = end
-                    self.queue.in_flight.done(answer.uid)
-                    verdicts[answer.pod] = answer
-                    continue
-            verdicts[info.pod.key] = self.fail(info, answer)
+                status = Status(Code.WAIT, (f"the pod {answer.description()}",))
+                verdicts[end.info.pod.key] = Refused(status, "", tuple(sorted(answer.timeouts)))
         return verdicts
+
+    def end_wait(self, framework: Framework, outcome: PodOutcome, verdict: Status) -> PodVerdict:
+        """Bind or fail a pod that has waited at Permit."""
+        if not verdict.ok:
+            self.forget_claims(outcome.info.pod)
+        answer = self.committer.end_wait(framework, outcome, verdict)
+        if isinstance(answer, Failure):
+            return self._fail_on_node(outcome, answer)
+        self.binding[answer.uid] = outcome
+        self.queue.in_flight.done(answer.uid)
+        return answer
+
+    def _fail_on_node(self, outcome: PodOutcome, failure: Failure) -> Refused:
+        """Requeue a pod that had a node. The event for the others comes last, because it must not wake this pod."""
+        refused = self.fail(outcome.info, failure)
+        if failure.frees_node:
+            self.announce_freed_node(outcome.info.pod, outcome.node)
+        return refused
+
+    def announce_freed_node(self, pod: Pod, node: str) -> None:
+        """Send the event of a forgotten pod. To the other pods, it looks like the deletion of an assigned pod."""
+        self.queue.move_all(_ASSIGNED_POD_DELETE, pod.bound_to(node), None, lambda other: other.uid != pod.uid)
 
     def export_state(self) -> State:
         """The unanswered bindings.

@@ -1,0 +1,209 @@
+"""Binds or requeues the pods whose wait at Permit has ended. Upstream: ``bindingCycle`` from ``WaitOnPermit`` on."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from itertools import takewhile
+
+from attrs import define, frozen
+
+from gangsched.engine.cluster.waiting_pods import REMOVED, WaitingPod, WaitingPods
+from gangsched.engine.kube.context import CycleContext
+from gangsched.engine.kube.retries import Retries
+from gangsched.engine.model.decisions import Decision
+from gangsched.engine.model.report import CycleReport, PodVerdict
+from gangsched.engine.model.results import PodOutcome
+from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.saved_state import State
+from gangsched_framework.status import SUCCESS, Status
+from gangsched_queue.checkpoint import export_pod, restore_pod
+
+
+@frozen(eq=False)
+class EndedWaits:
+    """What became of some waiting pods of one entity. It is kept until a report tells the host."""
+
+    entity: EntityKey
+    attempt: int
+    time: int
+    pods: dict[str, PodVerdict]
+    decisions: tuple[Decision, ...]
+
+
+class Permits:
+    """Carries out what plugins ask for through the handle: their verdicts on waiting pods, and ``activate``.
+
+    A plugin asks in the middle of a cycle, when neither the queue nor the node table may change. So the core calls
+    this class between cycles.
+    """
+
+    def __init__(self, context: CycleContext, waiting: WaitingPods, retries: Retries) -> None:
+        self._context, self._waiting, self._retries = context, waiting, retries
+        self._to_activate: list[Pod] = []
+        self._unreported: deque[tuple[QueuedPodInfo, EndedWaits]] = deque()
+
+    @property
+    def has_work(self) -> bool:
+        """Whether a verdict, an activation or a report is due now."""
+        return bool(self._waiting.decided or self._to_activate or self._unreported)
+
+    # --- activation ---------------------------------------------------------------------------------------------------
+
+    def activate(self, pods: Iterable[Pod]) -> None:
+        """Note the pods for ``activate_noted``.
+
+        As upstream, a pod that is in flight is not moved. If its attempt fails, it backs off instead of being parked.
+        """
+        queue = self._context.queue
+        for pod in pods:
+            if pod.uid in queue.in_flight:
+                queue.activate((pod,))
+            else:
+                self._to_activate.append(pod)
+
+    def activate_noted(self) -> None:
+        """Move the pods that plugins have named to activeQ."""
+        if self._to_activate:
+            pods, self._to_activate = self._to_activate, []
+            self._retries.changed()
+            self._context.queue.activate(pods)
+
+    # --- verdicts -----------------------------------------------------------------------------------------------------
+
+    def peek(self) -> EntityKey | None:
+        """Return the entity of the next report, or None if no wait has ended."""
+        if self._unreported:
+            return self._unreported[0][1].entity
+        first = next(iter(self._waiting.decided.values()), None)
+        return None if first is None else self._entity_of(first)
+
+    def next_cycle(self, number: int) -> PermitCycle:
+        """Return the cycle that reports on the entity of ``peek``."""
+        first = self._unreported[0][0] if self._unreported else next(iter(self._waiting.decided.values())).outcome.info
+        return PermitCycle(self, first, number)
+
+    def take_next(self) -> EndedWaits:
+        """Carry out the oldest verdicts of one entity, unless some that were carried out still await their report."""
+        if self._unreported:
+            return self._unreported.popleft()[1]
+        return self._end_waits(self._of_first_entity(self._waiting.decided.values()))
+
+    def release_rejected(self, now: int) -> None:
+        """Fire the timers, and requeue the rejected pods at once.
+
+        The clock may move on before the next cycle runs. Their nodes must be free by then, and their backoff begun.
+        """
+        self._waiting.time_out(now)
+        while rejected := self._of_first_entity(
+            each for each in self._waiting.decided.values() if not _is_allowed(each)
+        ):
+            self._unreported.append((rejected[0].outcome.info, self._end_waits(rejected)))
+
+    def _of_first_entity(self, decided: Iterable[WaitingPod]) -> list[WaitingPod]:
+        """Return the first pod and those right behind it that belong to its tree, because a report has one entity."""
+        rest = iter(decided)
+        if (first := next(rest, None)) is None:
+            return []
+        entity = self._entity_of(first)
+        return [first, *takewhile(lambda each: self._entity_of(each) == entity, rest)]
+
+    def _entity_of(self, waiting: WaitingPod) -> EntityKey:
+        leaf = waiting.pod.group_key
+        return waiting.pod.entity_key if leaf is None else self._context.world.forest.root(leaf) or leaf
+
+    def _end_waits(self, decided: list[WaitingPod]) -> EndedWaits:
+        context, entity = self._context, self._entity_of(decided[0])
+        attempt = decided[0].outcome.info.attempts
+        self._retries.changed()
+        earlier = context.outbox.waiting()  # an open cycle keeps its own decisions
+        pods = {each.pod.key: self._end_wait(each) for each in decided}
+        if decided[0].pod.group_key is not None:
+            self._write_groups(entity)
+        return EndedWaits(entity, attempt, context.committer.clock.time, pods, context.outbox.take_after(earlier))
+
+    def _end_wait(self, waiting: WaitingPod) -> PodVerdict:
+        context, pod = self._context, waiting.pod
+        self._waiting.remove(waiting)
+        verdict: Status = waiting.verdict if waiting.verdict and context.world.is_assumed(pod) else REMOVED
+        return context.submitter.end_wait(context.frameworks[pod.scheduler_name], waiting.outcome, verdict)
+
+    def _write_groups(self, root: EntityKey) -> None:
+        """Mark the groups that have their minimum as scheduled, once no pod of their tree waits any more."""
+        forest = self._context.world.forest
+        if any(self._entity_of(each) == root for each in self._waiting.by_uid.values()):
+            return
+
+        def children(parent: Group) -> Iterator[Group]:
+            return filter(None, map(forest.group, forest.children(parent.key)))
+
+        groups = list(filter(None, [forest.group(root)]))
+        for group in groups:
+            if has_minimum(group, children, lambda leaf: forest.scheduled_count(leaf.key)):
+                self._context.committer.write_group(group, SUCCESS)
+                groups += children(group)
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        waiting = self._waiting
+        return {
+            "waiting": [_exported(each) for each in waiting],
+            "verdicts": {uid: each.verdict for uid, each in waiting.decided.items()},
+            "unreported": [(export_pod(first), ended) for first, ended in self._unreported],
+            "to_activate": self._to_activate.copy(),
+            "refusal": waiting.refusal,
+        }
+
+    def restore_state(self, state: State) -> None:
+        waiting = self._waiting
+        for record, node, cycle_state, since, timeouts in state["waiting"]:
+            outcome = PodOutcome(restore_pod(record), node)
+            outcome.state.restore_state(cycle_state)
+            waiting.add(outcome, since, timeouts)
+        for uid, verdict in state["verdicts"].items():
+            waiting.decide(waiting.by_uid[uid], SUCCESS if verdict.ok else verdict)
+        self._unreported.extend((restore_pod(first), ended) for first, ended in state["unreported"])
+        self._to_activate = state["to_activate"]
+        waiting.refusal = state["refusal"]
+
+
+def _is_allowed(waiting: WaitingPod) -> bool:
+    return waiting.verdict is SUCCESS
+
+
+def _exported(waiting: WaitingPod) -> tuple[object, ...]:
+    outcome = waiting.outcome
+    return export_pod(outcome.info), outcome.node, outcome.state.export_state(), waiting.since, dict(waiting.timeouts)
+
+
+@define(eq=False)
+class PermitCycle:
+    """The end of some waits, in the form of a cycle, so that a host gets it from ``step`` and from ``pop`` alike.
+
+    ``entity`` is the first of the pods.
+    """
+
+    _permits: Permits
+    entity: QueuedPodInfo
+    _number: int
+
+    def decide(self) -> None:
+        """Do nothing, because the pods have their nodes."""
+
+    def submit(self, _outcome: None) -> CycleReport:
+        ended = self._permits.take_next()
+        return CycleReport(
+            self._number,
+            ended.time,
+            ended.entity,
+            ended.attempt,
+            pods=ended.pods,
+            decisions=ended.decisions,
+            ends_waits=True,
+        )
+
+    def rehearse(self) -> None:
+        """Do nothing, because only a queued entity is rehearsed."""

@@ -1,0 +1,42 @@
+"""A job whose pods find nodes, but which a plugin stops at Permit, PreBind or Bind."""
+
+from __future__ import annotations
+
+from gangsched.engine.model.conditions import POD_SCHEDULED
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
+
+
+def permit_lines(cluster: Cluster, goal: Goal) -> list[str]:
+    """Return a line about the job's first pod that waits at Permit, or no line."""
+    waits = [(pod, text) for pod in goal.pending if (text := cluster.view.wait_at_permit(pod))]
+    others = f" {len(waits) - 1} more of the job's pods wait at Permit." if len(waits) > 1 else ""
+    return [f"Pod {pod.name} {text}, and holds its resources there.{others}" for pod, text in waits[:1]]
+
+
+def waits_at_permit(cluster: Cluster, goal: Goal) -> Finding | None:
+    """Find a job of which some pod waits at Permit."""
+    lines = permit_lines(cluster, goal) if cluster.core.waiting_pods else []
+    return Finding("gated", "a plugin lets it wait at Permit.", lines, row="binding") if lines else None
+
+
+def stopped_before_binding(cluster: Cluster, goal: Goal) -> Finding | None:
+    """Find a job that fits, but whose last attempt failed after Reserve.
+
+    A dry run must not call those plugins, so this reads what the last real attempt wrote.
+    """
+    framework = cluster.view.profiles.get(goal.pending[0].scheduler_name)
+    state = cluster.state_of(cluster.entity_of(goal))
+    if framework is None or state is None or framework.capabilities.for_spec[goal.pending[0].spec].binds_plainly:
+        return None
+    at_permit = {ref.name for ref in framework.profile.points.get("permit", ())}
+    for pod in goal.pending:
+        condition, rejectors = pod.condition(POD_SCHEDULED), state.rejected_by.get(pod.key, ())
+        if condition is None or condition.status != "False" or pod.status.nominated_node_name:
+            continue
+        if plugin := next(filter(at_permit.__contains__, rejectors), ""):
+            reason = condition.message.removeprefix("0/1 nodes are available: 1 ")
+            return Finding("gated", f"it fits, but the plugin {plugin} stops it at Permit: {reason}", row="binding")
+        if not rejectors and state.attempts and (pod.group_key is None or condition.reason == "SchedulerError"):
+            return Finding("gated", f"it fits, but its last attempt failed: {condition.message}", row="binding")
+    return None
