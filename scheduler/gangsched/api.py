@@ -8,7 +8,7 @@ from contextlib import closing
 from datetime import timedelta
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Literal, Self, get_args, overload
+from typing import TYPE_CHECKING, Any, Literal, Never, Self, get_args, overload
 from warnings import warn
 
 from attrs import evolve
@@ -673,15 +673,17 @@ class Engine:
         fit: Source | Iterable[Source] | None = None,
         fail_on: str | Iterable[str] | None = None,
         namespace: str | None = None,
+        **unknown: Never,
     ) -> WhatIf:
         """Which jobs a change would start or evict, and how many copies of ``fit`` fit after it. Changes nothing.
 
         The keywords are the options of ``gangsched whatif``, and each takes one value or a list. Where the command
         takes a file, they also take manifests. ``add_nodes`` may be a number. Raises GangschedError for bad input.
         """
-        from gangsched.whatif.keywords import trial_of, whatif
+        from gangsched.whatif.keywords import refuse_unknown, trial_of, whatif
         from gangsched.whatif.other_config import under_config
 
+        refuse_unknown(unknown)
         changes = {"add": add, "add_nodes": add_nodes, "delete": delete, "drain": drain}
         has_config = with_config is not None
         trial = trial_of(**changes, has_other_config=has_config, fit=fit, fail_on=fail_on, namespace=namespace)

@@ -126,6 +126,14 @@ def test_a_pod_that_was_evicted_before_counts_as_a_victim_again():
     assert engine.whatif(fit=urgent).document()["fit"]["copies"] == 0
 
 
+def test_an_earlier_failure_is_no_warning_of_the_change():
+    engine = engine_with(CLUSTER)
+    engine.run()
+    engine.fail("runs")
+    assert engine.warnings
+    assert engine.whatif(add_nodes=1).warnings == ()
+
+
 def test_framework_objects_are_changes_and_workloads_too():
     engine = engine_with(node("a"))
     more = make_node("b").capacity(gpu=8, pods=110).obj()
@@ -156,10 +164,11 @@ def test_the_warnings_of_a_change_come_with_the_result():
         ({"delete": "job/run"}, 'did you mean "runs"'),
         ({"add": 1}, "^add: found a int"),
         ({"fit": "missing.yaml"}, "missing.yaml: cannot be read"),
-        ({"fit": [pod("p"), make_pod("q").obj()]}, "^fit: found a Pod, but expected a file name or a manifest"),
+        ({"fit": [pod("p"), make_pod("q").obj()]}, "^fit: found a Pod, but expected files and manifests, or only pods"),
         ({"fit": node("c")}, "^fit: the workload must describe pending pods only"),
         ({"fit": 1}, "^fit: found a int"),
         ({"drain": "a", "fail_on": "evict"}, "fail_on: found 'evict'"),
+        ({"add_node": 1}, 'no keyword add_node; did you mean "add_nodes"'),
         ({"with_config": 1}, "with_config: found 1"),
     ],
 )

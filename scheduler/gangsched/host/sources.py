@@ -110,7 +110,8 @@ def texts_of(call: str, sources: Sequence[Any]) -> list[Text]:
         elif form_of(source) == "dict":
             texts.append(_Dicts("", "", False, [plain_document(_manifest_in(source))]))
         else:
-            raise GangschedError(f"{call}: found a {type(source).__name__}, but expected a file name or a manifest")
+            allowed = "files and manifests, or only pods and groups (of a builder: its .obj())"
+            raise GangschedError(f"{call}: found a {type(source).__name__}, but expected {allowed}")
     return texts
 
 

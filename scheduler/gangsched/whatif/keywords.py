@@ -7,6 +7,8 @@ from collections.abc import Iterable, Mapping
 from numbers import Integral
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.host.sources import Source, flat
 from gangsched.manifests.dumps.facts import text_at
 from gangsched.whatif.result import WhatIf
@@ -14,10 +16,18 @@ from gangsched.whatif.trial import Trial, run_trial
 from gangsched.why.model import Simulator
 from gangsched.why.whatif.checks import CHECKS
 from gangsched.why.whatif.finished_pods import FinishedPods
-from gangsched_framework.errors import GangschedError, InputError, one_of
+from gangsched_framework.errors import GangschedError, InputError, did_you_mean, one_of
 from gangsched_framework.objects import Node
 
+_KEYWORDS = ("add", "add_nodes", "delete", "drain", "with_config", "fit", "fail_on", "namespace")
 _FLAG = re.compile(r"(?<![\w-])--(add-nodes|add|delete|drain|fit)(?![\w-])")
+
+
+def refuse_unknown(keywords: Iterable[str]) -> None:
+    """Raise GangschedError for the first of the keywords that ``Engine.whatif`` does not have."""
+    for name in keywords:
+        hint = did_you_mean(name, _KEYWORDS) or f"; it takes {', '.join(_KEYWORDS)}"
+        raise GangschedError(f"whatif has no keyword {name}{hint}")
 
 
 def trial_of(
@@ -67,14 +77,16 @@ def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
         fork.core.tracer.on = False
         fork.api_server.stop_clock()  # the question is about now, so no job ends
         fork.api_server.forget_evictions()
+    earlier, finished = unchanged.surprises, FinishedPods(changed.api_server.workloads.finished_pods.values())
     try:
-        return run_trial(trial, unchanged, changed, FinishedPods(changed.api_server.workloads.finished_pods.values()))
+        result = run_trial(trial, unchanged, changed, finished)
     except InputError as error:
         error.source, error.message = _with_keywords(error.source), _with_keywords(error.message)
         raise
     except GangschedError as error:
         error.args = (_with_keywords(str(error)),)
         raise
+    return evolve(result, warnings=tuple(text for text in result.warnings if text not in earlier))
 
 
 def _with_keywords(message: str) -> str:
