@@ -1,0 +1,65 @@
+"""The guides on event traces, on an operator's tests and on tuning a policy work as printed, in an empty folder."""
+
+import runpy
+import sys
+from pathlib import Path
+
+import pytest
+
+from gangsched import replay_trace
+from tests.docs.pages import assert_shown, blocks, follow
+
+EVENTS, OPERATOR, TUNING = (f"docs/guides/{name}.md" for name in ("event-traces", "operator-tests", "study-a-plugin"))
+
+
+@pytest.fixture(autouse=True)
+def in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    yield
+    sys.modules.pop("trainer", None)
+
+
+def test_an_event_trace_is_written_replayed_and_read(capsys):
+    script, *rest = blocks(EVENTS, "python")
+    names = {}
+    exec(script, names)
+    assert len(names["EVENTS"]) == 1 + 10
+    (step,) = follow(EVENTS)
+    assert_shown(*step)
+    for block in rest:
+        exec(block, names)
+    assert capsys.readouterr().out == blocks(EVENTS, "text")[0]
+
+
+def run_operators_test(name):
+    page = runpy.run_path("test_trainer.py")
+    page[name](page["engine"].__wrapped__())
+
+
+@pytest.mark.parametrize("name", ["test_the_job_survives_one_crash_but_not_two", "test_a_drain_uses_no_retry"])
+def test_the_operators_tests_pass(name):
+    assert list(follow(OPERATOR)) == []
+    run_operators_test(name)
+
+
+def test_the_test_of_a_drain_fails_without_the_failure_policy():
+    assert list(follow(OPERATOR)) == []
+    lines = Path("trainer.py").read_text().splitlines()
+    Path("trainer.py").write_text("\n".join(line for line in lines if "pod_failure_policy=" not in line))
+    with pytest.raises(AssertionError):
+        run_operators_test("test_a_drain_uses_no_retry")
+
+
+def test_a_job_is_evicted_when_it_crosses_the_threshold():
+    assert_shown(*next(follow(TUNING)))
+    options = {"policy": "fifo", "evicted": "resume", "plugins": ["tiresias.py:Tiresias"], "quiet": True}
+    replay = replay_trace("jobs.csv", "1x8gpu", plugin_args="Tiresias.threshold=14400", **options)
+    starts = {job["name"]: job["placed"] / 60 for job in replay.jobs}
+    assert starts == {"pretrain": 0, "finetune": 30, "debug": 60, "eval": 180}  # 14,400 GPU-seconds are 30 minutes
+
+
+@pytest.mark.slow
+def test_the_threshold_is_swept():
+    for step in follow(TUNING):
+        assert_shown(*step)
