@@ -9,6 +9,7 @@ from attrs import asdict
 
 from gangsched.why.wording import BINARY_UNITS, in_bytes, quota_amount
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
 from gangsched_framework.resources import CPU, MEMORY, PODS, REQUESTED, Resources
@@ -38,7 +39,8 @@ def fields_of(obj: Taint | Toleration) -> dict[str, str]:
 
 def reference(obj: ClusterObject) -> dict[str, str]:
     """Names an object, and the workload to edit if a controller creates it."""
-    found = {"kind": type(obj).__name__, "namespace": getattr(obj, "namespace", ""), "name": obj.name}
+    kind = obj.kind if isinstance(obj, CustomObject) else type(obj).__name__
+    found = {"kind": kind, "namespace": getattr(obj, "namespace", ""), "name": obj.name}
     found["workload"] = "/".join(getattr(obj, "workload", None) or ())
     return {key: value for key, value in found.items() if value}
 

@@ -44,6 +44,7 @@ from gangsched.why.remedies.edit_queue import (
     raise_weight,
 )
 from gangsched.why.remedies.edit_quota import raise_quota
+from gangsched.why.remedies.elastic_quota import raise_elastic_quota
 from gangsched.why.remedies.kueue import (
     clear_stop_policy,
     delete_jobs_ahead,
@@ -112,6 +113,7 @@ TABLE: Mapping[str, Row] = {
     "quota": Row(
         not_created, remedies=(raise_max_unavailable, raise_quota, delete_quota_holders, wait_for, lower_minimum)
     ),
+    "elastic-quota": Row(remedies=(raise_elastic_quota, raise_priority, wait_for, lower_minimum)),
     "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
     "invalid": Row(broken_group, remedies=(align_priority, set_resources)),
     "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),

@@ -3,11 +3,14 @@
 import json
 
 import pytest
+from attrs import evolve
 
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.commands import for_cluster
 from gangsched.why.remedies.edits import guarded
 from gangsched.why.remedies.quota_checks import exceeds_nodes
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.elastic_quota import capacity_scheduling
 from gangsched_framework.objects import Queue
 from gangsched_framework.quantity import UNIT
 from tests import dump_manifests as dump
@@ -293,3 +296,19 @@ def test_a_queue_of_volcano_gets_no_capability_above_the_nodes(gpus, is_offered)
     change = Change(patch=((Queue("a", capability={GPU: 16 * UNIT}), {"spec": {"capability": {GPU: "16"}}}),))
     engine = loaded(node("n", gpus), queue("a", capability={GPU: 4}))
     assert exceeds_nodes(engine, engine, change) != is_offered
+
+
+@pytest.mark.parametrize(("gpus", "is_offered"), [(8, False), (10, True)])
+def test_the_minimums_of_elastic_quotas_stay_within_the_nodes(gpus, is_offered):
+    def elastic(namespace, cpus):
+        spec = {"min": {"cpu": cpus, GPU: 4}, "max": {"cpu": 32, GPU: 99}}
+        return obj("scheduling.x-k8s.io/v1alpha1", "ElasticQuota", "q", {"namespace": namespace}, spec=spec)
+
+    config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    config["profiles"] = [{"plugins": {"multiPoint": {"enabled": [{"name": "CapacityScheduling"}]}}}]
+    engine = loaded(node("n", gpus), elastic("default", 8), elastic("other", 8), pod("j"), config=config)
+    own = capacity_scheduling(Cluster(engine), engine.core.pod("default/j")).quotas["default"].source
+    raised = evolve(own, manifest={**own.manifest, "spec": {**own.spec, "min": {"cpu": 8, GPU: 6}}})
+    change, after = Change(patch=((raised, {"spec": {"min": {GPU: "6"}}}),)), engine.fork()
+    change.apply(after)
+    assert exceeds_nodes(engine, after, change) != is_offered

@@ -32,6 +32,7 @@ from gangsched.why.remedies.submitting import (
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.hypernodes import HyperNode
 from gangsched_framework.objects import ClusterObject, Group, Node, Pod, Pool, Queue
 
@@ -103,6 +104,8 @@ def _target(kind: str, api_group: str, namespace: str, name: str) -> Command:
 
 
 def _target_of(obj: ClusterObject) -> Command:
+    if isinstance(obj, CustomObject):
+        return _target(obj.kind, obj.api_version.rpartition("/")[0], obj.namespace, obj.name)
     kind = type(obj).__name__
     api_group = obj.api_group if isinstance(obj, Group) else _API_GROUPS.get(kind, "")
     return _target(kind, api_group, getattr(obj, "namespace", ""), obj.name)

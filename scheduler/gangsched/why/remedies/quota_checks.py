@@ -11,7 +11,9 @@ from gangsched.why.evidence.autoscaler_groups import NodeGroups
 from gangsched.why.model import Change, Simulator
 from gangsched.why.remedies.kueue_objects import KueueObject
 from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.elastic_quota import capacity_scheduling
 from gangsched.why.wording import per_unit
+from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.quantity import UNIT
 
@@ -33,10 +35,14 @@ def exceeds_nodes(before: Simulator, after: Simulator, change: Change) -> bool:
 
     Kueue would then admit jobs onto full nodes. It preempts only for quota, so it would no longer preempt for them.
     """
-    if not any(isinstance(obj, Queue | KueueObject) for obj, _ in change.patch):
+    if not any(isinstance(obj, Queue | KueueObject | CustomObject) for obj, _ in change.patch):
         return False
     old, new = Cluster(before), Cluster(after)
-    promises = (*_promised_by_volcano(old, change), *_promised_by_kueue(before, after, change))
+    promises = (
+        *_promised_by_volcano(old, change),
+        *_promised_by_kueue(before, after, change),
+        *_guaranteed(new, change),
+    )
     # No node lists a resource that Kueue derives from others, or that stands for a class of DRA devices.
     return any(_supply(new, {}, name) and _supply(new, labels, name) < amount for labels, name, amount in promises)
 
@@ -51,6 +57,15 @@ def _promised_by_volcano(old: Cluster, change: Change) -> Iterator[_Promise]:
             was, now = getattr(old.view.queues.get(queue.name), field, None) or {}, getattr(queue, field)
             raised = (name for name in dig(patch, "spec", field) or () if now[name] > was.get(name, 0))
             yield from (({}, name, now[name] * per_unit(name) // UNIT) for name in raised)
+
+
+def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
+    """For each raised ``min`` of an ElasticQuota, the total of every ``min``."""
+    of_quotas = (patch for obj, patch in change.patch if isinstance(obj, CustomObject))
+    if raised := [name for patch in of_quotas for name in dig(patch, "spec", "min") or ()]:
+        plugin = next(filter(None, (capacity_scheduling(new, pod) for pod in new.pods.values())), None)
+        quotas = plugin.quotas.values() if plugin else ()
+        yield from (({}, name, sum(each.min.get(name) for each in quotas)) for name in raised)
 
 
 def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> Iterator[_Promise]:

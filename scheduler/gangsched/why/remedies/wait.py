@@ -134,6 +134,8 @@ def _candidates(cluster: Cluster, finding: Finding, prover: Prover) -> tuple[lis
     running = [job for job in others if _ends(prover, cluster, job)]
     running.sort(key=lambda job: size_of(job.pods), reverse=True)
     left = finding.left
+    if finding.row == "elastic-quota":  # the sum of every min counts the other namespaces too
+        return sorted(running, key=lambda job: job.pods[0].namespace != finding.needed[0].namespace), 1
     if finding.cause == "quota":
         return [job for job in running if job.pods[0].namespace == finding.needed[0].namespace], 1
     if not left:
