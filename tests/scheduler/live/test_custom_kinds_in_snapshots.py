@@ -6,7 +6,6 @@ from pathlib import Path
 from gangsched import Engine
 from gangsched.controllers import Controller
 from gangsched.live.recording.record import Recorder
-from gangsched_framework.api import CustomKind
 from tests.claim_manifests import manifest
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.host.test_custom_kinds import Bans, ban
@@ -17,13 +16,6 @@ LIVE = ("--context", "prod")
 PLUGIN = ("--plugin", f"{Bans.__module__}:Bans")
 QUOTA = manifest(COSCHEDULING, "ElasticQuota", "q", spec={"max": {"cpu": "2"}})
 QUOTA["metadata"]["namespace"] = "default"
-
-
-class ReadsQuotas:
-    custom_kinds = (CustomKind(COSCHEDULING, "ElasticQuota"),)
-
-    def filter(self, state, pod, node):
-        return None
 
 
 class AlsoController(Controller):
@@ -40,7 +32,7 @@ def dumped(kind, *options):
 
 def test_a_dump_holds_each_elastic_quota_once_with_or_without_a_plugin(serve):
     serve(*nodes(1), QUOTA)
-    for options in ((), ("--plugin", f"{__name__}:ReadsQuotas")):
+    for options in ((), ("--plugin", "CapacityScheduling")):
         assert [each["spec"] for each in dumped("ElasticQuota", *options)] == [QUOTA["spec"]]
 
 
@@ -60,7 +52,7 @@ def test_a_plugins_kind_that_the_server_lacks_causes_a_warning(serve):
 
 
 def test_a_recording_has_each_change_of_a_quotas_spec_and_none_of_its_status(tmp_path):
-    kinds, path = Engine(plugins=[ReadsQuotas]).decoder.context.kinds, tmp_path / "r.jsonl"
+    kinds, path = Engine(plugins=["CapacityScheduling"]).decoder.context.kinds, tmp_path / "r.jsonl"
     recorder, quota = Recorder(path, "test", "2026-01-01T00:00:00Z", print, kinds=kinds), stored(QUOTA)
     for second, patch in enumerate(({}, {"status": {"used": {"cpu": "1"}}}, {"spec": {"max": {"cpu": "3"}}})):
         recorder.write(changed(stored(quota, **patch)), second * 1000)

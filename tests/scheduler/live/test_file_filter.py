@@ -273,6 +273,14 @@ def test_a_users_kind_causes_that_warning_too_and_dump_itself_gives_it(profiled)
     assert LACKS in gangsched("why", "-f", "d.json", "--plugin", APP_WRAPPER).stderr
 
 
+def test_an_engine_gives_that_warning_only_for_a_users_plugin(profiled):
+    Path("d.json").write_text(gangsched(*DUMP).stdout)
+    for plugin, is_users in (("p.py:NeedsProfile", True), ("CapacityScheduling", False)):
+        engine = Engine(plugins=[plugin])
+        engine.apply("d.json")
+        assert (LACKS in " ".join(engine.warnings)) == is_users
+
+
 def test_a_plugin_sees_every_annotation_of_a_live_cluster(profiled):
     result = gangsched("run", "--context", "prod", "--plugin", "p.py:NeedsProfile")
     assert (result.exit_code, "no profile" in result.stdout, LACKS in result.stderr) == (0, False, False)
