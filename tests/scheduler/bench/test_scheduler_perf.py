@@ -186,3 +186,33 @@ def test_upstreams_composite_suite():
         pytest.skip("needs upstream's files")
     cases = find_in_file(str(path), ["CPGGang*/10Nodes*", "CPGPreemptionCPG/2Nodes*", "CPGTopology*/10Nodes*"])
     assert [case.load().trial().run().pods for case in cases] == [18, 2, 18]
+
+
+@pytest.fixture
+def file_in_config(tmp_path):
+    """A file in config/, whose paths all start in the folder above."""
+    folder = tmp_path / "config"
+    folder.mkdir()
+    config = CONFIG.replace("pod.yaml", "config/pod.yaml\n  schedulerConfigPath: config/scheduler.yaml")
+    scheduler = "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration}"
+    files = {"perf.yaml": config.replace("group.yaml", "config/group.yaml"), "group.yaml": GROUP, "pod.yaml": POD}
+    for name, text in {**files, "scheduler.yaml": scheduler}.items():
+        (folder / name).write_text(text)
+    return folder / "perf.yaml"
+
+
+@pytest.mark.parametrize(("start", "name"), [("..", "config/perf.yaml"), (".", "perf.yaml"), ("/", None)])
+def test_paths_may_start_in_the_folder_above_the_file(file_in_config, monkeypatch, start, name):
+    monkeypatch.chdir(file_in_config.parent / start)
+    (case,) = find_in_file(name or str(file_in_config), ["Racks"])
+
+    assert case.load().trial().run().pods == 6
+
+
+def test_a_path_from_the_files_own_folder_comes_first(file_in_config):
+    nearer = file_in_config.parent / "config/pod.yaml"
+    nearer.parent.mkdir()
+    nearer.write_text(POD.replace("name: p{{", "name: nearer{{"))
+    (case,) = find_in_file(str(file_in_config), ["Racks"])
+
+    assert "team-0/nearer0" in case.load().trial().run().bindings

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from attrs import frozen
@@ -64,7 +65,7 @@ class FileCase:
         known = {name: on for name, on in gates.items() if name in FeatureGates.UPSTREAM}
         ignored = [f"feature gate {name} is unknown and ignored" for name in gates if name not in known]
         path = test_case.get("schedulerConfigPath")
-        config = self.document.folder / path if path else None
+        config = Path(self.document.locate(path)) if path else None
         new_engine = partial(Engine, config, feature_gates=FeatureGates(known, start=FeatureGates.UPSTREAM))
         decoder = new_engine().decoder
         plan = Plan(operations, decoder)

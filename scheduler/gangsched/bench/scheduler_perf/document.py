@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import Any
 
@@ -80,16 +81,26 @@ OPCODES: dict[str, dict[str, Shape]] = {
 
 
 class Document:
-    """A parsed file. Paths in it are relative to ``folder``."""
+    """A parsed file."""
 
     def __init__(self, file: str) -> None:
         self.file = file
-        self.folder = Path(file).parent
         self._text = read_text(file)
         documents = [document for document in parse(self._text, file) if document is not None]
         if len(documents) != 1 or not isinstance(documents[0], list):
             raise self.error((), "expected one list of scheduler_perf test cases, each with a workloadTemplate")
         self.test_cases: list[Any] = documents[0]
+
+    def locate(self, path: str) -> str:
+        """Return the file that a path in this document names: from the document's folder, or else from the one above.
+
+        scheduler_perf reads paths from the folder of its test, and many projects keep the document in ``config/``
+        below that. If neither file exists, the result is the first, so that the error names it.
+        """
+        folder = Path(self.file).parent
+        above = folder / ".." if folder.name in ("", "..") else folder.parent
+        starts_above = not os.path.isfile(folder / path) and os.path.isfile(above / path)
+        return str((above if starts_above else folder) / path)
 
     def error(self, path: ValuePath, message: str) -> InputError:
         return InputError(self.file, line_of(self._text, 0, path), message)

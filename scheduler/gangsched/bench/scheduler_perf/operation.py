@@ -166,7 +166,7 @@ class Operation:
             source = self._document.file
             text = json.dumps({"metadata": {"generateName": f"{kind.lower()}-{self._number}-"}, **default})
         else:
-            source = str(self._document.folder / self.required(field))
+            source = self._document.locate(self.required(field))
             text = read_text(source)
         values = {name: self._resolve(value) for name, value in self.fields.get("templateParams", {}).items()}
 
@@ -185,7 +185,7 @@ class Operation:
 
     def _plain_template(self, path: str, kind: str = "") -> tuple[str, Manifest]:
         """The file and manifest of a template in which upstream evaluates no ``{{…}}``."""
-        source = str(self._document.folder / path)
+        source = self._document.locate(path)
         return source, self._one_manifest(read_text(source), source, kind)
 
     def _one_manifest(self, text: str, source: str, kind: str) -> Manifest:
