@@ -7,6 +7,7 @@ from collections.abc import Callable
 from attrs import evolve, field, frozen
 
 from gangsched.bench.outcome import Trial
+from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.workload import Workload
@@ -41,6 +42,7 @@ class Case:
         """``share`` of the nodes and of the pods."""
         return self.sized(self.sizes.scaled(share))
 
-    def trial(self, *, oracle: bool = False) -> Trial:
+    def trial(self, *, oracle: bool = False, timer: PluginTimer | None = None) -> Trial:
         """A run that is ready to be timed. With ``oracle``, all accelerators are off."""
-        return SchedulingTrial(self.build(self.sizes), patient=self.patient, oracle=oracle, plugins=self.plugins)
+        workload = self.build(self.sizes)
+        return SchedulingTrial(workload, patient=self.patient, oracle=oracle, plugins=self.plugins, timer=timer)

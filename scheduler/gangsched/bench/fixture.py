@@ -12,8 +12,10 @@ from typing import Any
 from gangsched.api import Engine, Source
 from gangsched.bench.case import Case
 from gangsched.bench.cases import find
+from gangsched.bench.measure import measure_plugins
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.phases import Phase, PhasedTrial
+from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
 from gangsched.gc_tuning import calm_collector
@@ -29,7 +31,13 @@ An estimate from the round's progress alone could be too low, because the remain
 
 
 def benchmark_engine(
-    benchmark: Any, *sources: Source, case: str | None = None, rounds: int = 5, limit: float = 10.0, **options: Any
+    benchmark: Any,
+    *sources: Source,
+    case: str | None = None,
+    rounds: int = 5,
+    limit: float = 10.0,
+    by_plugin: bool = False,
+    **options: Any,
 ) -> Outcome:
     """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``."""
     if bool(sources) == (case is not None):
@@ -44,7 +52,29 @@ def benchmark_engine(
         phases = [Phase(cluster, until="attempted")]
         phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
     measured = frozenset(obj.key for phase in phases[1:] for obj in phase.add if isinstance(obj, Pod))
-    return benchmark_trials(benchmark, lambda: PhasedTrial(Engine(**options), phases, measured), rounds, limit)
+
+    def new_trial(timer: PluginTimer | None = None) -> PhasedTrial:
+        engine = Engine(**options) if timer is None else timer.engine(**options)
+        if timer is not None and engine.config.volcano is not None:
+            warnings.warn("by_plugin=True does not measure Volcano's session plugins.", GangschedWarning, stacklevel=5)
+        return PhasedTrial(engine, phases, measured, timer)
+
+    outcome = benchmark_trials(benchmark, new_trial, rounds, limit)
+    if by_plugin:
+        _store_times_by_plugin(benchmark, new_trial, limit)
+    return outcome
+
+
+def _store_times_by_plugin(benchmark: Any, new_trial: Callable[..., Trial], limit: float) -> None:
+    rows, complete = measure_plugins(new_trial, limit)
+    benchmark.extra_info["plugins"] = [row.document() for row in rows]
+    if not complete:
+        warnings.warn(
+            f"The round that times each plugin reached the limit of {limit:g} s, so its times cover only its first "
+            "pods. Raise limit= before you compare them.",
+            GangschedWarning,
+            stacklevel=3,
+        )
 
 
 def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int, limit: float) -> Outcome:

@@ -6,6 +6,7 @@ import ctypes
 import gc
 import resource
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -15,6 +16,7 @@ from attrs import frozen
 from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase
 from gangsched.bench.outcome import Outcome, Trial
+from gangsched.bench.plugin_times import PluginTime, PluginTimer
 from gangsched.bench.scheduler_perf.cases import LoadedCase
 from gangsched.gc_tuning import calm_collector
 
@@ -31,6 +33,9 @@ class Figures:
 
     ``oracle_ratio`` is the oracle's CPU time per pod divided by ours, measured on the first ``oracle_pods`` pods. It is
     None for a case that places nothing. ``oracle_agrees`` is True if both place those pods on the same nodes.
+
+    ``plugins`` comes from one more round, and is None unless it was asked for. ``plugins_complete`` is False if that
+    round reached the limit.
     """
 
     case: str
@@ -44,10 +49,12 @@ class Figures:
     oracle_ratio: float | None = None
     oracle_pods: int = 0
     oracle_agrees: bool = True
+    plugins: tuple[PluginTime, ...] | None = None
+    plugins_complete: bool = True
 
     def document(self) -> dict[str, Any]:
         """For JSON."""
-        return {
+        document: dict[str, Any] = {
             "case": self.case,
             "pods_per_second": round(self.pods_per_second, 1),
             "us_per_pod": round(self.us_per_pod, 3),
@@ -59,10 +66,18 @@ class Figures:
             "pods": self.pods,
             "complete": self.complete,
         }
+        if self.plugins is not None:
+            document["plugins"] = [row.document() for row in self.plugins]
+        return document
 
 
 def measure(
-    case: AnyCase | LoadedCase, *, rounds: int = 3, limit: float | None = None, oracle_work: int = ORACLE_WORK
+    case: AnyCase | LoadedCase,
+    *,
+    rounds: int = 3,
+    limit: float | None = None,
+    oracle_work: int = ORACLE_WORK,
+    by_plugin: bool = False,
 ) -> Figures:
     """Run ``case`` ``rounds`` times, each stopped after ``limit`` seconds, then the oracle on a part of it."""
     _forget_peak()
@@ -74,6 +89,7 @@ def measure(
     if isinstance(case, Case):
         ours, theirs = _beside(case, oracle_work)
         ratio, pods, agrees = theirs.cpu_seconds / cpu, theirs.pods, ours.bindings == theirs.bindings
+    plugins, plugins_complete = measure_plugins(case.trial, limit) if by_plugin else (None, True)
     return Figures(
         case=case.name,
         pods=min(outcome.pods for outcome in outcomes),
@@ -86,7 +102,19 @@ def measure(
         oracle_ratio=ratio,
         oracle_pods=pods,
         oracle_agrees=agrees,
+        plugins=plugins,
+        plugins_complete=plugins_complete,
     )
+
+
+def measure_plugins(new_trial: Callable[..., Trial], limit: float | None) -> tuple[tuple[PluginTime, ...], bool]:
+    """Run one round of ``new_trial(timer=…)``. Return its times by plugin, and whether it ended within the limit.
+
+    The round is separate from the others, because reading the clock around each call slows it.
+    """
+    timer = PluginTimer()
+    outcome = _run(new_trial(timer=timer), limit)
+    return timer.rows(), outcome.complete
 
 
 def _beside(case: Case, work: int) -> tuple[Outcome, Outcome]:

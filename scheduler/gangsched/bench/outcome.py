@@ -9,20 +9,27 @@ from typing import Protocol
 
 from attrs import define, frozen
 
+from gangsched.bench.plugin_times import PluginTimer
+
 
 @define
 class Stopwatch:
-    """Adds up wall time and CPU time of the process, in seconds."""
+    """Adds up wall time and CPU time of the process, in seconds. A ``timer`` of plugins runs together with it."""
 
     wall: float = 0.0
     cpu: float = 0.0
+    timer: PluginTimer | None = None
 
     @contextmanager
     def running(self) -> Iterator[None]:
+        if self.timer is not None:
+            self.timer.is_on = True
         cpu, wall = time.process_time(), time.perf_counter()
         yield
         self.wall += time.perf_counter() - wall
         self.cpu += time.process_time() - cpu
+        if self.timer is not None:
+            self.timer.is_on = False
 
 
 @frozen

@@ -14,6 +14,7 @@ from attrs import frozen
 from gangsched.api import Engine
 from gangsched.bench.background import Background, Ticker
 from gangsched.bench.outcome import Outcome, Stopwatch
+from gangsched.bench.plugin_times import PluginTimer
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.settings import SECOND
 from gangsched_framework.errors import GangschedError
@@ -55,10 +56,13 @@ class _TimeIsUp(Exception):
 class PhasedTrial:
     """Runs the leading untimed phases when it is built, and the rest in ``run``.
 
-    Figures are per pod of ``measured`` that a timed phase attempted.
+    Figures are per pod of ``measured`` that a timed phase attempted. A ``timer`` must be the one that made ``engine``.
     """
 
-    def __init__(self, engine: Engine, phases: Sequence[Phase], measured: frozenset[str]) -> None:
+    def __init__(
+        self, engine: Engine, phases: Sequence[Phase], measured: frozenset[str], timer: PluginTimer | None = None
+    ) -> None:
+        self._timer = timer
         self.engine = engine
         self._measured = measured
         self._background = Background()
@@ -73,7 +77,7 @@ class PhasedTrial:
 
     def run(self, limit: float | None = None) -> Outcome:
         """Raises GangschedError when a required pod stays pending, or no measured pod is attempted."""
-        watch, complete, timed = Stopwatch(), True, False
+        watch, complete, timed = Stopwatch(timer=self._timer), True, False
         attempted: set[str] = set()
         end = time.perf_counter() + (math.inf if limit is None else limit)
 

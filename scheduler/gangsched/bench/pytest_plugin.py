@@ -1,21 +1,60 @@
-"""The ``gangsched_benchmark`` fixture. pytest loads this module in every run, so it imports the engine only on use."""
+"""The ``gangsched_benchmark`` fixture, and its part of pytest's summary.
+
+pytest loads this module in every run, so it imports the engine only on use.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
 import pytest
 
+_Rows = dict[str, list[dict[str, Any]]]
+"""The times by plugin of each test, by its node ID."""
+
+_MEASURED = pytest.StashKey[_Rows]()
+_SAVED = pytest.StashKey[_Rows]()
+
 
 @pytest.fixture
-def gangsched_benchmark(request: pytest.FixtureRequest) -> Callable[..., Any]:
-    """Benchmark scheduling: ``gangsched_benchmark(*manifests, case=None, rounds=5, limit=10, **engine_options)``."""
+def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[..., Any]]:
+    """Benchmark scheduling: ``gangsched_benchmark(*manifests, case=None, rounds=5, limit=10, **engine_options)``.
+
+    With ``by_plugin=True``, one more round measures the CPU time of each plugin.
+    """
     from gangsched.bench.fixture import benchmark_engine
 
     try:
         benchmark = request.getfixturevalue("benchmark")
     except pytest.FixtureLookupError:
         raise pytest.UsageError("gangsched_benchmark needs pytest-benchmark: pip install pytest-benchmark") from None
-    return partial(benchmark_engine, benchmark)
+    yield partial(benchmark_engine, benchmark)
+    if rows := _rows_in(benchmark.extra_info):
+        request.config.stash.setdefault(_MEASURED, {})[benchmark.fullname] = rows
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_benchmark_compare_machine_info(config: pytest.Config, compared_benchmark: dict[str, Any]) -> None:
+    """Keep the times by plugin of a run that ``--benchmark-compare`` has loaded. Of several runs, the last counts."""
+    for saved in compared_benchmark["benchmarks"]:
+        if rows := _rows_in(saved.get("extra_info", {})):
+            config.stash.setdefault(_SAVED, {})[saved["fullname"]] = rows
+
+
+@pytest.hookimpl(tryfirst=True)  # pytest-benchmark ends the summary with an exception if a comparison fails
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    """Print the times by plugin, beside those of the compared run."""
+    for test, rows in config.stash.get(_MEASURED, {}).items():
+        from gangsched.bench.plugin_table import plugin_table
+
+        terminalreporter.write_sep("-", f"CPU time by plugin: {test}")
+        terminalreporter.write_line(plugin_table(rows, config.stash.get(_SAVED, {}).get(test)))
+
+
+def _rows_in(extra_info: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the times by plugin. A test may keep something else of its own under ``plugins``."""
+    rows = extra_info.get("plugins")
+    is_ours = isinstance(rows, list) and all(isinstance(row, dict) and "extension_point" in row for row in rows)
+    return extra_info["plugins"] if is_ours else []

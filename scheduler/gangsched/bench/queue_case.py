@@ -8,6 +8,7 @@ from attrs import evolve, frozen
 
 from gangsched.api import plugin_registry
 from gangsched.bench.outcome import Outcome, Stopwatch
+from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.tiers import profile_of
 from gangsched.engine.scheduler import Scheduler
 
@@ -56,23 +57,24 @@ class QueueCase:
         """The case with ``share`` of its waiting entities."""
         return evolve(self, n=max(1, int(self.n * share)))
 
-    def trial(self) -> QueueTrial:
+    def trial(self, *, timer: PluginTimer | None = None) -> QueueTrial:
         """A run, prepared up to the moment the clock starts."""
-        return QueueTrial(self)
+        return QueueTrial(self, timer)
 
 
 class QueueTrial:
     """Runs one operation directly on the filled queue of a core with the default plugins."""
 
-    def __init__(self, case: QueueCase) -> None:
-        registry = plugin_registry()
+    def __init__(self, case: QueueCase, timer: PluginTimer | None) -> None:
+        self._timer = timer
+        registry = plugin_registry() if timer is None else timer.registry(plugin_registry())
         config = profile_of(case.operation.tiers, registry)
         core = Scheduler(config.profiles, registry, feature_gates=config.gates)
         self._work = case.operation.prepare(core, case.n)
 
     def run(self, limit: float | None = None) -> Outcome:
         """Time the operation. The figures are per operation, and ``limit`` is ignored."""
-        watch = Stopwatch()
+        watch = Stopwatch(timer=self._timer)
         with watch.running():
             operations = self._work()
         return Outcome(operations, watch.wall / operations, watch.cpu / operations)

@@ -6,6 +6,7 @@ import time
 
 from gangsched.api import plugin_registry
 from gangsched.bench.outcome import Outcome, Stopwatch
+from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.tiers import profile_of
 from gangsched.bench.workload import Step, Workload
 from gangsched.config.user_plugins import enable_supplied
@@ -22,14 +23,23 @@ GIVE_UP_AT = 600 * 10**9
 class SchedulingTrial:
     """The default plugins, all nodes scored, decisions carried out at once (as ``api.Engine`` does)."""
 
-    def __init__(self, workload: Workload, *, patient: bool, oracle: bool, plugins: tuple[str, ...] = ()) -> None:
-        registry = plugin_registry(plugins)
+    def __init__(
+        self,
+        workload: Workload,
+        *,
+        patient: bool,
+        oracle: bool,
+        plugins: tuple[str, ...] = (),
+        timer: PluginTimer | None = None,
+    ) -> None:
+        registry = plugin_registry(plugins) if timer is None else timer.registry(plugin_registry(plugins))
         config = enable_supplied(profile_of(workload.tiers, registry), registry)
         settings = Settings(initial_backoff=config.initial_backoff, max_backoff=config.max_backoff, oracle=oracle)
         self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=config.gates)
         self.host = Host(self.core)
         self._workload = workload
         self._patient = patient
+        self._timer = timer
         self._give_up_at = GIVE_UP_AT if plugins else float("inf")
         self._handled = 0
         for obj in (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before):
@@ -43,7 +53,7 @@ class SchedulingTrial:
 
         The time of adds and deletes is divided by all added pods. The time of cycles is divided by the handled pods.
         """
-        adding, cycling = Stopwatch(), Stopwatch()
+        adding, cycling = Stopwatch(timer=self._timer), Stopwatch(timer=self._timer)
         end = time.perf_counter() + (float("inf") if limit is None else limit)
         complete, added = True, 0
         for step in self._workload.steps:

@@ -12,6 +12,7 @@ from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase, find
 from gangsched.bench.data_items import data_items
 from gangsched.bench.measure import ORACLE_WORK, Figures, measure
+from gangsched.bench.plugin_table import plugin_table
 from gangsched.bench.scheduler_perf.cases import FileCase, find_in_file
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, plugin_option
@@ -19,7 +20,7 @@ from gangsched.cli.output import print_document
 from gangsched.documents.columns import columns
 from gangsched.notes import as_warning, print_note
 from gangsched.traces.nodes import MOST_NODES
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, on_one_line
 
 _OUTPUTS = ("table", "json", "dataitems")
 _MORE_ORACLE = 10
@@ -38,6 +39,9 @@ _MORE_ORACLE = 10
 @click.option("--list", "only_list", is_flag=True, help="List the cases without running them.")
 @click.option("--nodes", type=click.IntRange(1, MOST_NODES), metavar="N", help="Use N nodes in every scheduling case.")
 @click.option("--oracle", is_flag=True, help="Measure the oracle ratio on ten times as many pods.")
+@click.option(
+    "--by-plugin", is_flag=True, help="Measure the CPU time of each plugin and extension point, in one more round."
+)
 @click.option(
     "--rounds",
     type=click.IntRange(1),
@@ -64,6 +68,7 @@ def bench(
     only_list: bool,
     nodes: int | None,
     oracle: bool,
+    by_plugin: bool,
     rounds: int,
     limit: float,
     output: str,
@@ -87,11 +92,13 @@ def bench(
         raise click.UsageError("-f takes one file")
     if files and (nodes is not None or oracle):
         raise click.UsageError("--nodes and --oracle apply to the built-in cases, not to -f")
+    if by_plugin and output == "dataitems":
+        raise click.UsageError("-o dataitems has no place for the times of --by-plugin; use -o json")
     patterns = names or ["*"]
     cases: Sequence[AnyCase | FileCase] = find_in_file(files[0], patterns) if files else find(patterns, nodes)
     if plugins:
         warn(Engine(plugins=plugins).warnings)
-        cases = [evolve(case, plugins=plugins) for case in cases if isinstance(case, Case)]
+        cases = [evolve(case, plugins=plugins) for case in cases if isinstance(case, Case | FileCase)]
         if not cases:
             raise click.UsageError("--plugin applies to scheduling cases, not to queue operations")
     if only_list and output != "table":
@@ -101,7 +108,7 @@ def bench(
         click.echo(columns([("CASE", "ABOUT"), *((case.name, case.about) for case in cases)]))
         return
     work = ORACLE_WORK * (_MORE_ORACLE if oracle else 1)
-    measured = [figures for case in cases if (figures := _measured(case, rounds, limit, work))]
+    measured = [figures for case in cases if (figures := _measured(case, rounds, limit, work, by_plugin))]
     if not measured:
         context.exit(2)
     _print_figures(measured, limit, output)
@@ -118,24 +125,34 @@ def _print_figures(measured: list[Figures], limit: float, output: str) -> None:
             "may be too good; raise --limit before you compare them"
         )
         print_note(as_warning(text))
+    for stopped in (figures for figures in measured if not figures.plugins_complete):
+        text = (
+            f"{stopped.case} reached the limit of {limit:g} s in the round that times each plugin, so those times "
+            "cover only its first pods; raise --limit before you compare them"
+        )
+        print_note(as_warning(text))
     if output == "json":
         print_document([figures.document() for figures in measured], "json")
     elif output == "dataitems":
         print_document(data_items(measured), "json")
     else:
         click.echo(_table(measured))
+        for figures in measured:
+            if figures.plugins is not None:
+                click.echo(f"\nCPU time by plugin: {on_one_line(figures.case)}")
+                click.echo(plugin_table([row.document() for row in figures.plugins]))
 
 
-def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: int) -> Figures | None:
+def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: int, by_plugin: bool) -> Figures | None:
     """Measure a case. None if it comes from a file and cannot run."""
     print_note(f"running {case.name}")
     if not isinstance(case, FileCase):
-        return measure(case, rounds=rounds, limit=limit, oracle_work=oracle_work)
+        return measure(case, rounds=rounds, limit=limit, oracle_work=oracle_work, by_plugin=by_plugin)
     try:
         loaded = case.load()
         for warning in loaded.warnings:
             print_note(as_warning(warning))
-        return measure(loaded, rounds=rounds, limit=limit)
+        return measure(loaded, rounds=rounds, limit=limit, by_plugin=by_plugin)
     except GangschedError as problem:
         print_note(f"{case.name}: {problem}")
         return None

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +11,7 @@ from attrs import frozen
 
 from gangsched.api import Engine
 from gangsched.bench.phases import PhasedTrial
+from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.scheduler_perf.document import TEST_CASE, WORKLOAD, Document
 from gangsched.bench.scheduler_perf.operation import read_operations
 from gangsched.bench.scheduler_perf.plan import Plan
@@ -24,12 +24,13 @@ class LoadedCase:
     """A case whose objects are built. Its rounds share them."""
 
     name: str
-    new_engine: Callable[[], Engine]
+    engine_options: Mapping[str, Any]
     plan: Plan
     warnings: Sequence[str]
 
-    def trial(self) -> PhasedTrial:
-        return PhasedTrial(self.new_engine(), self.plan.phases, frozenset(self.plan.measured))
+    def trial(self, *, timer: PluginTimer | None = None) -> PhasedTrial:
+        engine = Engine(**self.engine_options) if timer is None else timer.engine(**self.engine_options)
+        return PhasedTrial(engine, self.plan.phases, frozenset(self.plan.measured), timer)
 
 
 @frozen
@@ -40,6 +41,7 @@ class FileCase:
     position: int
     test_case: dict[str, Any]
     workload: dict[str, Any]
+    plugins: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
@@ -66,10 +68,11 @@ class FileCase:
         ignored = [f"feature gate {name} is unknown and ignored" for name in gates if name not in known]
         path = test_case.get("schedulerConfigPath")
         config = Path(self.document.locate(path)) if path else None
-        new_engine = partial(Engine, config, feature_gates=FeatureGates(known, start=FeatureGates.UPSTREAM))
-        decoder = new_engine().decoder
+        feature_gates = FeatureGates(known, start=FeatureGates.UPSTREAM)
+        options: dict[str, Any] = {"config": config, "feature_gates": feature_gates, "plugins": self.plugins}
+        decoder = Engine(**options).decoder
         plan = Plan(operations, decoder)
-        return LoadedCase(self.name, new_engine, plan, [*ignored, *plan.warnings, *decoder.warnings])
+        return LoadedCase(self.name, options, plan, [*ignored, *plan.warnings, *decoder.warnings])
 
 
 def find_in_file(file: str, patterns: Sequence[str]) -> list[FileCase]:

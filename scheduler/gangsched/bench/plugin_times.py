@@ -1,0 +1,177 @@
+"""Measures the CPU time of each plugin at each extension point.
+
+An engine gets timed plugins from ``PluginTimer.registry``. Any other engine has no timing code, and so pays nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sized
+from time import process_time
+from typing import Any
+
+from attrs import define, evolve, field, fields, frozen
+
+from gangsched.api import Engine
+from gangsched.config import SchedulerConfig
+from gangsched.engine.model.settings import Settings
+from gangsched_framework.columns import Columns, DomainFilter
+from gangsched_framework.handle import Handle
+from gangsched_framework.interface import Plugin
+from gangsched_framework.profile import POINTS
+from gangsched_framework.registry import Registry
+
+_POINT_OF_METHOD = {
+    **{method: point[0].upper() + point[1:] for point, methods in POINTS.items() for method in methods},
+    "add_pod": "PreFilterExtensionAddPod",
+    "remove_pod": "PreFilterExtensionRemovePod",
+    "normalize_score": "ScoreExtensionNormalize",
+    "unreserve": "Unreserve",
+    "sign_pod": "Sign",
+    **dict.fromkeys(("score_pods", "normalize_placement_score"), "PlacementScore"),
+    **dict.fromkeys(("tenant_key", "job_key", "key_in_branch", "branch", "settle", "overused"), "QueueSort"),
+    **dict.fromkeys(("clears", "rests_on"), "PreFilter"),
+}
+"""The ``extension_point`` label of upstream's metrics. A point without a label there has its name in the profile."""
+
+
+@frozen
+class PluginTime:
+    """The calls of one plugin at one extension point, and their CPU time without that of other plugins."""
+
+    plugin: str
+    extension_point: str
+    calls: int
+    cpu_seconds: float
+
+    def document(self) -> dict[str, Any]:
+        """Return the row for JSON."""
+        return {
+            "plugin": self.plugin,
+            "extension_point": self.extension_point,
+            "calls": self.calls,
+            "cpu_seconds": round(self.cpu_seconds, 9),
+        }
+
+
+@define
+class _Total:
+    calls: int = 0
+    seconds: float = 0.0
+
+
+class PluginTimer:
+    """Adds up the time of the plugins that its registries build. Calls count only while ``is_on`` is True."""
+
+    def __init__(self) -> None:
+        self.is_on = False
+        self._totals: dict[tuple[str, str], _Total] = {}
+        self._counted = 0.0  # the sum of all totals
+
+    def rows(self) -> tuple[PluginTime, ...]:
+        """Return a row for each plugin and extension point that was called, slowest first."""
+        rows = (PluginTime(*place, total.calls, total.seconds) for place, total in self._totals.items() if total.calls)
+        return tuple(sorted(rows, key=lambda row: -row.cpu_seconds))
+
+    def registry(self, registry: Registry) -> Registry:
+        """Return a registry with the same classes, which builds timed plugins."""
+        return _TimingRegistry(registry, self)
+
+    def engine(self, *arguments: Any, **options: Any) -> Engine:
+        """Return an ``Engine`` with timed plugins."""
+        timer = self
+
+        class TimedEngine(Engine):
+            def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
+                super()._build(config, settings, timer.registry(registry))
+
+        return TimedEngine(*arguments, **options)
+
+    def timed(
+        self, plugin: str, point: str, function: Callable[..., Any], calls: Callable[[Sized], int] = lambda _: 1
+    ) -> Callable[..., Any]:
+        """Wrap ``function`` so that its time goes to this row. ``calls`` tells from a result how many calls it holds.
+
+        The time of timed functions that it calls is subtracted, because a slow Filter would otherwise show as slow
+        preemption.
+        """
+        total = self._totals.setdefault((plugin, point), _Total())
+
+        def run(*arguments: Any, **keywords: Any) -> Any:
+            if not self.is_on:
+                return function(*arguments, **keywords)
+            counted_before, start = self._counted, process_time()
+            result = function(*arguments, **keywords)
+            elapsed = process_time() - start
+            own = max(0.0, elapsed - (self._counted - counted_before))
+            self._counted += own
+            total.seconds += own
+            total.calls += calls(result)
+            return result
+
+        return run
+
+
+class _TimingRegistry(Registry):
+    def __init__(self, registry: Registry, timer: PluginTimer) -> None:
+        vars(self).update(vars(registry))
+        self._timer = timer
+
+    def build(self, name: str, args: Mapping[str, Any], handle: Handle) -> Plugin:
+        """Build the plugin, and replace its methods by timed ones. The classes that other engines use stay the same."""
+        plugin = super().build(name, args, handle)
+        methods = _timed_methods(plugin, self._timer)
+        cls = type(plugin)
+        if not self.is_third_party(name):  # a third-party plugin already has a class of its own, with its guards
+            cls = type(cls.__name__, (cls,), {"__slots__": (), "__module__": cls.__module__})
+            object.__setattr__(plugin, "__class__", cls)
+        for method, function in methods.items():
+            setattr(cls, method, staticmethod(function))
+        return plugin
+
+
+def _timed_methods(plugin: Any, timer: PluginTimer) -> dict[str, Callable[..., Any]]:
+    """Return the plugin's bound methods by name, each wrapped by the timer."""
+    main_point = "Filter" if hasattr(plugin, "filter") else "Score"
+    points = {**_POINT_OF_METHOD, **dict.fromkeys(("columns", "column_key", "column_version"), main_point)}
+    methods: dict[str, Callable[..., Any]] = {}
+    for name, point in points.items():
+        if not callable(method := getattr(plugin, name, None)):
+            continue
+        methods[name] = timer.timed(plugin.name, point, method)
+        if hasattr(method, "for_nodes"):  # see ``call_for_nodes``: the clock is then read once for all nodes
+            for_nodes = timer.timed(plugin.name, point, method.for_nodes, calls=len)
+            vars(methods[name]).update(for_nodes=for_nodes, __self__=plugin)
+    if (columns := methods.get("columns")) is not None:
+        methods["columns"] = lambda pod, table: _timed_columns(columns(pod, table), plugin.name, timer)
+    return methods
+
+
+def _timed_columns(columns: Columns | None, plugin: str, timer: PluginTimer) -> Columns | None:
+    """Return the columns with their functions timed, as the plugin's Filter and Score."""
+
+    def timed(part: Any, point: str) -> Any:
+        if part is None:
+            return None
+        changes: dict[str, Any] = {}
+        for each in fields(type(part)):
+            held = getattr(part, each.name)
+            if isinstance(held, DomainFilter):
+                changes[each.name] = timed(held, point)
+            elif callable(held):
+                changes[each.name] = _ColumnFunction(held, timer.timed(plugin, point, held))
+        return evolve(part, **changes)
+
+    if columns is None:
+        return None
+    return evolve(columns, filter=timed(columns.filter, "Filter"), score=timed(columns.score, "Score"))
+
+
+@frozen
+class _ColumnFunction:
+    """A timed function of a column. Two wrappers of one function are equal, so that columns still share ``facts``."""
+
+    _plain: Callable[..., Any]
+    _timed: Callable[..., Any] = field(eq=False)
+
+    def __call__(self, *arguments: Any) -> Any:
+        return self._timed(*arguments)
