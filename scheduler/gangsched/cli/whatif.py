@@ -15,6 +15,7 @@ from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.refused_queues import reporting_refused_queues
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
+from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.whatif.trial import Trial, run_trial
 from gangsched.why.whatif.checks import CHECKS
 from gangsched.why.whatif.finished_pods import FinishedPods
@@ -99,6 +100,8 @@ def _engines(
     second = evolve(options, config=other_config).empty_engine(skip_extenders=True) if other_config else None
     if second is not None:  # a pod keeps its schedulerName if either configuration has that profile
         first.decoder.context.profiles += second.decoder.context.profiles
+        custom_kinds = dict.fromkeys((*first.core.custom_kinds, *second.core.custom_kinds))  # such as ElasticQuota
+        first.decoder.context.kinds = workload_kinds(first.registry.kind_plugins, tuple(custom_kinds))
     with first.api_server.admitting_later():
         objects = options.load(first, more_pods=more_pods)
         if second is None:
