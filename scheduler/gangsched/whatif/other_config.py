@@ -19,7 +19,9 @@ def under_config(engine: Simulator, state: State, given: GivenConfig) -> State:
     The cluster and its controllers go on. The new scheduler lists the objects, and so has no backoffs.
     """
     config = _with_same_options(engine, given)
-    settings = config.settings(node_order=config.node_order, idle=state["settings"].idle)
+    old = state["settings"]
+    is_order_an_option = old.node_order != engine.config.node_order
+    settings = config.settings(node_order=old.node_order if is_order_an_option else config.node_order, idle=old.idle)
     core = Scheduler.from_config(config, engine.registry, settings=settings, default_volcano=True)
     core.jump(engine.now)
     core.speeds = engine.core.speeds

@@ -2,6 +2,7 @@
 
 import inspect
 import pickle
+import re
 import shlex
 import sys
 from datetime import timedelta
@@ -63,6 +64,7 @@ EXAMPLES = {
     "retry": "backoff",
     "config": "config.yaml",
     "plugins": "GPUSharing",
+    "plugin_args": "InterPodAffinity.hardPodAffinityWeight=2",
     "feature_gates": "CompositePodGroup=false",
     "group_scheduling": "preCheck=false",
     "until": "1h",
@@ -85,7 +87,7 @@ def test_a_run_folder_and_the_report_repeat_every_option(jobs, tmp_path, monkeyp
         "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration}"
     )
     (tmp_path / "outages.csv").write_text("node,down,up\nnode-1,5,6\n")
-    flags = {"--" + name.replace("_", "-").replace("plugins", "plugin"): value for name, value in EXAMPLES.items()}
+    flags = {"--" + re.sub("^(plugin.*)s$", r"\1", name).replace("_", "-"): value for name, value in EXAMPLES.items()}
     words = [word for pair in flags.items() for word in pair if word]
 
     first = gangsched_json("replay", jobs, *words, "--out", "run")
