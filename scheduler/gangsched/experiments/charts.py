@@ -15,7 +15,7 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 from numpy.typing import NDArray
 
-from gangsched.experiments.run import Run
+from gangsched.experiments.run import Run, same_in_every_run
 from gangsched.experiments.sizes import SIZE_UNITS, size_unit
 from gangsched.replay.results.tables import Row
 from gangsched.traces.times import SECOND
@@ -219,18 +219,23 @@ def timeline_jobs(run: Run) -> list[Row]:
 
 def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
     """A panel for each run, with a row for each of ``jobs``."""
-    across, rows = 2 if len(runs) == 4 else min(len(runs), 3), {job["job"]: at for at, job in enumerate(jobs)}
+    across = 2 if len(runs) == 4 else min(len(runs), 3)
+    rows = {same_in_every_run(job["job"]): at for at, job in enumerate(jobs)}
+
+    def row_of(job_or_pod: Row) -> int | None:
+        return rows.get(same_in_every_run(job_or_pod["job"] or ""))
+
     figure, panels = _figure(runs, -(-len(runs) // across), across, height=max(1.4, 0.14 * len(jobs)))
     figure.subplots_adjust(left=0.22, wspace=0.08)
     waits = [
-        [(rows[job["job"]], job["created"], until) for job, until in run.waits() if job["job"] in rows] for run in runs
+        [(at, job["created"], until) for job, until in run.waits() if (at := row_of(job)) is not None] for run in runs
     ]
     bars = [
         sorted(
             {
-                (rows[pod["job"]], pod["bound"], end_of(pod, run))
+                (at, pod["bound"], end_of(pod, run))
                 for pod in run.pods
-                if pod["job"] in rows and pod["bound"] is not None
+                if pod["bound"] is not None and (at := row_of(pod)) is not None
             }
         )
         for run in runs

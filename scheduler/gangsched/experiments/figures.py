@@ -10,7 +10,7 @@ from attrs import frozen
 from gangsched.experiments.days import Days
 from gangsched.experiments.measuring import of_jobs, with_sizes, without_days
 from gangsched.experiments.metrics import WholeJob
-from gangsched.experiments.run import Run, whole_key
+from gangsched.experiments.run import Run, same_in_every_run, whole_key
 from gangsched.replay.results.tables import Row
 
 Value = str | float
@@ -102,7 +102,7 @@ class Figures:
 
 
 def _unserved(row: Row, job: WholeJob) -> Unserved:
-    return Unserved(whole_key(row), row["name"], job.is_stopped)
+    return Unserved(same_in_every_run(whole_key(row)), row["name"], job.is_stopped)
 
 
 def in_order(value: Value) -> tuple[bool, float, str]:

@@ -11,7 +11,7 @@ from attrs import frozen
 from gangsched.documents.columns import listed
 from gangsched.experiments.effects import NEGLIGIBLE_SECONDS
 from gangsched.experiments.figures import Value, value_text
-from gangsched.experiments.metrics import LOST_WORK, shown
+from gangsched.experiments.metrics import HEADLINE, LOST_WORK, shown
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.wording import as_sentence, joined
 
@@ -35,7 +35,9 @@ class RowChange(NamedTuple):
 
     @property
     def gain(self) -> float:
-        return max(before - after for before, after in self.times.values())
+        """The seconds by which the mean falls."""
+        before, after = self.times.get(HEADLINE, (0, 0))
+        return before - after
 
     def moved(self, direction: str) -> list[str]:
         """The metrics that are noticeably ``more`` or ``less`` than in the first run."""
@@ -79,21 +81,22 @@ class RowChanges:
             return ""
         worst = self.losers[0]
         facts = self._facts(worst, "loses", "more")
-        if "queued_mean" in worst.moved("less"):
-            before, after = (shown(time, "seconds") for time in worst.times["queued_mean"])
+        if HEADLINE in worst.moved("less"):
+            before, after = (shown(time, "seconds") for time in worst.times[HEADLINE])
             facts += f", although its mean falls from {before} to {after}"
         return as_sentence(facts + self._on_other_days(worst, "more"))
 
     def gainer_sentence(self) -> str:
-        """Name the row that gains most, among those that lose nothing, so that no row is named on both sides."""
-        gainers = sorted((each for each in self._changes if each.moved("less")), key=lambda each: -each.gain)
+        """Name the row whose mean falls most, among those that lose nothing, so that none is named on both sides."""
+        gainers = sorted(
+            (each for each in self._changes if HEADLINE in each.moved("less")), key=lambda each: -each.gain
+        )
         named_as_loser = {each.value for each in self.losers[:1]}
         best = next((each for each in gainers if each.value not in named_as_loser and not self._is_hurt(each)), None)
         if best is None:
             return ""
         among = "" if best is gainers[0] else "among those that lose nothing, "
-        metric = best.moved("less")[0]
-        best = best._replace(times={metric: best.times[metric]})  # one figure is enough for good news
+        best = best._replace(times={HEADLINE: best.times[HEADLINE]})  # one figure is enough for good news
         return as_sentence(among + self._facts(best, "gains", "less") + self._on_other_days(best, "less"))
 
     def other_losers_sentence(self) -> str:

@@ -6,6 +6,7 @@ import csv
 import json
 import math
 import os
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -33,6 +34,7 @@ _NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "alloca
 _NUMBERS_OF_BINS = frozenset(BIN_COLUMNS) - {"cause"}
 _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
+_NUMBERED_JOB = re.compile("job-[0-9]{6}")
 _END_OF_HISTORY = ["estimated", "recorded_queued"]
 """The last columns of a history's groups.csv. Anywhere else, these names belong to the trace and hold text."""
 
@@ -132,6 +134,15 @@ class Run:
 def whole_key(row: Row) -> str:
     """The whole job that a row of ``jobs`` or ``pods`` belongs to. Older run folders have no root column."""
     return root_of(row) or str(row["job"])
+
+
+def same_in_every_run(key: str) -> str:
+    """A job's key, without the namespace if a table gave the job its number.
+
+    Such a job has the namespace of its ElasticQuota only in a run that reads the quota.
+    """
+    name = key.rpartition("/")[2]
+    return name if _NUMBERED_JOB.match(name) else key
 
 
 def read_run(path: File) -> Run:

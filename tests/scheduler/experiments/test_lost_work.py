@@ -1,6 +1,7 @@
 """Lost GPU time belongs to the job that loses it, and so has rows, effects and goals."""
 
 import csv
+import html
 from pathlib import Path
 
 import pytest
@@ -108,3 +109,14 @@ def test_a_folder_of_the_first_release_shows_no_lost_work_at_all():
 def test_the_figures_in_an_older_sweep_cache_open_without_lost_work():
     figures = Figures.from_document({"days": 0, "rows": [[None, {"jobs": 1, "never_placed": 1}, 0, {}]]})
     assert (figures.metric("lost_gpu_hours"), figures.whole.unserved) == (None, 1)
+
+
+@pytest.mark.slow
+def test_the_report_has_the_same_finding_and_the_rows_of_lost_work():
+    result = compare(EVICTING, "2x8gpu", require="queued_max<=1s", **CHANGE)
+    result.write_report("r.html")
+    page = html.unescape(Path("r.html").read_text(encoding="utf-8"))
+    places = [page.index(sentence) for sentence in result.finding["sentences"]]
+    assert places == sorted(places)
+    assert places[0] < page.index("<h1>") < places[-1] < page.index("<table")
+    assert "<td>lab</td><td>0.00</td><td>304.00</td>" in page

@@ -4,6 +4,9 @@ import pytest
 
 from gangsched import compare, replay_trace, sweep
 from gangsched.experiments import sweeps
+from gangsched.experiments.comparison import Comparison
+from gangsched.experiments.goals import parse_goals
+from tests.scheduler.experiments import given_results as given
 
 HOUR = 3600
 
@@ -76,3 +79,9 @@ def test_a_sweep_judges_regressions_also_from_its_cache(monkeypatch):
         result = sweep("jobs.csv", ["1x8gpu", "1x12gpu"], **asked)
         assert (result.reused, result.cheapest["nodes"]) == (reused, "1x12gpu")
         assert "1 job never starts (huge)" in result.verdict[0]
+
+
+@pytest.mark.parametrize(("name", "is_same_job"), [("job-000001", True), ("train", False)])
+def test_only_a_table_s_job_is_the_same_in_another_namespace(name, is_same_job):
+    runs = [given.run(each, given.job(f"podgroup/{each}/{name}", 0, None), given.job("runs", 0, 0)) for each in "ab"]
+    assert Comparison(runs, goals=parse_goals("queued_max<=1x")).goals_met == is_same_job

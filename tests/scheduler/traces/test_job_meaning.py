@@ -210,4 +210,4 @@ def test_a_limit_that_may_decide_the_result_is_in_the_answer(rows, nodes, policy
 def test_the_finding_does_not_hide_the_waits_of_evicted_jobs():
     result = compare([job(gpus=8), job(gpus=8, submit=10, duration=10)], "1x8gpu", policies=["fifo", "srtf"])
     assert result.table[1]["wait_mean"] == 0
-    assert "and 5s under srtf" in result.finding["sentences"][0]
+    assert "5s under srtf" in result.finding["sentences"][1]
