@@ -1,11 +1,15 @@
 """Subclasses of ``Preemption``: one rule for victims serves a single pod and a gang."""
 
+import warnings
+from collections import Counter
 from random import Random
 
 import pytest
 
 from gangsched import PluginError
+from gangsched.live.scheduling.guard import EvictionGuard
 from gangsched_framework.api import Preemption, unschedulable
+from gangsched_framework.preemption.base import guard_preemption
 from tests.plugins.ported import bound, config, engine_of, evicted, gang, manifest, named, node, play, pod, waiter
 
 ALONE = config({"multiPoint": {"disabled": named("DefaultPreemption")}})
@@ -157,6 +161,14 @@ def test_a_rule_without_victims_leaves_the_job_to_the_next_rule(size, order, pri
     assert evicted(engine_of(config(plugins), cluster, waiter("w", size, 8, priority=priority), plugins=[Equals])) == [
         "old"
     ]
+
+
+def test_a_fork_of_a_guarded_rule_does_not_warn_of_lost_state():
+    engine = engine_of(ALONE, [node("n"), *small(4)], plugins=[Anyone])
+    guard_preemption(engine.core.frameworks["default-scheduler"].plugins.values(), EvictionGuard(Counter()))
+    play(engine, gang("w", 2, 2))
+    with warnings.catch_warnings(action="error"):
+        assert evicted(engine.fork()) == ["p0", "p1"]
 
 
 def test_returning_pods_in_place_of_units_is_one_clear_error():

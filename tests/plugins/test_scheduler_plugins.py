@@ -10,7 +10,7 @@ import yaml
 
 from gangsched import Engine, replay_trace
 from gangsched_framework import api
-from tests.plugins.ported import CAPACITY, HELM, TOLERATION, config, engine_of, gang, named, node, pod, quota
+from tests.plugins.ported import CAPACITY, HELM, TOLERATION, config, engine_of, gang, manifest, named, node, pod, quota
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live import objects as live_objects
 from tests.scheduler.live.scripted import SteppedHost
@@ -97,6 +97,8 @@ def test_why_names_the_limit_and_offers_no_nodes(waits, text, remedy):
     answer = engine.why(f"{waits[0]['metadata']['namespace']}/w")
     assert (answer.cause, text in answer.summary) == ("quota", True)
     assert "add-nodes" not in [each.kind for each in answer.remedies]
+    assert f"/quota to {remedy}" in answer.remedies[0].text
+    assert "kubectl patch elasticquota.scheduling.x-k8s.io/quota" in answer.text()
 
 
 def test_why_says_when_the_nodes_lack_capacity_too():
@@ -131,7 +133,12 @@ def test_whatif_shows_that_a_raised_quota_starts_a_job(files):
     files(cluster=[node("n"), quota("a", 8, 2), pod("a/w", 4)], raised=[quota("a", 8, 4)])
     result = gangsched("whatif", "-c", "helm.yaml", "-f", "cluster.yaml", "--add", "raised.yaml")
     assert result.exit_code == 0, result.output
-    assert "a/w" in result.stdout
+    assert "1 started" in result.stdout
+
+
+def test_whatif_reads_the_quotas_for_a_configuration_that_adds_the_plugin(files):
+    files(cluster=[node("n"), quota("a", 8, 2), pod("a/w", 4)])
+    assert "no longer starts" in gangsched("whatif", "-f", "cluster.yaml", "--with-config", "helm.yaml").stdout
 
 
 # --- replays ----------------------------------------------------------------------------------------------------------
@@ -196,6 +203,18 @@ def test_schedule_reclaims_only_if_it_may_preempt_and_never_from_a_static_pod(pr
     ]
     live = live_host(HELM, *cluster, live_pod("b/w", 4), preempt=preempt)
     assert (live.settle(), live.evicted) == (({"w": "n2"}, ["other"]) if preempt else ({}, []))
+
+
+@pytest.mark.parametrize(("seconds", "victims"), [("-1", []), ("0", ["old"])])
+def test_schedule_reads_the_toleration_of_a_priority_class(seconds, victims):
+    given = {"minimum-preemptable-priority": "99", "toleration-seconds": seconds}
+    annotations = {f"preemption-toleration.scheduling.x-k8s.io/{key}": value for key, value in given.items()}
+    tolerant = manifest("scheduling.k8s.io/v1", "PriorityClass", "tolerant", {"annotations": annotations}, value=1)
+    held = [live_pod("a/old", 4, nodeName="n1", priority=1, priorityClassName="tolerant")]
+    held += [live_pod("a/high", 4, nodeName="n2", priority=50), live_pod("a/w", 4, priority=9)]
+    live = live_host(TOLERATION, tolerant, *held, preempt=True)
+    live.settle()
+    assert live.evicted == victims
 
 
 def test_schedule_does_not_let_default_preemption_evict_in_vain():
