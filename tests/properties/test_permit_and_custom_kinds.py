@@ -133,7 +133,8 @@ def tell(seed, path, steps=45):
         ({}, {}, {"retry": "on-release"}, {"policy": "drf"}, {"feature_gates": {"SchedulerAsyncPreemption": True}})
     )
     engines = [Engine(plugins=PLUGINS, finish_by_duration=True, **options) for _ in range(3)]
-    as_oracle(engines[1])
+    if engines[1].config.retry == "backoff":  # under on-release, the oracle also runs the retries that cannot succeed
+        as_oracle(engines[1])
     counts = Counter()
     for each in engines:
         each.apply(make_node(f"n{at}").capacity(cpu=4, pods=9).obj() for at in range(2))

@@ -15,7 +15,6 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.observer import Observer
 from gangsched.host.tried import Tried
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
-from gangsched_framework.queue_state import QueueState
 
 LOOP_EVICTIONS_PLAYED = 1000
 """This many evictions in loops are simulated before time skips ahead.
@@ -36,8 +35,6 @@ class _Engine(Protocol):
     on_skipped: list[Callable[[SkippedRetries], None]]
 
     def has_untried(self, tried: Container[EntityKey]) -> bool: ...
-
-    def queue_state(self) -> QueueState: ...
 
 
 class Playback(Observer):
@@ -143,7 +140,7 @@ class Playback(Observer):
         """
         if not self._tried.out_of_waits:
             return False
-        head = next((each.key for each in self._engine.queue_state().active if not each.reason), None)
+        head = next((each.key for each in self._core.queue_state().active if not each.reason), None)
         return head in self._tried.out_of_waits
 
     def _note_skipped(self, retries: SkippedRetries) -> None:
