@@ -38,31 +38,42 @@ nav:
 - docs/tutorial.md
 - examples/README.md
 - Guides:
-  - docs/guides/dump.md
-  - docs/guides/why.md
-  - docs/guides/what-happened.md
-  - docs/guides/whatif.md
-  - docs/guides/json.md
-  - docs/guides/replay.md
-  - docs/guides/history.md
-  - docs/guides/judge-a-change.md
-  - docs/guides/judge-volcano.md
-  - docs/guides/compare.md
-  - docs/guides/purchase.md
-  - docs/guides/maintenance.md
-  - docs/guides/studies.md
-  - docs/guides/schedule.md
-  - docs/guides/builder.md
-  - docs/guides/embedding.md
-  - docs/guides/checkpoints.md
-  - docs/guides/agent.md
-  - docs/guides/plugins.md
-  - docs/guides/preemption.md
-  - docs/guides/permit.md
-  - docs/guides/volcano-plugins.md
-  - docs/guides/kinds.md
-  - docs/guides/controllers.md
-  - docs/guides/benchmarking.md
+  - Embed the engine:
+    - docs/guides/embedding.md
+    - docs/guides/checkpoints.md
+    - docs/guides/operator-tests.md
+    - docs/guides/follow-a-cluster.md
+    - docs/guides/agent.md
+  - Extend it:
+    - docs/guides/plugins.md
+    - docs/guides/preemption.md
+    - docs/guides/permit.md
+    - docs/guides/volcano-plugins.md
+    - docs/guides/kinds.md
+    - docs/guides/controllers.md
+  - Replay traces:
+    - docs/guides/event-traces.md
+    - docs/guides/replay.md
+    - docs/guides/history.md
+    - docs/guides/study-a-plugin.md
+  - Benchmark:
+    - docs/guides/benchmarking.md
+  - Ask about a cluster:
+    - docs/guides/dump.md
+    - docs/guides/why.md
+    - docs/guides/what-happened.md
+    - docs/guides/whatif.md
+    - docs/guides/json.md
+    - docs/guides/builder.md
+  - Compare settings:
+    - docs/guides/compare.md
+    - docs/guides/judge-a-change.md
+    - docs/guides/judge-volcano.md
+    - docs/guides/purchase.md
+    - docs/guides/maintenance.md
+    - docs/guides/studies.md
+  - Schedule real pods:
+    - docs/guides/schedule.md
 - Concepts:
   - docs/concepts/jobs.md
   - docs/concepts/schedulers.md
@@ -101,6 +112,7 @@ nav:
     - docs/reference/kueue.md
     - docs/reference/kueue-topology.md
     - docs/reference/pools.md
+    - docs/reference/scheduler-plugins.md
   - docs/reference/schedule.md
   - Python:
     - docs/reference/api.md
@@ -122,6 +134,7 @@ nav:
     - Builders and fakes: reference/gangsched_framework.testing.md
   - docs/reference/limits.md
   - docs/reference/performance.md
+  - SECURITY.md
   - CHANGELOG.md
 - Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/accelerators.md, docs/contribute/testing.md]
 not_in_nav: "README.md"     # of each source folder

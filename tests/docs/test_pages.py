@@ -1,5 +1,8 @@
 """The tutorial, the README and the first example of each page print what they show."""
 
+import subprocess
+import sys
+
 import pytest
 
 from tests.docs.pages import ROOT, assert_shown, follow
@@ -15,11 +18,17 @@ def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
     assert "4 of 4 pods bound" in gangsched("run", "-f", "train.yaml", "-f", "tree.yaml", "--nodes", "4x8gpu").stdout
 
 
-def test_the_transcripts_of_the_readme(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    why, replay = follow("README.md")
-    assert_shown(*replay)
+def test_the_examples_of_the_readme(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    steps = follow("README.md")
+    assert_shown(*next(steps))  # the replay needs no file of the repository
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    (why,) = steps
     assert_shown(*why)
+    benchmark = subprocess.run(
+        [sys.executable, "-m", "pytest", "test_cycle.py"], capture_output=True, text=True, check=True
+    )
+    assert "NodeResourcesFit" in benchmark.stdout
 
 
 def test_a_wrong_transcript_is_noticed():
