@@ -3,10 +3,13 @@
 import ast
 import inspect
 import pkgutil
+import subprocess
+import sys
 from graphlib import CycleError, TopologicalSorter
 
 import pytest
 
+import gangsched
 from gangsched import Engine
 from gangsched_framework.testing import make_snapshot
 from tests.test_house import PACKAGES, ROOT, imported_modules, python_files
@@ -73,6 +76,25 @@ def test_every_released_name_is_still_there():
                 absent -= instance_attributes(owner)
             missing += [f"{path}.{name}" for name in sorted(absent)]
     assert missing == []
+
+
+def test_every_name_of_the_package_is_the_object_that_type_checkers_see():
+    statements = ast.walk(ast.parse(inspect.getsource(gangsched)))
+    imports = [each for each in statements if isinstance(each, ast.ImportFrom) and each.module.startswith("gangsched")]
+    declared = {alias.name: each.module for each in imports for alias in each.names}
+    assert sorted(declared) == sorted(gangsched.__all__)
+    for name, module in declared.items():
+        assert getattr(gangsched, name) is pkgutil.resolve_name(f"{module}:{name}")
+        assert name in dir(gangsched)
+    assert not hasattr(gangsched, "Lifecycle")
+
+
+def test_the_core_loads_without_the_host_the_readers_and_the_plugins():
+    names = "Bind, CycleReport, GangschedError, Scheduler, Settings"
+    program = f"import sys; from gangsched import {names}; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert {name.split(".")[1] for name in modules if name.startswith("gangsched.")} == {"engine"}
+    assert not {"gangsched_plugins", "yaml", "click"} & set(modules)
 
 
 def test_our_own_code_does_not_use_the_re_exports(graph):

@@ -76,31 +76,47 @@ __all__ = [
     "sweep",
 ]
 
-_MODULES = (
-    "gangsched_framework.errors",
-    "gangsched.api",
-    "gangsched.config",
-    "gangsched.engine.model.decisions",
-    "gangsched.engine.model.report",
-    "gangsched.engine.model.settings",
-    "gangsched.engine.scheduler",
-    "gangsched.host.default",
-    "gangsched.host.view",
-    "gangsched.replay.options",
-    "gangsched.replay.run",
-    "gangsched.experiments.comparison",
-    "gangsched.experiments.sweeps",
-    "gangsched.whatif.result",
-)
-"""The modules that are searched, in order, for a name in ``__all__``. Rarely needed modules come last."""
+_NAMES_BY_MODULE = {
+    "gangsched.api": ("Engine",),
+    "gangsched.config": ("FeatureGates", "SchedulerConfig", "default_config", "load_config"),
+    "gangsched.engine.model.decisions": (
+        "Bind",
+        "DeallocateClaim",
+        "Decision",
+        "Evict",
+        "Nominate",
+        "RecordEvent",
+        "SetCondition",
+        "SetGroupCondition",
+        "SetGroupPhase",
+    ),
+    "gangsched.engine.model.report": ("CycleReport", "GroupVerdict", "PodVerdict", "Refused"),
+    "gangsched.engine.model.settings": ("Settings",),
+    "gangsched.engine.scheduler": ("Scheduler",),
+    "gangsched.experiments.comparison": ("Comparison", "compare"),
+    "gangsched.experiments.sweeps": ("Sweep", "sweep"),
+    "gangsched.host.default": ("Host",),
+    "gangsched.host.loops": ("EvictionLoop",),
+    "gangsched.host.view": ("ClusterView", "JobView", "NodeView"),
+    "gangsched.replay.options": ("ReplayOptions",),
+    "gangsched.replay.run": ("Replay", "replay_trace"),
+    "gangsched.whatif.result": ("WhatIf",),
+    "gangsched_framework.errors": (
+        "ConfigurationError",
+        "GangschedError",
+        "GangschedWarning",
+        "InputError",
+        "PluginError",
+    ),
+}
+"""The names in ``__all__``, by the module that provides them. Using a name imports only its own module."""
 
 
 def _imported(name: str) -> Any:
     """Import on first use, so that ``gangsched --version`` and the pytest plugin start without the engine."""
-    if name in __all__:
-        for module in map(import_module, _MODULES):
-            if hasattr(module, name):
-                return globals().setdefault(name, getattr(module, name))
+    for module, names in _NAMES_BY_MODULE.items():
+        if name in names:
+            return globals().setdefault(name, getattr(import_module(module), name))
     raise AttributeError(f"module 'gangsched' has no attribute {name!r}")
 
 
