@@ -16,6 +16,7 @@ from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, PodRequests
 from gangsched_framework.saved_state import Derived, State
 from gangsched_framework.state.node_images import ImageIndex
+from gangsched_framework.state.pod_sums import PodSums
 from gangsched_framework.state.tally import Tally
 
 T = TypeVar("T")
@@ -81,6 +82,19 @@ class NodeRows:
         self.kind = None
         if usage.large:
             self._any_large = True
+
+    def add_sums(self, row: int, sums: PodSums) -> bool:
+        """Add the requests of several pods at once.
+
+        Returns False and does nothing if a sum could overflow; the caller must then ``count`` each pod.
+        """
+        if self._any_large or sums.any_large:
+            return False
+        for resource, amount in sums.used.items():
+            self.column(resource)[row] += amount
+        self.nonzero_cpu[row] += sums.nonzero_cpu
+        self.nonzero_memory[row] += sums.nonzero_memory
+        return True
 
     def swap(self, vacancy: Vacancy, sign: int) -> None:
         """Remove all pods of ``vacancy`` at once (``sign`` -1), or put them back (1).

@@ -203,11 +203,26 @@ class NodeTable:
         else:
             self._renumber(names)
         for name in [n for n in self.on_unknown_nodes.pods if n in self.row_of]:
-            pods, ports = self.on_unknown_nodes.move_out(name)
-            ports = {**self.ports.get(self.row_of[name], {}), **ports}  # the row may have pods already
+            self._move_onto_row(name)
+
+    def _move_onto_row(self, name: str) -> None:
+        """Move the pods that were on an unknown node to the row that the node now has."""
+        row, sums = self.row_of[name], self.on_unknown_nodes.sums(name)
+        pods, ports = self.on_unknown_nodes.move_out(name)
+        ports = {**self.ports.get(row, {}), **ports}  # the row may have pods already
+        if not self.pods[row] and self._rows.add_sums(row, sums):
+            self.pods[row] = pods
+            if sums.with_affinity:
+                self.affinity_pods[row] = dict(sums.with_affinity)
+            for priority, count in sums.priorities.items():
+                self.priorities[priority] += count
+            self.row_log.entries.append(row)
+            if self.move_log is not None:
+                self.move_log.entries += [(pod, row, 1) for pod in pods.values()]
+        else:
             for pod in pods.values():
                 self.add_pod(pod, name)
-            self._set_ports(self.row_of[name], ports)
+        self._set_ports(row, ports)
 
     def _replace(self, row: int, node: Node) -> None:
         if self.nodes[row] is not node:

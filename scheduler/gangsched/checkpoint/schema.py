@@ -93,7 +93,7 @@ STATE = _keys(
             table=_keys(
                 "known nodes stale tie_seed priorities",
                 rows=_keys("pods ports images sums"),
-                without_row=_keys("pods ports"),
+                without_row=_keys("pods ports sums"),
             ),
             accounts=_keys("resources tenants"),
         ),

@@ -159,6 +159,55 @@ def test_a_pod_of_an_unknown_node_can_leave_before_the_node_comes() -> None:
     table._check()
 
 
+def copy_of(table: NodeTable) -> NodeTable:
+    copy = NodeTable()
+    copy.restore_state(table.export_state())
+    return copy
+
+
+def test_copies_of_a_table_do_not_count_the_pods_of_a_pending_node_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    table = NodeTable()
+    table.add_node(node("a"))
+    for name in "pqr":
+        table.add_pod(make_pod(name).requests(cpu=1, **{GPU: 2}).anti_affinity("zone", {"app": "web"}).obj(), "a")
+    counted: list[Pod] = []
+    usage = Pod.usage.fget
+    monkeypatch.setattr(Pod, "usage", property(lambda pod: counted.append(pod) or usage(pod)))
+
+    copies = [copy_of(table), copy_of(table), copy_of(copy_of(table))]
+    assert [each.names for each in (table, *copies)] == [[]] * 4  # plugins do not see the node before a cycle
+    for each in (*copies, table):
+        each.settle()
+    assert len(counted) == 3
+
+    copies[0].remove_pod(counted[0], "a")
+    assert [info(each, "a").requested(GPU) for each in (*copies, table)] == [4, 6, 6, 6]
+    for each in (*copies, table):
+        each._check()
+
+
+@pytest.mark.parametrize(("change", "milli_cpu"), [("add", 7000), ("replace", 6000), ("remove", 2000)])
+def test_a_pod_of_a_pending_node_that_changes_after_a_copy_is_counted_as_it_is(change: str, milli_cpu: int) -> None:
+    table = NodeTable()
+    table.add_node(node("a"))
+    for name, cpu in (("p", 1), ("q", 2)):
+        table.add_pod(make_pod(name).requests(cpu=cpu).obj(), "a")
+    copy = copy_of(table)
+    getattr(table, f"{change}_pod")(make_pod("r" if change == "add" else "p").requests(cpu=4).obj(), "a")
+    table.settle()
+    copy.settle()
+    assert [info(each, "a").requested_milli_cpu for each in (table, copy)] == [milli_cpu, 3000]
+
+
+def test_requests_beyond_int64_in_sum_are_refused_when_their_node_gets_its_row() -> None:
+    table = NodeTable()
+    table.add_node(node("a"))
+    table.add_pod(make_pod("p").requests(memory="9223372036854775807").obj(), "a")
+    table.add_pod(make_pod("q").requests(memory=1).obj(), "a")
+    with pytest.raises(GangschedError, match="pod default/q would raise the requests on node a"):
+        table.settle()
+
+
 def test_pods_of_a_removed_node_are_remembered() -> None:
     table = table_of(node("a"), node("b"))
     pods = [make_pod(name).requests(cpu=1).obj() for name in "pq"]
@@ -440,6 +489,10 @@ class NodeTableMachine(RuleBasedStateMachine):
         self.table.settle()
         assert self.table.names == sorted(self.nodes)
         assert list(self.table.known_nodes()) == [self.table.node(name) for name in self.table._known]
+
+    @rule()
+    def go_on_with_a_copy(self) -> None:
+        self.table = copy_of(self.table)
 
     @invariant()
     def sums_equal_a_recount(self) -> None:
