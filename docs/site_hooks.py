@@ -35,7 +35,7 @@ MEMBERS = {
     "suspend_path new_template kueue_quota is_ready_in_part on_lost_pod edit_group add_replicas",
     "Workload": "manifest spec name role wrapped count unmodelled",
     "Gang": "name minimum scheduler queue priority_class",
-    "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback",
+    "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback requested_by",
     "Forest": "group groups root children pods scheduled_pods",
     "Lister": "get all indexed version",
     "NodeClasses": "by_labels",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import click
 
 from gangsched.api import Engine
-from gangsched.cli.grouped_help import GroupedHelp
+from gangsched.cli.grouped_help import ShortHelp
 from gangsched.cli.inputs import warn
 from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
@@ -66,10 +66,15 @@ _NO_OPTIONS = {
 """The flags of ``replay``, ``compare`` and ``sweep`` that are no fields of ``ReplayOptions``, by heading."""
 
 
-class Grouped(GroupedHelp, Reporting):
+class Grouped(ShortHelp, Reporting):
     """A command whose help lists each replay option under the heading of its row."""
 
     headings: ClassVar = {title: " ".join([*flags_under(title), _NO_OPTIONS.get(title, "")]) for title in HEADINGS}
+    common_flags: ClassVar = {
+        "replay": "--nodes --queues --policy --config --plugin --columns --causes --out --report --output",
+        "compare": "--nodes --queues --policy --config --plugin-arg --seeds --by --require --report --output",
+        "sweep": "--nodes --add-nodes --queues --policy --plugin-arg --load --seeds --require --report --output",
+    }
 
 
 def replay_keywords(gates: str, groups: str, gangs: str, job_gangs: str, **same: Any) -> dict[str, Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -189,3 +190,13 @@ def test_a_reader_that_leaves_early_ends_every_verb_alike_without_a_word(argumen
     answer = subprocess.run(command, stdout=writing, stderr=subprocess.PIPE, text=True, check=False, cwd=ROOT)
     os.close(writing)
     assert (answer.returncode, answer.stderr) == (141, "")
+
+
+@pytest.mark.parametrize("verb", ["replay", "compare", "sweep"])
+def test_the_short_help_has_ten_flags_and_an_example_and_the_long_help_has_all(verb):
+    short, long = gangsched(verb, "-h"), gangsched(verb, "--help")
+    assert short.exit_code == long.exit_code == 0
+    assert len(re.findall(r"^  -", short.stdout, re.MULTILINE)) == 10
+    assert f"    gangsched {verb} jobs.csv" in short.stdout
+    assert "--mtbf" in long.stdout
+    assert "--mtbf" not in short.stdout
