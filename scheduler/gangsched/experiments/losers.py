@@ -11,6 +11,7 @@ from attrs import frozen
 from gangsched.documents.columns import listed
 from gangsched.experiments.effects import NEGLIGIBLE_SECONDS
 from gangsched.experiments.figures import Value, value_text
+from gangsched.experiments.lost_work import more_lost
 from gangsched.experiments.metrics import HEADLINE, LOST_WORK, shown
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.wording import as_sentence, joined
@@ -109,8 +110,10 @@ class RowChanges:
         return f"Time queued also {'clearly ' * has_seeds}grows for {self._outcome.column} {names}."
 
     def _is_hurt(self, change: RowChange) -> bool:
-        before, after = self._outcome.pair(change.run, change.value).values(LOST_WORK)
-        return bool(change.moved("more")) or (before is not None and after is not None and after > before)
+        """Whether a time or the lost work grows. In a run folder that has only its total, any row may have lost it."""
+        is_recorded = None not in self._outcome.pair(change.run, change.value).values(LOST_WORK)
+        lost = more_lost(self._outcome, change.run, change.value if is_recorded else None)
+        return bool(change.moved("more")) or lost > 0
 
     def _facts(self, change: RowChange, verb: str, direction: str) -> str:
         outcome, parts = self._outcome, list[str]()

@@ -268,6 +268,7 @@ def test_a_row_that_loses_most_in_one_run_does_not_gain_most_in_another():
 def test_a_row_that_loses_more_work_is_no_gainer():
     before, after = times(mean=99, lost_gpu_hours=0), times(lost_gpu_hours=1)
     assert named("gains", run(before, x=before), run(after, x=after), by="queue") == []
+    assert named("gains", run(before, x=99), run(after, x=10), by="queue") == []  # only the total is recorded
 
 
 def test_with_goals_only_the_last_run_has_losers():
