@@ -55,6 +55,7 @@ from gangsched.why.remedies.kueue import (
     wait_for_backoff,
     wait_for_quota,
 )
+from gangsched.why.remedies.kueue_policy import allow_preemption
 from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_level, uncordon_in_domain, wait_for_room
 from gangsched.why.remedies.lower_requests import lower_requests
 from gangsched.why.remedies.proof import Prover
@@ -100,14 +101,22 @@ _FOR_RESOURCES = (
 _FOR_RULES = (create_claims, add_volumes, uncordon, relax_node_rules, relax_pod_rules, allow_node_group)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
 _FOR_KUEUE = (clear_stop_policy, reactivate, relax_node_rules, raise_borrowing_limit, raise_nominal_quota)
+_FOR_KUEUE_LINE = (delete_jobs_ahead, let_jobs_pass, wait_for_backoff)
 
 TABLE: Mapping[str, Row] = {
     "kueue": Row(
         held_by_kueue,
-        remedies=(*_FOR_KUEUE, wait_for_quota, delete_jobs_ahead, let_jobs_pass, wait_for_backoff, lower_replicas),
+        remedies=(*_FOR_KUEUE, allow_preemption, wait_for_quota, *_FOR_KUEUE_LINE, lower_replicas),
     ),
     "kueue-topology": Row(
-        remedies=(prefer_level, uncordon_in_domain, relax_node_rules, add_nodes_to_domain, wait_for_room)
+        remedies=(
+            prefer_level,
+            uncordon_in_domain,
+            relax_node_rules,
+            add_nodes_to_domain,
+            allow_preemption,
+            wait_for_room,
+        )
     ),
     "suspended": Row(suspended, remedies=(resume,)),
     "quota": Row(

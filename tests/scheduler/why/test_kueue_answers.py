@@ -37,7 +37,8 @@ def test_nodes_that_are_too_small_are_named_for_a_dumped_job_without_quota(manif
 def test_a_job_that_its_quota_can_hold_starts_when_that_is_free(gpus, seconds):
     jobs = job("first", "x", gpus=8, seconds=60), job("j", "x", gpus=gpus)
     answer = loaded(node(), flavor(), *queue("x", 8), *jobs).why("j")
-    assert (answer.cause, answer.forecast.starts_in_seconds, answer.preemption) == ("queue", seconds, "")
+    assert (answer.cause, answer.forecast.starts_in_seconds) == ("queue", seconds)
+    assert answer.preemption.endswith("withinClusterQueue is Never.") if seconds else not answer.preemption
 
 
 def test_a_workload_is_found_by_its_own_name_alone():

@@ -71,7 +71,7 @@ OF_WORKLOAD = {
     "no reason": (
         [*X, *held()],
         "Kueue keeps it suspended in queue x, and has written no reason.",
-        ["By the quotas in the input, Kueue could admit it now.", line()],
+        ["By the quotas in the input, Kueue could admit it now, in flavor a.", line()],
     ),
     "checks that it does not list": (
         [*X, *held(RESERVED, admission={"clusterQueue": "x"})],
@@ -286,7 +286,7 @@ OF_QUOTA = {
         f"it needs 4 GPUs, {BEYOND} (3 in all); the lendingLimit of y keeps the rest",
     ),
     "head of another queue": (
-        [*member("x", 4), *member("y", 4, queueingStrategy="StrictFIFO"), *HEAD, *held()],
+        [*member("x", 0), *member("y", 8, queueingStrategy="StrictFIFO"), holding("old", 2, "y"), *HEAD, *held()],
         "the free quota is kept for job/default/head of a StrictFIFO queue",
     ),
     "stale count": ([*counted(X, 8), *held()], f"{NONE_FREE}; its status counts 8 GPUs {UNSEEN}"),

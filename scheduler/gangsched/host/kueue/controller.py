@@ -71,6 +71,8 @@ class Kueue(Gate):
         self._readiness = Readiness(self._core, context, self.members.workloads)
         self._admissions = 0
         self._evictions: Counter[str] = Counter()  # how often each Workload was evicted in the current `reconcile`
+        self.preempted: dict[str, tuple[str, ...]] = {}
+        """By the key of a Workload: the names of those that it has preempted since it was last preempted itself."""
         self._is_stale = True
         self._lacks_topologies = False  # True in a checkpoint of a release that skipped them
         self._read_catalog()
@@ -359,6 +361,14 @@ class Kueue(Gate):
             else:
                 queues.wake()
 
+    def retry_all(self) -> None:
+        """Run the cycles with every pending Workload, also with those that a dump shows as waiting."""
+        self.reconcile()  # a rebuild of the queues would forget the wake-up
+        self.queues.to_wake.update(dict.fromkeys(queue.root for queue in self.queues.all.values()))
+        self.queues.to_judge.update(self.queues.to_wake)
+        self.queues.wake()
+        self.reconcile()
+
     @property
     def is_blocked(self) -> bool:
         """With blockAdmission, nothing is admitted while the pods of an admitted Workload are not ready."""
@@ -476,6 +486,7 @@ class Kueue(Gate):
         for key in workload.pod_keys() if self.queues.placing else ():
             self.queues.ledger.note_pod(key)  # a pod that outlives its Workload takes room as any other
         self._checks.withdraw(workload)
+        self.preempted.pop(workload.key, None)
         self.members.remove(workload)
         self._admission.wake(workload.key)
 
@@ -523,8 +534,11 @@ class Kueue(Gate):
         if any(self._evictions[victim.workload.key] >= EVICTIONS_IN_A_LOOP for victim in entry.victims):
             return self.queues.park(entry.workload)
         entry.queue.line.preemptor = entry.workload
+        names = (*self.preempted.get(entry.workload.key, ()), *(victim.workload.name for victim in entry.victims))
+        self.preempted[entry.workload.key] = tuple(dict.fromkeys(names))
         for victim in entry.victims:
             self._evictions[victim.workload.key] += 1
+            self.preempted.pop(victim.workload.key, None)
             self._admitted.evict(victim.workload, EntityKey(entry.workload.name))
         return True
 
@@ -541,6 +555,7 @@ class Kueue(Gate):
             "gone": self._gone.copy(),
             "starting": [workload.key for workload in self._readiness.starting],
             "admissions": self._admissions,
+            "preempted": self.preempted.copy(),
             "is_stale": self._is_stale,
             "lacks_topologies": self._lacks_topologies,
             "parked": [each.key for each, queue in queues.line_of.items() if queue.line.is_parked(each)],
@@ -555,7 +570,7 @@ class Kueue(Gate):
         self.members.restore_state(state["members"])
         workloads = self.members.workloads
         self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]
-        self._named_levels = state.get("named_levels", {})
+        self._named_levels, self.preempted = state.get("named_levels", {}), state.get("preempted", {})
         self._readiness.restore(state["starting"])
         self._admissions, self._lacks_topologies = state["admissions"], state.get("lacks_topologies", True)
         if "options" in state:

@@ -9,6 +9,7 @@ from itertools import groupby, pairwise
 from gangsched.documents.kueue_configuration import FINAL_SHARE, INITIAL_SHARE
 from gangsched.host.kueue.preemption import Preemptor, Victim, restore
 from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.workload import Workload
 
 
 def fair_victims(preemptor: Preemptor, strategies: Sequence[str], *, oracle: bool) -> list[Victim]:
@@ -29,6 +30,18 @@ def fair_victims(preemptor: Preemptor, strategies: Sequence[str], *, oracle: boo
     return []
 
 
+def spared_by_shares(preemptor: Preemptor, strategies: Sequence[str]) -> list[Workload]:
+    """The candidates that ``fair_victims`` spares because no strategy allows their eviction."""
+    search = _Search(preemptor)
+    with preemptor.queue.charged(preemptor.usage):
+        fits = search.first_pass(strategies[0])
+        refused = search.refused()
+        if not fits and len(strategies) > 1:
+            search.second_pass()
+    restore(search.released)
+    return [victim.workload for victim in refused if victim not in search.released]
+
+
 class _Search:
     """Takes candidates from the highest share downwards. Each pass returns whether the preemptor fits."""
 
@@ -38,6 +51,9 @@ class _Search:
         self._left: dict[Queue, deque[Victim]] = {}
         self._refused: dict[Queue, deque[Victim]] = {}
         self.released: list[Victim] = []
+
+    def refused(self) -> list[Victim]:
+        return [victim for victims in self._refused.values() for victim in victims]
 
     def is_hopeless(self) -> bool:
         """True only if no strategy allows a first victim. Behind a backlog, most searches end that way."""

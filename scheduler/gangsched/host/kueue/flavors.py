@@ -10,8 +10,16 @@ from typing import NamedTuple
 from attrs import define, evolve, field
 
 from gangsched.documents.kueue_configuration import KueueConfig
-from gangsched.host.kueue.fair_sharing import fair_victims
-from gangsched.host.kueue.preemption import Preemptor, Victim, classic_victims, restore, without
+from gangsched.host.kueue.fair_sharing import fair_victims, spared_by_shares
+from gangsched.host.kueue.preemption import (
+    Preemptor,
+    Protection,
+    Victim,
+    classic_victims,
+    restore,
+    spared_by_borrower,
+    without,
+)
 from gangsched.host.kueue.quota import Queue
 from gangsched.host.kueue.topology.placing import Misfit, Placements, Placer, topology_mismatch
 from gangsched.host.kueue.workload import PodSet, Together, Usage, Workload
@@ -295,10 +303,7 @@ class Assigner:
         reach, fits_below_root = queue.reach(key, amount)
         if amount <= max(0, queue.free(key)):
             return _Verdict(Mode.FIT, reach)
-        reclaims_fairly = bool(self._config.fair_strategies) and queue.spec.reclaim != NEVER
-        if not (
-            amount <= queue.total[key] or fits_below_root or queue.spec.preempts_while_borrowing or reclaims_fairly
-        ):
+        if not (fits_below_root or self._may_preempt_for(queue, key, amount)):
             return _NO_FIT
         victims = self._victims(Preemptor(workload, queue, {key: amount}, (key,)))
         if not victims:
@@ -309,6 +314,28 @@ class Assigner:
         restore(victims)
         mode = Mode.PREEMPT if any(victim.queue is queue for victim in victims) else Mode.RECLAIM
         return _Verdict(mode, reach, victims)
+
+    def _may_preempt_for(self, queue: Queue, key: FlavorResource, amount: int) -> bool:
+        """Whether Kueue searches for victims although no Cohort below the root has room for the amount."""
+        reclaims_fairly = bool(self._config.fair_strategies) and queue.spec.reclaim != NEVER
+        return amount <= queue.total[key] or queue.spec.preempts_while_borrowing or reclaims_fairly
+
+    def protections(self, preemptor: Preemptor) -> tuple[dict[Workload, Protection], tuple[FlavorResource, ...]]:
+        """The rule that protects each holder from the preemptor, and the pairs that make the preemptor a borrower."""
+        queue, found = preemptor.queue, preemptor.protections()
+        above_nominal = tuple(
+            key
+            for key, amount in preemptor.usage.items()
+            if key in preemptor.short and queue.lacks_and_would_borrow(key, amount)
+            if not self._may_preempt_for(queue, key, amount)
+        )
+        if above_nominal:
+            reachable = (each for each, rule in found.items() if rule is not Protection.NOT_BORROWING)
+            return found | dict.fromkeys(reachable, Protection.ABOVE_NOMINAL), above_nominal
+        if strategies := self._config.fair_strategies:
+            return found | dict.fromkeys(spared_by_shares(preemptor, strategies), Protection.FAIR_SHARE), ()
+        spared, borrowed = spared_by_borrower(preemptor)
+        return found | dict.fromkeys(spared, Protection.WHILE_BORROWING), borrowed
 
     def _victims(self, preemptor: Preemptor) -> list[Victim]:
         strategies = self._config.fair_strategies

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from enum import Enum, auto
 from typing import NamedTuple
 
 from attrs import define
@@ -28,6 +29,20 @@ class Victim(NamedTuple):
             self.queue.ledger.hold(self.workload, self.workload.placements.values())
 
 
+class Protection(Enum):
+    """The rule that keeps a preemptor from evicting a Workload."""
+
+    ABOVE_NOMINAL = auto()
+    """The preemptor asks for more than its queue's nominal quota, so Kueue does not search for victims at all."""
+    WITHIN_QUEUE = auto()
+    RECLAIM = auto()
+    WHILE_BORROWING = auto()
+    FAIR_SHARE = auto()
+    NOT_BORROWING = auto()
+    """The Workload's own queue, or a Cohort above it, stays within its nominal quota."""
+    NONE = auto()
+
+
 @define(eq=False)
 class Preemptor:
     """A Workload that needs ``usage`` in its queue.
@@ -49,6 +64,22 @@ class Preemptor:
             return []
         allowed = (other for other in queue.admitted if may_evict(policy, self.workload, other))
         return [Victim(other, queue) for other in allowed if not other.usage.keys().isdisjoint(self.short)]
+
+    def protections(self) -> dict[Workload, Protection]:
+        """Each Workload of the tree that uses a pair in ``short``, with what protects it under either algorithm."""
+        own = self.queue
+        borrowing = {
+            queue for node in own.path() if node.parent for queue in _borrowing_below(node.parent, self.short, but=node)
+        }
+        found: dict[Workload, Protection] = {}
+        for queue in own.root.queues():
+            users = (other for other in queue.admitted if not other.usage.keys().isdisjoint(self.short))
+            if queue is own or queue in borrowing:
+                found |= dict.fromkeys(users, Protection.WITHIN_QUEUE if queue is own else Protection.RECLAIM)
+                found |= {victim.workload: Protection.NONE for victim in self.candidates_in(queue)}
+            else:
+                found |= dict.fromkeys(users, Protection.NOT_BORROWING)
+        return found
 
     def order(self, victim: Victim) -> tuple[bool, bool, int, int]:
         """Victim order: already evicted first, then other queues, then lower priority, then later admission."""
@@ -78,6 +109,11 @@ def may_evict(policy: str, preemptor: Workload, other: Workload) -> bool:
     if policy == LOWER_OR_NEWER:
         return preemptor.rank < other.rank
     return policy == ANY or (policy != NEVER and preemptor.priority > other.priority)
+
+
+def safe_priority(policy: str, preemptor: Workload) -> int | None:
+    """The lowest priority at which ``may_evict`` is false whatever a Workload's age. None if no priority is safe."""
+    return None if policy == ANY else preemptor.priority + (policy == LOWER_OR_NEWER)
 
 
 def restore(victims: Iterable[Victim]) -> None:
@@ -126,6 +162,17 @@ def classic_victims(preemptor: Preemptor) -> list[Victim]:
                     return preemptor.fewest_of(released, may_borrow=may_borrow)
         restore(released)
     return []
+
+
+def spared_by_borrower(preemptor: Preemptor) -> tuple[list[Workload], tuple[FlavorResource, ...]]:
+    """The candidates that ``classic_victims`` spares because the preemptor borrows, and the pairs that it borrows."""
+    queue, usage = preemptor.queue, preemptor.usage
+    others = list(_in_other_queues(preemptor, has_own=True))
+    with without(preemptor.candidates_in(queue)):
+        borrowed = tuple(key for key, amount in usage.items() if not queue.holds({key: amount}))
+    if not borrowed and others and all(_attempts(preemptor, others)):
+        borrowed = tuple(key for key in preemptor.short if queue.used[key] >= queue.total[key])
+    return [each.victim.workload for each in others if borrowed and not each.yields_to_borrower], borrowed
 
 
 def _attempts(preemptor: Preemptor, others: list[_Candidate]) -> tuple[bool, ...]:

@@ -19,6 +19,7 @@ from gangsched.why.evidence.obstacles import obstacles
 from gangsched.why.evidence.protections import misplaced_protections
 from gangsched.why.evidence.reports import reports
 from gangsched.why.evidence.schedulers import bypassed_gang
+from gangsched.why.happened.kueue_prevention import prevention_of
 from gangsched.why.model import Answer, Forecast
 
 
@@ -38,6 +39,7 @@ def completed(case: Case, answer: Answer) -> Answer:
         pods=pods,
         summary="The model starts it, but a cluster would keep it waiting." if is_hindered else answer.summary,
         details=tuple(filter(None, _details(case, answer, hindrances, observed=observed))),
+        preemption=answer.preemption or _preemption_by_kueue(case, answer),
         observed=observed,
         reported=reports(given, goal, stuck_pods(given, case.pods)) if has_reports else (),
         not_modelled=(*_not_modelled(case), *(unread_usage(given, goal) if observed else ())),
@@ -45,6 +47,17 @@ def completed(case: Case, answer: Answer) -> Answer:
         titles=given.titles,
     )
     return evolve(whole, beside_the_point=given.caveats.beside_the_point(whole))
+
+
+def with_prevention(case: Case, answer: Answer) -> Answer:
+    """The answer with what would have prevented a preemption by Kueue."""
+    if (happened := answer.happened) is None or happened.cause != "kueue":
+        return answer
+    cluster = case.after_run if case.pods and happened.losses[-1].simulated else case.given
+    job = cluster.jobs.by_name.get(case.goal.job.name, case.goal.job)
+    queued = Queued(cluster, [case.workload]) if case.workload else Queued.of(cluster, job)
+    prevention = (*prevention_of(cluster, queued, happened), *happened.prevention)
+    return evolve(answer, happened=evolve(happened, prevention=prevention))
 
 
 def _in_cluster(case: Case, answer: Answer) -> tuple[str, int, int]:
@@ -71,6 +84,13 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
         yield from notes(given, after_run, case.pods, answer.cause)
     else:
         yield from only_in_model(given, after_run, answer.cause)
+
+
+def _preemption_by_kueue(case: Case, answer: Answer) -> str:
+    if answer.cause not in ("queue", "gated", "topology") or case.given.engine.api_server.kueue is None:
+        return ""
+    job = case.after_run.jobs.by_name.get(case.goal.job.name)
+    return Queued.of(case.after_run, job).preemption_text() if job else ""
 
 
 def _not_modelled(case: Case) -> tuple[str, ...]:

@@ -72,6 +72,7 @@ def held_by_kueue(case: Case) -> Answer | None:
         "topology" if queued.unplaced else "queue",
         summary_of(queued) if queued.unplaced else queued.held_text("suspended"),
         details=(*queued.doubts(), *queued.quota_lines()),
+        preemption=queued.preemption_text(),
         observed=True,
         reported=tuple(chain(*queued.conditions())),
         not_modelled=tuple(queued.not_modelled() if queued.simulated else [NO_KUEUE_QUEUES]),

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 _WAITS: WeakKeyDictionary[Cluster, Waits] = WeakKeyDictionary()
 """One ``Waits`` for each ``Cluster``, shared by its jobs."""
+_RETRIED: WeakKeyDictionary[Cluster, Kueue] = WeakKeyDictionary()
+"""For each ``Cluster``, the Kueue of a fork that has tried every pending Workload again."""
 _EXPLAINING = {
     ("DeactivationTarget", "True"),
     ("QuotaReserved", "False"),
@@ -145,12 +147,36 @@ class Queued:
         """Why the quota tree does not admit the job."""
         if self._kueue is None or self.simulated is None or self._lacks_queue():
             return None
+        if self._admitted_in_fork is not None:
+            return None
         from gangsched.why.evidence.kueue_quota import Waits  # most inputs have no Kueue
 
         if self._cluster not in _WAITS:
             cluster = self._cluster
             _WAITS[cluster] = Waits(self._kueue, knows_nodes=not cluster.is_partial, facts=cluster.facts)
         return _WAITS[self._cluster].of(self.simulated)
+
+    @cached_property
+    def _retried(self) -> tuple[Kueue, Workload] | None:
+        """Kueue and the job's Workload on a fork, after Kueue's cycles. None if these cannot change the answer.
+
+        The simulation leaves a Workload waiting that waits in a dump, so only a fork tells what Kueue would do with it.
+        """
+        kueue, workload, cluster = self._kueue, self.simulated, self._cluster
+        if kueue is None or workload is None or not workload.is_dumped or not workload.count:
+            return None
+        queue = kueue.queues.line_of.get(workload)
+        if queue is None or (queue.ledger and cluster.is_partial) or not kueue.assigner.can_admit(workload, queue):
+            return None
+        if cluster not in _RETRIED:
+            _RETRIED[cluster] = cluster.engine.fork().api_server.kueue or kueue
+            _RETRIED[cluster].retry_all()
+        after = _RETRIED[cluster].members.workloads.get(workload.key)
+        return None if after is None else (_RETRIED[cluster], after)
+
+    @property
+    def _admitted_in_fork(self) -> tuple[Kueue, Workload] | None:
+        return self._retried if self._retried and self._retried[1].admitted_by else None
 
     @property
     def unplaced(self) -> Unplaced | None:
@@ -178,7 +204,7 @@ class Queued:
         return not any(self._cluster.facts.manifests("LocalQueue", self.simulated.namespace))
 
     def quota_lines(self) -> list[str]:
-        """The quota and usage of the ClusterQueue."""
+        """Kueue's decision, and the quota and usage of the ClusterQueue."""
         if not self.local:
             return []
         if self.simulated is None or (queue := self.cluster_queue()) is None:
@@ -186,7 +212,7 @@ class Queued:
             return [] if self.wait or self._queue else [f"Kueue's {absent} is not in the input."]
         from gangsched.why.evidence.kueue_quota import quota_line
 
-        return [quota_line(self.simulated, queue)]
+        return [*self._decision_lines(), quota_line(self.simulated, queue)]
 
     def not_modelled(self) -> list[str]:
         return self._kueue.not_modelled(self.simulated) if self._kueue and self.simulated else []
@@ -226,14 +252,32 @@ class Queued:
 
         return blocked_text(_not_ready(self._cluster))
 
+    def _decision_lines(self) -> list[str]:
+        """What Kueue's cycle decides: the job's flavors and victims, or the unused quota that it cannot get."""
+        kueue, workload, queue = self._kueue, self.simulated, self.cluster_queue()
+        if kueue is None or workload is None or queue is None:
+            return []
+        from gangsched.why.evidence import kueue_decision  # most inputs have no Kueue
+
+        if self.wait is not None:
+            return kueue_decision.unused_lines(kueue, workload, queue, self.wait.shortages)
+        if self._retried is not None:
+            return [kueue_decision.retry_text(kueue, *self._retried)]
+        is_admitted_here = workload.admitted_by and not workload.is_dumped
+        return [f"Kueue admits it {kueue_decision.admission_text(kueue, workload)}."] if is_admitted_here else []
+
+    def preemption_text(self) -> str:
+        """Why Kueue preempts no job for it, or ''."""
+        if self.wait is None or self.wait.is_final or self.simulated is None or not (queue := self.cluster_queue()):
+            return ""
+        from gangsched.why.evidence.kueue_decision import preemption_text  # most inputs have no Kueue
+
+        return preemption_text(self.simulated, queue, self.wait)
+
     def doubts(self) -> list[str]:
         """Lines on where the input does not bear out ``held_text``."""
-        if self.wait is not None:
-            absent = "The input holds no Workload of it. If the cluster has none either, Kueue does not manage it."
-            return [absent] if self.workload is None else []
-        workload = self.simulated
-        is_pending = workload is not None and workload.count and not workload.admitted_by and self.cluster_queue()
-        return ["By the quotas in the input, Kueue could admit it now."] if is_pending else []
+        absent = "The input holds no Workload of it. If the cluster has none either, Kueue does not manage it."
+        return [absent] if self.workload is None and self.wait is not None else []
 
     def obstacle(self) -> str:
         """A sentence on why Kueue would not admit a dumped job even if all other jobs ended; '' if it would.

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 
 from attrs import frozen
 
+from gangsched.host.kueue.preemption import Protection
+from gangsched.host.kueue.reasons import Shortage, shortage_in, shortages, suitable_flavors
 from gangsched.host.kueue.topology.waiting import Unplaced, why_unplaced
 from gangsched.manifests.dumps.facts import Facts
 from gangsched.why.evidence.kueue_topology import unplaced_text
@@ -19,7 +21,7 @@ if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.kueue.quota import Queue
     from gangsched.host.kueue.topology.ledger import Ledger
-    from gangsched.host.kueue.workload import PodSet, Workload
+    from gangsched.host.kueue.workload import Workload
     from gangsched.manifests.kueue.objects import FlavorResource
 
 
@@ -39,6 +41,8 @@ class Wait:
     """Set if the Workload lacks a place in a Topology. ``holders`` then hold the room."""
     is_blocked: bool = False
     """True if all admissions wait until the pods of the ``holders`` are ready."""
+    shortages: tuple[Shortage, ...] = ()
+    """What it lacks in each flavor, and by which rules."""
 
 
 class Waits:
@@ -74,7 +78,7 @@ class Waits:
         if (refusal := kueue.refusal(workload)) or queue is None:
             return Wait(refusal, is_final=workload.timer is None)
         if text := beyond_limits(kueue, workload, queue):
-            return Wait(text, is_final=True)
+            return Wait(text, is_final=True, shortages=self._for_room(workload, queue).shortages)
         if queue.ledger is not None and (wait := self._for_room(workload, queue)).is_final:
             return wait
         if queue.spec.is_strict and (ahead := self._ahead(workload, queue)):
@@ -108,20 +112,24 @@ class Waits:
         """The wait of a Workload that lacks quota or a place."""
         key = queue, workload.shape()
         if key not in self._by_shape:
-            wait = self._for_place(workload, queue) or _for_quota(self._kueue, workload, queue, self._stale)
+            lacks = shortages(self._kueue.assigner, workload, queue)
+            wait = self._for_place(workload, queue, lacks) or _for_quota(queue, lacks, self._stale)
             self._by_shape[key] = wait
         return self._by_shape[key]
 
-    def _for_place(self, workload: Workload, queue: Queue) -> Wait | None:
+    def _for_place(self, workload: Workload, queue: Queue, lacks: Sequence[Shortage]) -> Wait | None:
         if queue.ledger is None:
             return None
         if not self._knows_nodes:
             text = "its quota is free, but without all nodes and their pods, the room in its Topology is unknown"
-            return None if _short(self._kueue, workload, queue) else Wait(text)
+            return None if lacks else Wait(text)
         if (unplaced := why_unplaced(self._kueue.assigner, workload, queue, self._emptied)) is None:
             return None
         text = unplaced_text(unplaced, queue.ledger.nodes())
-        return Wait(text, unplaced.is_final, holders=unplaced.holders, unplaced=unplaced)
+        if unplaced.ask is not None and not unplaced.is_final:
+            lack = shortage_in(self._kueue.assigner, workload, queue, unplaced.ask.flavor.name, lacks_place=True)
+            lacks = [*filter(None, [lack]), *lacks]
+        return Wait(text, unplaced.is_final, holders=unplaced.holders, unplaced=unplaced, shortages=tuple(lacks))
 
     @cached_property
     def _emptied(self) -> Ledger:
@@ -131,12 +139,6 @@ class Waits:
 def blocked_text(blockers: Iterable[str]) -> str:
     whose = listed(blockers) or "all admitted jobs"
     return f"admission is blocked until the pods of {whose} are ready (waitForPodsReady.blockAdmission)"
-
-
-def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
-    names = queue.group_of[resource].flavors if resource in queue.group_of else ()
-    flavors = kueue.catalog.flavors
-    return [name for name in names if name in flavors and not kueue.assigner.mismatch(name, pod_set, queue)]
 
 
 def beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
@@ -150,7 +152,7 @@ def beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
                 uncovered[resource] = None
                 continue
             names = queue.group_of[resource].flavors
-            usable = flavors_for(kueue, pod_set, queue, resource)
+            usable = suitable_flavors(kueue.assigner, pod_set, queue, resource)
             if not usable:
                 why = kueue.assigner.mismatch(names[0], pod_set, queue)
                 return f"no flavor of ClusterQueue {queue.name} suits its pods; for flavor {names[0]}, {why}"
@@ -178,59 +180,52 @@ def _borrowing_limit(queue: Queue, key: FlavorResource, in_all: int) -> str:
     return f"{text}; the lendingLimit of {keepers} keeps the rest" if keepers else text
 
 
-def _short(kueue: Kueue, workload: Workload, queue: Queue) -> dict[FlavorResource, int]:
-    """The Workload's request for each (flavor, resource) that has too little free quota."""
-    needs: dict[FlavorResource, int] = {}
-    for pod_set in workload.pod_sets:
-        for resource, each in kueue.assigner.requests_of(pod_set, queue).items():
-            for flavor in flavors_for(kueue, pod_set, queue, resource):
-                needs[flavor, resource] = needs.get((flavor, resource), 0) + each * pod_set.count
-    return {key: value for key, value in needs.items() if value > queue.free(key)}
-
-
-def _holders(kueue: Kueue, workload: Workload, queue: Queue) -> tuple[Workload, ...]:
-    """The admitted Workloads that use the quota which ``workload`` lacks.
+def _holders(queue: Queue, lacks: Sequence[Shortage]) -> tuple[Workload, ...]:
+    """The admitted Workloads that use the quota which a Workload lacks, in the flavors that are large enough for it.
 
     Those of its own queue come first, then those of borrowing queues, then the rest. Within each set, the largest is
     first.
     """
-    short = _short(kueue, workload, queue)
-    users = [(each, user) for each in queue.root.queues() for user in each.admitted if short.keys() & user.usage.keys()]
+    lacks = [each for each in lacks if not each.is_too_small] or lacks
+    rules = {holder: rule for each in lacks for holder, rule in each.holders.items()}
 
-    def order(pair: tuple[Queue, Workload]) -> tuple[bool, bool, int]:
-        its_queue, user = pair
-        return its_queue is not queue, not its_queue.borrows(short), -sum(user.usage.get(key, 0) for key in short)
+    def order(holder: Workload) -> tuple[bool, bool, int]:
+        size = sum(holder.usage.get(key, 0) for each in lacks for key in each.short)
+        return holder.admitted_by != queue.name, rules[holder] is Protection.NOT_BORROWING, -size
 
-    return tuple(user for _, user in sorted(users, key=order))
+    return tuple(sorted(rules, key=order))
 
 
-def _for_quota(kueue: Kueue, workload: Workload, queue: Queue, stale: StaleUsage) -> Wait:
-    short, holders = _short(kueue, workload, queue), _holders(kueue, workload, queue)
-    text = f"ClusterQueue {queue.name} has too little free quota"
-    if not short:
-        return Wait(text)
+def _for_quota(queue: Queue, lacks: Sequence[Shortage], stale: StaleUsage) -> Wait:
+    if not lacks:
+        return Wait(f"ClusterQueue {queue.name} has too little free quota")
+    holders = _holders(queue, lacks)
+    short = {key: needed for each in lacks for key, needed in each.short.items()}
     # A resource that one flavor lacks is no obstacle if another flavor has enough of it.
-    usable = {(name, resource) for _, resource in short for name in _flavors_of(kueue, workload, queue, resource)}
-    available = {resource for _, resource in usable - short.keys()}
+    available = {key[1] for each in lacks for key in each.usage if key[0] == each.flavor and key not in short}
     key = max(short, key=lambda key: (key[1] not in available, short[key] <= queue.capacity(key)))
     text = f"it needs {amount(key[1], short[key])}, and {_free_in(queue, key)}"
     if key[1] in available:
         text = f"no one flavor of ClusterQueue {queue.name} has all that it needs: {_lacks_by_flavor(queue, short)}"
     text += stale.text(queue, key, holders)
-    queues = kueue.queues.all
-    borrowers = [each for each in holders if each.admitted_by != queue.name and queues[each.admitted_by].borrows([key])]
-    if borrowers and queue.holds({key: short[key]}):
-        text += f"; its own quota is borrowed by {listed(each.name for each in borrowers)}"
-        text += f", and reclaimWithinCohort is {queue.spec.reclaim}"
-    else:
-        text += _held_by(queue, key, holders)
-    return Wait(text, holders=holders)
+    lack = next(each for each in lacks if key in each.short)
+    text += _borrowed_by(queue, key, lack, holders) or _held_by(queue, key, holders)
+    return Wait(text, holders=holders, shortages=tuple(lacks))
 
 
-def _flavors_of(kueue: Kueue, workload: Workload, queue: Queue, resource: str) -> set[str]:
-    """The flavors that suit every pod set which requests the resource."""
-    asking = (each for each in workload.pod_sets if resource in kueue.assigner.requests_of(each, queue))
-    return set.intersection(*(set(flavors_for(kueue, each, queue, resource)) for each in asking))
+def _borrowed_by(queue: Queue, key: FlavorResource, lack: Shortage, holders: Sequence[Workload]) -> str:
+    """A clause on the jobs that borrow what the queue's own quota would cover, or ''."""
+    borrowing = {each.name for each in queue.root.queues() if each is not queue and each.borrows([key])}
+    borrowers = [each for each in holders if key in each.usage and each.admitted_by in borrowing]
+    if not borrowers or not queue.holds({key: lack.short[key]}):
+        return ""
+    text = f"; its own quota is borrowed by {listed(each.name for each in borrowers)}"
+    rules = {lack.holders[each] for each in borrowers}
+    if Protection.RECLAIM in rules:
+        return f"{text}, and reclaimWithinCohort is {queue.spec.reclaim}"
+    if Protection.WHILE_BORROWING in rules:
+        return f"{text}, and it may not reclaim that while it must borrow {listed(key[1] for key in lack.must_borrow)}"
+    return text
 
 
 def _lacks_by_flavor(queue: Queue, short: Mapping[FlavorResource, int]) -> str:

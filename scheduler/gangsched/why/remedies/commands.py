@@ -194,12 +194,14 @@ def _patches(given: Cluster, change: Change) -> list[Command]:
 
 
 def _list_operations(given: Cluster, obj: object, spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """A JSON patch for the merge patch ``spec``, if that holds a list; else [].
+    """A JSON patch for the merge patch ``spec``, if that holds a list or a preemption policy; else [].
 
     A merge patch replaces a list whole, so it would undo what others have changed since the input was read.
     """
     if isinstance(obj, KueueObject) and "resourceGroups" in spec:
         return _quota_operations(type(obj).stored(given, "default", obj.name), spec["resourceGroups"])
+    if isinstance(obj, ClusterQueue) and "preemption" in spec:
+        return _policy_operations(dig(ClusterQueue.stored(given, "default", obj.name), "spec"), spec, "/spec")
     if isinstance(obj, HyperNode):
         added = len(obj.nodes) - len(given.view.hypernodes[obj.name].nodes)
         return _appended("/spec/members", spec["members"][-added:])
@@ -238,6 +240,19 @@ def _quota_operations(old: KueueObject | None, groups: object) -> list[Mapping[s
         elif _KEPT_AS_WRITTEN.fullmatch(str(each["value"])):
             rewritten.append({**each, "value": str(each["value"])})
     return rewritten
+
+
+def _policy_operations(old: object, new: Mapping[str, Any], path: str) -> list[Mapping[str, Any]]:
+    """A JSON patch of preemption policies that tests their old values. A cluster sets an absent policy to Never."""
+    operations: list[Mapping[str, Any]] = []
+    for name, value in new.items():
+        was, below = dig(old, name), f"{path}/{name}"
+        if isinstance(value, Mapping):
+            operations += _policy_operations(was, value, below)
+        else:
+            operations.append({"op": "test", "path": below, "value": "Never" if was is None else was})
+            operations.append({"op": "replace", "path": below, "value": value})
+    return operations
 
 
 def _appended(path: str, items: Iterable[object]) -> list[Mapping[str, Any]]:

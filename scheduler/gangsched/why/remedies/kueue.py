@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
@@ -24,7 +23,6 @@ from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Pod
 
 if TYPE_CHECKING:
-    from gangsched.host.kueue.controller import Kueue
     from gangsched.host.kueue.quota import Queue, QuotaNode
     from gangsched.host.kueue.workload import Usage, Workload
 
@@ -172,6 +170,7 @@ def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> 
     """Raise the nominalQuota of the job's ClusterQueue by the amount that is missing, or until it need not borrow.
 
     The cohort's free quota may be kept for the head of a StrictFIFO queue, and a job that borrows goes after that one.
+    A job that borrows one resource may also be unable to reclaim another.
     """
 
     def by_missing(queue: Queue, needs: Usage) -> _Raised:
@@ -183,7 +182,9 @@ def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> 
         return {queue: {key: total for key, total in totals.items() if total > queue.quotas[key].nominal}}
 
     yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", by_missing)
-    if any(each.spec.is_strict for each in _neighbours(cluster, prover)):
+    wait = Queued.of(cluster, prover.goal.job).wait
+    is_borrower = wait is not None and any(each.must_borrow for each in wait.shortages)
+    if is_borrower or any(each.spec.is_strict for each in _neighbours(cluster, prover)):
         yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", without_borrowing)
 
 
@@ -207,10 +208,12 @@ def _smallest(
     table = cluster.engine.decoder.context.facts.get(KUEUE_OBJECTS, {})
     if f"ClusterQueue/default/{queue.name}" not in table:  # the queues share by weight, so there is nothing to edit
         return None
+    from gangsched.host.kueue.reasons import closest_usage  # most inputs have no Kueue
+
     ahead = [each for each in queue.line if each.rank < workload.rank]
 
     def remedy(count: int) -> Remedy:
-        needs = _needs(kueue, queue, [*ahead[: count - 1], workload])
+        needs = closest_usage(kueue.assigner, queue, [*ahead[: count - 1], workload])
         edits = [_edit(table, node, field, values) for node, values in raised(queue, needs).items() if values]
         patch = tuple((cast(ClusterObject, manifest), _patch_of(manifest)) for manifest, _ in edits)
         return Remedy(kind, f"raise {' and '.join(text for _, text in edits)}", Change(patch=patch))
@@ -219,27 +222,6 @@ def _smallest(
     if not remedy(most).change.patch:
         return None
     return prover.smallest(remedy, most if queue.spec.is_strict else 1, most)
-
-
-def _needs(kueue: Kueue, queue: Queue, workloads: Sequence[Workload]) -> Usage:
-    """The total requests of the Workloads. Each pod set counts in the suitable flavor with the smallest shortfall."""
-    from gangsched.why.evidence.kueue_quota import flavors_for  # most inputs have no Kueue
-
-    needs: Counter[tuple[str, str]] = Counter()
-
-    def lacking(flavor: str, amounts: Mapping[str, int]) -> float:
-        """The largest fraction of any request that the flavor's free quota does not cover."""
-        return max(1 - (queue.free((flavor, name)) - needs[flavor, name]) / each for name, each in amounts.items())
-
-    for pod_set in (each for workload in workloads for each in workload.pod_sets):
-        requests = kueue.assigner.requests_of(pod_set, queue)
-        for group in queue.spec.groups:
-            amounts = {name: requests[name] * pod_set.count for name in group.resources if requests.get(name)}
-            flavors = flavors_for(kueue, pod_set, queue, group.resources[0])
-            if amounts and flavors:
-                best = min(flavors, key=lambda flavor: max(0, lacking(flavor, amounts)))
-                needs.update({(best, name): amount for name, amount in amounts.items()})
-    return needs
 
 
 def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) -> tuple[KueueObject, str]:

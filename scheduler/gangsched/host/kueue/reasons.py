@@ -1,0 +1,208 @@
+"""Says by which of Kueue's rules a pending Workload gets no quota, flavor by flavor. No cycle needs this."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from enum import Enum, auto
+from itertools import product
+from typing import NamedTuple
+
+from attrs import evolve, frozen
+
+from gangsched.host.kueue.flavors import Assigner
+from gangsched.host.kueue.preemption import Preemptor, Protection
+from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.workload import PodSet, Usage, Workload
+from gangsched.manifests.kueue.objects import ANY, LOWER_OR_NEWER, LOWER_PRIORITY, NEVER, ClusterQueue, FlavorResource
+
+_WITHIN_QUEUE = NEVER, LOWER_PRIORITY, LOWER_OR_NEWER
+_RECLAIM = NEVER, LOWER_PRIORITY, ANY
+
+
+@frozen
+class Shortage:
+    """What a Workload lacks in one flavor, and why it cannot preempt for that."""
+
+    flavor: str
+    usage: Usage
+    """All that the Workload would use if it took this flavor."""
+    short: Usage
+    """The part of ``usage`` in this flavor that is not free. If it lacks a place in a Topology, that is all of it."""
+    is_too_small: bool
+    """True if the flavor would not have enough even if no quota were in use."""
+    holders: Mapping[Workload, Protection]
+    """The Workloads of the cohort tree that use a pair in ``short``, each with the rule that protects it."""
+    must_borrow: tuple[FlavorResource, ...]
+    """The pairs for which the ClusterQueue counts as a borrower when the Workload preempts."""
+    is_passed_over: bool
+    """True if Kueue would admit the Workload here, but its search for a flavor settles on another one."""
+
+
+def suitable_flavors(assigner: Assigner, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
+    names = queue.group_of[resource].flavors if resource in queue.group_of else ()
+    return [name for name in names if name in assigner.flavors and not assigner.mismatch(name, pod_set, queue)]
+
+
+def _closest(
+    assigner: Assigner, queue: Queue, sizes: Iterable[tuple[PodSet, int]], preferred: str = ""
+) -> tuple[list[dict[str, str]], Usage]:
+    """The flavors and the usage if each pod set takes the ``preferred`` flavor, or else the one that lacks least."""
+    usage: Counter[FlavorResource] = Counter()
+
+    def lacking(flavor: str, amounts: Mapping[str, int]) -> float:
+        """The largest fraction of any request that the flavor's free quota does not cover."""
+        free = {name: queue.free((flavor, name)) - usage[flavor, name] for name in amounts}
+        return max(0, *(1 - free[name] / amount for name, amount in amounts.items()))
+
+    chosen: list[dict[str, str]] = []
+    for pod_set, count in sizes:
+        requests = assigner.requests_of(pod_set, queue)
+        chosen.append({})
+        for group in queue.spec.groups:
+            amounts = {name: requests[name] * count for name in group.resources if requests.get(name) and count}
+            flavors = suitable_flavors(assigner, pod_set, queue, group.resources[0])
+            if amounts and flavors:
+                best = min(flavors, key=lambda flavor: (flavor != preferred, lacking(flavor, amounts)))
+                usage.update({(best, name): amount for name, amount in amounts.items()})
+                chosen[-1] |= dict.fromkeys(amounts, best)
+    return chosen, dict(usage)
+
+
+def closest_usage(assigner: Assigner, queue: Queue, workloads: Sequence[Workload]) -> Usage:
+    """The total requests of the Workloads. Each pod set counts in the suitable flavor with the smallest shortfall."""
+    sizes = ((pod_set, pod_set.count) for workload in workloads for pod_set in workload.pod_sets)
+    return _closest(assigner, queue, sizes)[1]
+
+
+def shortages(assigner: Assigner, workload: Workload, queue: Queue) -> list[Shortage]:
+    """The shortage in each suitable flavor. A resource group is left out if one of its flavors has enough."""
+    found: list[Shortage] = []
+    for group in queue.spec.groups:
+        of_group = [each for name in group.flavors if (each := shortage_in(assigner, workload, queue, name))]
+        # A flavor that suits only some pod sets, such as one for a launcher, does not help the others.
+        of_groups = ({key: n for key, n in each.usage.items() if key[1] in group.resources} for each in of_group)
+        if not any(map(queue.fits, of_groups)):
+            found += (each for each in of_group if each.short)
+    return found
+
+
+def shortage_in(
+    assigner: Assigner, workload: Workload, queue: Queue, flavor: str, *, lacks_place: bool = False
+) -> Shortage | None:
+    """The shortage at the smallest size that the Workload accepts. None if no pod set of it can use the flavor."""
+    sizes = [(pod_set, workload.smallest_size(pod_set)) for pod_set in workload.pod_sets]
+    chosen, usage = _closest(assigner, queue, sizes, flavor)
+    if not (in_flavor := {key: amount for key, amount in usage.items() if key[0] == flavor}):
+        return None
+    short = {key: amount for key, amount in in_flavor.items() if lacks_place or amount > queue.free(key)}
+    is_too_small = any(amount > queue.capacity(key) for key, amount in short.items())
+    holders, must_borrow = assigner.protections(Preemptor(workload, queue, usage, short))
+    is_passed_over = bool(short) and assigner.judge(workload, queue, {}, chosen).succeeds
+    return Shortage(flavor, usage, short, is_too_small, holders, must_borrow, is_passed_over)
+
+
+class Barrier(Enum):
+    """Why a ClusterQueue cannot borrow quota that is unused."""
+
+    BORROWING_LIMIT = auto()
+    LENDING_LIMIT = auto()
+    OTHER_COHORT = auto()
+    UNLISTED_FLAVOR = auto()
+
+
+class Unused(NamedTuple):
+    """An ``amount`` of quota of ``node`` that a ``barrier`` keeps from a queue. Or else its borrowingLimit."""
+
+    barrier: Barrier
+    node: QuotaNode
+    key: FlavorResource
+    amount: int
+
+
+def out_of_reach(queue: Queue, short: Usage, every_queue: Iterable[Queue]) -> Iterator[Unused]:
+    """The unused quota for the ``short`` resources that the ClusterQueue may not borrow."""
+    path = list(queue.path())
+    others = dict.fromkeys(node for each in every_queue for node in each.path() if node not in path)
+    for key, amount in short.items():
+        with queue.charged({key: amount}):
+            capped = [node for node in path if node.used[key] > node.ceiling.get(key, node.used[key])]
+            tree_lacks = queue.root.free(key) < 0
+        for node in capped:
+            yield Unused(Barrier.BORROWING_LIMIT, node, key, node.ceiling[key] - node.total[key])
+        for node in others if tree_lacks else ():
+            if node.root is queue.root and node.unused_kept(key):
+                yield Unused(Barrier.LENDING_LIMIT, node, key, node.unused_kept(key))
+            elif node.root is not queue.root and (unused := _unused(node, key)):
+                yield Unused(Barrier.OTHER_COHORT, node, key, unused)
+    resources = {resource for _, resource in short}
+    for node in (*path[1:], *(each for each in others if each.root is queue.root)):
+        for key in node.quotas:
+            if key[1] in resources and key not in queue.quotas and (unused := _unused(node, key)):
+                yield Unused(Barrier.UNLISTED_FLAVOR, node, key, unused)
+
+
+def _unused(node: QuotaNode, key: FlavorResource) -> int:
+    """The part of the node's own nominal quota that nobody uses."""
+    if key not in node.quotas:
+        return 0
+    return max(0, min(node.quotas[key].nominal, node.total[key] - node.used[key], node.free(key)))
+
+
+def ruled_out_flavors(assigner: Assigner, workload: Workload, queue: Queue, short: Usage) -> dict[str, str]:
+    """The flavors that have enough free quota of a ``short`` resource but suit no pod set, each with the reason."""
+    found = {}
+    for (_, resource), amount in short.items():
+        asking = [each for each in workload.pod_sets if each.requests.get(resource)]
+        for flavor in queue.group_of[resource].flavors:
+            reasons = [assigner.mismatch(flavor, pod_set, queue) for pod_set in asking]
+            if reasons and all(reasons) and queue.fits({(flavor, resource): amount}):
+                found[flavor] = reasons[0]
+    return found
+
+
+def quota_without_borrowing(assigner: Assigner, workload: Workload, queue: Queue, contested: Usage) -> Usage:
+    """For the ``contested`` pairs whose nominal quota is too small: the usage of the queue with the Workload in it."""
+    sizes = [(pod_set, pod_set.count) for pod_set in workload.pod_sets]
+    needed: Usage = {}
+    for key in contested:
+        usage = workload.usage if workload.admitted_by else _closest(assigner, queue, sizes, key[0])[1]
+        total = queue.used[key] + (0 if workload.admitted_by else usage.get(key, 0))
+        if key in usage and total > queue.total[key]:
+            needed[key] = total
+    return needed
+
+
+def admitting_policies(assigner: Assigner, workload: Workload, queue: Queue) -> Iterator[ClusterQueue]:
+    """The queue's spec with each wider set of preemption policies under which Kueue could admit the Workload.
+
+    The mildest comes first: the one with the fewest changes, and then with the fewest steps from the present policies.
+    """
+    spec = queue.spec
+    within = _WITHIN_QUEUE[_WITHIN_QUEUE.index(spec.within_queue) :]
+    reclaim = _RECLAIM[_RECLAIM.index(spec.reclaim) :] if queue.parent else (spec.reclaim,)
+    borrowing = {(spec.preempts_while_borrowing, spec.max_priority_threshold): None}
+    if queue.parent is not None:
+        borrowing[True, spec.max_priority_threshold] = None
+        if (threshold := spec.max_priority_threshold) is not None:
+            priorities = {other.priority for each in queue.root.queues() for other in each.admitted}
+            borrowing |= {(True, each): None for each in sorted(priorities) if threshold < each < workload.priority}
+    choices = product(enumerate(borrowing), enumerate(within), enumerate(reclaim))
+    for (_, (borrows, threshold)), (_, own), (_, others) in sorted(choices, key=_mildness)[1:]:
+        if borrows and others == NEVER:
+            continue  # Kueue's webhook refuses that
+        wider = evolve(
+            spec, within_queue=own, reclaim=others, preempts_while_borrowing=borrows, max_priority_threshold=threshold
+        )
+        queue.spec = wider
+        try:
+            is_admitted = assigner.can_admit(workload, queue)
+        finally:
+            queue.spec = spec
+        if is_admitted:
+            yield wider
+
+
+def _mildness(choice: Sequence[tuple[int, object]]) -> tuple[int, ...]:
+    steps = [step for step, _ in choice]
+    return sum(map(bool, steps)), *steps

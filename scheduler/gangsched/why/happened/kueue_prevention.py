@@ -1,0 +1,62 @@
+"""What would have kept Kueue from preempting a job."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from gangsched.manifests.kueue.objects import NEVER
+from gangsched.why.evidence.kueue import Queued
+from gangsched.why.model import Happened
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.wording import amount, listed
+
+if TYPE_CHECKING:
+    from gangsched.host.kueue.controller import Kueue
+    from gangsched.host.kueue.quota import Queue
+    from gangsched.host.kueue.workload import Workload
+
+_WITHIN_QUEUE, _WITHIN_COHORT = "in the ClusterQueue", "within the cohort"
+"""Each reason that Kueue gives for a preemption holds one of these."""
+
+
+def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple[str, ...]:
+    """Sentences on the latest eviction by Kueue, if that was a preemption. They count on today's queues."""
+    loss = next((each for each in happened.losses[::-1] if each.cause == "kueue"), None)
+    if loss is None:
+        return ()
+    kueue, own = cluster.engine.api_server.kueue, queued.cluster_queue()
+    workloads = kueue.members.workloads.values() if kueue else ()
+    preemptor = next((each for each in workloads if each.name == loss.by), None)
+    theirs = kueue.queues.route(preemptor).queue if kueue and preemptor else None
+    has_reason = _WITHIN_QUEUE in loss.text or _WITHIN_COHORT in loss.text
+    if not has_reason and (own is None or theirs is None):
+        return ()
+    if _WITHIN_QUEUE in loss.text or (not has_reason and theirs is own):
+        where = f"ClusterQueue {own.name}" if own else "its ClusterQueue"
+        priority = _priority(own.spec.within_queue, preemptor) if own and preemptor else ""
+        priority = priority or "A higher priority than the preemptor's would have protected it."
+        return priority, f"So would withinClusterQueue: Never in {where}."
+    sentences = ["Kueue preempts for another queue only in a ClusterQueue that uses more than its nominal quota."]
+    if kueue and own and theirs and preemptor and queued.simulated:
+        sentences.append(_quota(kueue, queued.simulated, own, preemptor))
+        sentences.append(_priority(theirs.spec.reclaim, preemptor))
+        if theirs.spec.reclaim != NEVER:
+            policy = f"ClusterQueue {theirs.name} reclaims because its reclaimWithinCohort is {theirs.spec.reclaim}"
+            sentences.append(f"{policy}{'' if sentences[-1] else ', so no priority would have protected the job'}.")
+    return tuple(filter(None, sentences))
+
+
+def _priority(policy: str, preemptor: Workload) -> str:
+    from gangsched.host.kueue.preemption import safe_priority  # most inputs have no Kueue
+
+    safe = None if policy == NEVER else safe_priority(policy, preemptor)
+    return "" if safe is None else f"A priority of at least {safe} would have protected it from {preemptor.name}."
+
+
+def _quota(kueue: Kueue, victim: Workload, queue: Queue, preemptor: Workload) -> str:
+    from gangsched.host.kueue.reasons import quota_without_borrowing  # most inputs have no Kueue
+
+    needed = quota_without_borrowing(kueue.assigner, victim, queue, preemptor.usage)
+    amounts = listed(f"{amount(resource, value)} in flavor {flavor}" for (flavor, resource), value in needed.items())
+    text = f"A nominalQuota of {amounts} in ClusterQueue {queue.name} would cover it and the jobs admitted there now."
+    return text if needed else ""
