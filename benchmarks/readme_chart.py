@@ -1,4 +1,4 @@
-"""Draws the README's chart from the output of its comparison.
+"""Draws the chart of the studies from the output of the README's comparison.
 
 gangsched compare … -o json | python benchmarks/readme_chart.py > docs/resamples.svg
 """
@@ -38,7 +38,7 @@ def chart(comparison: dict[str, Any]) -> Figure:
             )
     axes.axvline(1, color="black", linewidth=0.8)
     axes.set(xscale="log", ylim=(len(effects) - 0.5, -0.5))
-    axes.set_xlabel(f"mean time in line, relative to {effects[0]['against']}")
+    axes.set_xlabel(f"mean time queued, relative to {effects[0]['against']}")
     axes.set_xticks(TICKS, [f"× {tick:g}" for tick in TICKS])
     axes.set_yticks(range(len(effects)), [effect["run"] for effect in effects])
     axes.minorticks_off()
