@@ -10,7 +10,7 @@ from attrs import asdict, frozen
 from gangsched.documents.narrow import wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.queue_check import QueueCheck
-from gangsched.why.whatif.checks import checks_document, checks_text, verdict
+from gangsched.why.whatif.checks import check_rows, checks_document, checks_text, verdict
 from gangsched.why.whatif.comparison import Effect, effects_document, effects_text, finding
 from gangsched.why.whatif.fit import Fit
 from gangsched.why.whatif.markdown import comment
@@ -35,6 +35,7 @@ class WhatIf(ShownAsText):
     _effects: list[Effect]
     _fit: Fit | None
     _failing: Mapping[str, Sequence[str]]
+    _idle_checks: Sequence[str]
     _queue_check: QueueCheck
     _stranded: Sequence[Stranded]
     _judged_jobs: int
@@ -44,6 +45,10 @@ class WhatIf(ShownAsText):
     def passes(self) -> bool:
         """False if a check of ``fail_on`` has found something. The command then exits with 1."""
         return not any(self._failing.values())
+
+    @property
+    def _verdict(self) -> str:
+        return verdict(self._failing, self._judged_jobs, self._idle_checks)
 
     @property
     def _of_queues(self) -> list[str]:
@@ -64,7 +69,7 @@ class WhatIf(ShownAsText):
         """The answer for people, in ``width`` columns."""
         parts = [effects_text(self._effects, width)] if self._has_changes else []
         parts += [self._fit.text()] if self._fit else []
-        parts += checks_text(self._failing, self._stranded, self._judged_jobs, width)
+        parts += checks_text(self._failing, self._stranded, self._verdict, width)
         parts += ["\n".join(self._of_queues)] if self._of_queues else []
         text = wrapped("\n\n".join(parts), width if width < _WIDE else None)
         return with_caveats(text, without_repeats(self._not_judged), width)
@@ -74,8 +79,8 @@ class WhatIf(ShownAsText):
         effects = self._effects if self._has_changes else []
         findings = [finding(effects)] if self._has_changes else []
         findings += [self._fit.text()] if self._fit else []
-        headline, not_judged = verdict(self._failing, self._judged_jobs), without_repeats(self._not_judged)
-        return comment(headline, self._of_queues, findings, self._failing, effects, self._stranded, not_judged)
+        checks, not_judged = check_rows(self._failing, self._idle_checks), without_repeats(self._not_judged)
+        return comment(self._verdict, self._of_queues, findings, checks, effects, self._stranded, not_judged)
 
     def __str__(self) -> str:
         return self.text()

@@ -17,7 +17,13 @@ from gangsched.why.model import Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
 from gangsched.why.whatif import changes, unseen
-from gangsched.why.whatif.checks import failing_jobs, judged_jobs
+from gangsched.why.whatif.checks import (
+    checks_of_running_jobs,
+    failing_jobs,
+    judged_jobs,
+    may_run_a_job,
+    nothing_to_judge,
+)
 from gangsched.why.whatif.comparison import Effect, compare, disagreements
 from gangsched.why.whatif.finished_pods import FinishedPods
 from gangsched.why.whatif.fit import fit
@@ -58,7 +64,11 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     stranded, unjudged = stranded_jobs(unchanged, changed, evicted, finished) if "stranded" in checks else ([], [])
     judged, left_out = judged_jobs(unchanged, changed, checks)
     rules += left_out if trial.has_changes or checks else ()
+    has_running_job = may_run_a_job(unchanged)
     effects, of_evictions = _run(unchanged, changed, evicted)
+    failing = failing_jobs(checks, effects, stranded, queue_check)
+    idle_checks = checks_of_running_jobs(failing) if judged and not has_running_job else []
+    rules += [nothing_to_judge(idle_checks)] if idle_checks else []
     rules += [*of_evictions, *disagreements(unchanged), *unjudged]
     copies = fit(changed, trial.fit) if trial.fit else None
     rules += copies.not_modelled if copies else ()
@@ -69,7 +79,8 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
         has_changes=trial.has_changes,
         effects=effects,
         fit=copies,
-        failing=failing_jobs(checks, effects, stranded, queue_check),
+        failing=failing,
+        idle_checks=idle_checks,
         queue_check=queue_check,
         stranded=stranded,
         judged_jobs=judged,

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from gangsched import Engine
 from tests.dump_manifests import admitted_job, condition, dumped, pending_job, pod
 from tests.kueue_manifests import GPU, flavor, job, node, priority_class, queue, queued, template
 from tests.pool_manifests import pool
@@ -126,8 +127,30 @@ def test_a_check_that_judged_no_job_says_so(file, objects):
 
 
 def test_a_job_that_the_change_adds_is_judged(file):
-    document = gangsched_json("whatif", "-f", file(node()), "--add", file(pod("p")), *ALL)
+    document = gangsched_json("whatif", "-f", file(node()), "--add", file(pod("p")), "--fail-on", "stranded")
     assert (len(document["starts"]), document["notModelled"]) == (1, [])
+
+
+def test_with_plain_manifests_the_checks_of_running_jobs_have_nothing_to_judge(file):
+    args = "whatif", "-f", file(node(), node("m"), flavor(), *queue("x", 8), job("a", "x")), "--drain", "n", *ALL
+    verdict = "The check passes for stranded. The check has nothing to judge for evicted, failed, because no job runs"
+    text, comment = gangsched(*args), gangsched(*args, "-o", "markdown").stdout
+    assert (text.exit_code, verdict in " ".join(text.stdout.split())) == (0, True)
+    assert verdict in comment
+    assert "| evicted | nothing to judge |" in comment
+    [caveat] = gangsched_json(*args)["not_judged"]
+    assert caveat.startswith("--fail-on evicted,failed has nothing to judge")
+
+
+def test_an_engine_has_evictions_to_judge_only_after_it_has_run():
+    engine = Engine()
+    engine.apply(node(), flavor(), *queue("x", 8), job("a", "x", 2))
+    before = engine.whatif(drain="n", fail_on="evicted")
+    assert (before.passes, "nothing to judge for evicted" in before.text()) == (True, True)
+    engine.run()
+    after = engine.whatif(drain="n", fail_on="evicted")
+    assert (after.passes, "2 of 2 pods evicted by drain of n" in after.text(400)) == (False, True)
+    assert "The check passes for evicted." in engine.whatif(add_nodes=1, fail_on="evicted").text()
 
 
 def test_only_the_check_for_stranded_jobs_judges_a_workload_without_pods(file):

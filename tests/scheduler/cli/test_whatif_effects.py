@@ -81,6 +81,21 @@ def test_an_evicted_job_restarts_on_other_nodes_or_says_why_it_waits(tmp_path):
     ]
 
 
+@pytest.mark.parametrize(
+    ("nodes", "note"),
+    [
+        ("ab", "1 of 2 pods evicted by drain of a; replaces only that pod"),
+        ("aab", "2 of 3 pods evicted by drain of a; replaces only those pods"),
+        ("aa", "2 of 2 pods evicted by drain of a; restarts on other nodes"),
+    ],
+)
+def test_the_table_counts_the_evicted_pods_that_the_json_lists(tmp_path, nodes, note):
+    cluster = [node("a", 16), node("b", 24), *dumped_job(*nodes)]
+    assert lines(tmp_path, cluster, "--drain", "a")[2].endswith(note)
+    assert note in whatif(tmp_path, cluster, "--drain", "a", "-o", "markdown").stdout
+    assert len(document(tmp_path, cluster, "--drain", "a")["evicted"][0]["evictedPods"]) == nodes.count("a")
+
+
 def test_a_bare_pod_does_not_restart(tmp_path):
     assert lines(tmp_path, [node("a"), node("b"), running_on("p")], "--delete", "node/a") == [
         finding(evicted=1),
@@ -99,7 +114,7 @@ def test_a_job_without_retries_fails(tmp_path, names, verb):
     head, _, row, *_ = lines(tmp_path, cluster, "--drain", "a")
     effect = document(tmp_path, cluster, "--drain", "a")["evicted"][0]
     assert head == f"{finding(evicted=len(names))} Of the evicted, {verb}."
-    assert row == f"job/default/j fails 2 → 0/2 by drain of a; {effect.pop('summary')}"
+    assert row == f"job/default/j fails 2 → 0/2 1 of 2 pods evicted by drain of a; {effect.pop('summary')}"
     assert effect == {
         "job": "job/default/j",
         "boundBefore": 2,
@@ -123,7 +138,7 @@ def test_a_job_that_restarts_whole_says_by_which_rule(tmp_path):
     (effect,) = document(tmp_path, cluster, "--drain", "a")["evicted"]
     assert "restarts 2 of its pods" in effect["restart"]
     assert lines(tmp_path, cluster, "--drain", "a")[2].endswith(
-        f"evicted 2 → 2/2 by drain of a; {effect['restart']}; restarts on other nodes"
+        f"evicted 2 → 2/2 1 of 2 pods evicted by drain of a; {effect['restart']}; restarts on other nodes"
     )
 
 
@@ -158,7 +173,7 @@ def test_a_deleted_job_is_listed_whether_it_ran_or_waited(tmp_path, bound):
 @pytest.mark.parametrize(
     ("change", "row"),
     [
-        (("--drain", "a"), "fails 2 → 0/2 by drain of a"),
+        (("--drain", "a"), "fails 2 → 0/2 1 of 2 pods evicted by drain of a"),
         (("--delete", "job/j"), "deleted 2 → 0/0"),
         (("--delete", "pod/a"), "deleted 2 → 1/1"),
     ],
@@ -196,7 +211,9 @@ def test_a_group_without_pods_is_judged_only_if_it_waits_for_them(tmp_path, phas
         line for line in lines(tmp_path, [node("a"), group], "--drain", "a", "--fail-on", "evicted") if "check" in line
     ]
     assert verdicts == [
-        "The check passes for evicted." if judged else "The check finds nothing, because it judged no job."
+        "The check has nothing to judge for evicted, because no job runs yet."
+        if judged
+        else "The check finds nothing, because it judged no job."
     ]
 
 

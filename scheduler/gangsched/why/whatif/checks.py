@@ -15,6 +15,7 @@ from gangsched.why.whatif.stranded import STRANDED_HEADER, Stranded, bare_worklo
 from gangsched.why.wording import listed
 
 CHECKS = ("evicted", "failed", "stranded")
+_CHECKS_OF_RUNNING_JOBS = ("evicted", "failed")
 _NO_JOB = "the input holds no job that runs or waits, so the change was tried on none"
 
 
@@ -37,6 +38,27 @@ def _unfinished_jobs(engine: Simulator) -> Iterator[str]:
             yield name
 
 
+def may_run_a_job(engine: Simulator) -> bool:
+    """Return whether a job of the input may be running. Call it before the run, because the run binds pods.
+
+    A Workload without its job counts, because its pods may run outside the input.
+    """
+    has_bound_pod = any(pod.node_name and not belongs_to_node(pod) for pod in Cluster(engine).pods.values())
+    return has_bound_pod or bool(bare_workloads(engine))
+
+
+def checks_of_running_jobs(failing: Mapping[str, Sequence[str]]) -> list[str]:
+    """Return the checks that have found no job, and that need a running job to mean anything."""
+    return [check for check in _CHECKS_OF_RUNNING_JOBS if check in failing and not failing[check]]
+
+
+def nothing_to_judge(idle_checks: Sequence[str]) -> str:
+    return (
+        f"--fail-on {','.join(idle_checks)} has nothing to judge, because no job of the input runs yet; "
+        "give a dump of the cluster, or in Python run the engine first"
+    )
+
+
 def failing_jobs(
     checks: Sequence[str], effects: Sequence[Effect], stranded: Sequence[Stranded], queues: QueueCheck
 ) -> dict[str, list[str]]:
@@ -55,20 +77,33 @@ def checks_document(failing: Mapping[str, Sequence[str]], stranded: Sequence[Str
     return {**document, "failOn": failing} if failing else {}
 
 
+def check_rows(failing: Mapping[str, Sequence[str]], idle_checks: Sequence[str]) -> list[tuple[str, str, str]]:
+    """Return a row for each check: its name, its result and the jobs that it has found."""
+    return [
+        (check, "FAILS" if jobs else "nothing to judge" if check in idle_checks else "finds no job", listed(jobs))
+        for check, jobs in failing.items()
+    ]
+
+
 def checks_text(
-    failing: Mapping[str, Sequence[str]], stranded: Sequence[Stranded], judged: int, width: int
+    failing: Mapping[str, Sequence[str]], stranded: Sequence[Stranded], headline: str, width: int
 ) -> Iterator[str]:
     """The paragraphs that follow the effects."""
     if stranded:
         yield fitted_columns([STRANDED_HEADER, *(each.row() for each in stranded)], width)
     if failing:
-        yield verdict(failing, judged)
+        yield headline
 
 
-def verdict(failing: Mapping[str, Sequence[str]], judged: int) -> str:
-    """'' without checks."""
+def verdict(failing: Mapping[str, Sequence[str]], judged: int, idle_checks: Sequence[str]) -> str:
+    """Return the outcome of the checks, or '' without checks. ``idle_checks`` have had nothing to judge."""
     if found := [f"{check}: {listed(jobs)}" for check, jobs in failing.items() if jobs]:
         return f"The check FAILS; {'; '.join(found)}."
     if failing and not judged:
         return "The check finds nothing, because it judged no job."
-    return f"The check passes for {', '.join(failing)}." if failing else ""
+    sentences = []
+    if passed := [check for check in failing if check not in idle_checks]:
+        sentences.append(f"The check passes for {', '.join(passed)}.")
+    if idle_checks:
+        sentences.append(f"The check has nothing to judge for {', '.join(idle_checks)}, because no job runs yet.")
+    return " ".join(sentences)

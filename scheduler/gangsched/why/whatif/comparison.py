@@ -59,7 +59,7 @@ class Effect:
         return {"job": self.job, **counts, **why, **evicted, **failure, **restart}
 
     def row(self) -> tuple[str, ...]:
-        notes = [f"by {listed(dict.fromkeys(self.evicted.values()))}"] if self.evicted else []
+        notes = [self._loss()] if self.evicted else []
         if self.restart:
             notes.append(self.restart)
         if self.failure:
@@ -67,7 +67,7 @@ class Effect:
         elif self.answer is not None:
             notes.append(self.answer.brief)
         elif self.evicted and self.after >= self.before:
-            notes.append("restarts on other nodes")
+            notes.append(self._recovery())
         effect = "gets fewer pods" if self.kind == "displaced" and self.after else _EFFECTS[self.kind]
         return (
             self.job,
@@ -75,6 +75,20 @@ class Effect:
             f"{self.before} → {self.after}/{self.pods}",
             "; ".join(notes),
         )
+
+    def _loss(self) -> str:
+        """Return how many of the job's bound pods are evicted, and by what. A job of one pod needs no count."""
+        lost, reasons = len(self.evicted), listed(dict.fromkeys(self.evicted.values()))
+        if max(lost, self.before, self.pods) == 1:
+            return f"by {reasons}"
+        total = max(lost, self.before)  # a victim may have got its node only with the change
+        return f"{lost:,} of {total:,} {'pod' if total == 1 else 'pods'} evicted by {reasons}"
+
+    def _recovery(self) -> str:
+        """Return how a job gets its pods back. It restarts only if none of its pods goes on."""
+        if self.restart or len(self.evicted) >= self.before:
+            return "restarts on other nodes"
+        return "replaces only that pod" if len(self.evicted) == 1 else "replaces only those pods"
 
 
 def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]) -> list[Effect]:

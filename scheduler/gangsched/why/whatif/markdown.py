@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from gangsched.documents import markdown
 from gangsched.why.whatif.comparison import EFFECTS_HEADER, Effect
 from gangsched.why.whatif.stranded import STRANDED_HEADER, Stranded
-from gangsched.why.wording import listed
 
 _MOST_ROWS = 20
 """A comment on GitHub holds 65,536 characters, and a reviewer reads far fewer."""
@@ -17,7 +16,7 @@ def comment(
     verdict: str,
     of_queues: Sequence[str],
     findings: Sequence[str],
-    failing: Mapping[str, Sequence[str]],
+    checks: Sequence[Sequence[str]],
     effects: Sequence[Effect],
     stranded: Sequence[Stranded],
     not_judged: Sequence[str],
@@ -26,9 +25,8 @@ def comment(
     parts = [markdown.bold(verdict)] if verdict else []
     parts += [markdown.bullets(of_queues)] if of_queues else []
     parts += map(markdown.text, findings)
-    if failing:
-        rows = [(check, "FAILS" if jobs else "finds no job", listed(jobs)) for check, jobs in failing.items()]
-        parts.append(markdown.table([("CHECK", "RESULT", "JOBS"), *rows]))
+    if checks:
+        parts.append(markdown.table([("CHECK", "RESULT", "JOBS"), *checks]))
     parts += _short_table(STRANDED_HEADER, [each.row() for each in stranded])
     harm_first = sorted(effects, key=lambda each: (not each.failure, each.kind not in ("evicted", "displaced")))
     parts += _short_table(EFFECTS_HEADER, [each.row() for each in harm_first])
