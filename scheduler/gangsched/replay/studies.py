@@ -162,7 +162,12 @@ def warnings(result: ReplayResult, records: Records, options: ReplayOptions) -> 
 def _gave_up(result: ReplayResult) -> Iterator[str]:
     """No warning if only jobs that never ran still wait, since further outages are no help to them."""
     restarted = (record for record in result.ledger.pods.values() if record.restarts and record.duration is not None)
-    if result.work_left or any(record.bound is None and record.gone is None for record in restarted):
+    if result.failures is not None and result.failures.has_only_timeouts:
+        yield (
+            "the replay gave up, because Kueue evicts the remaining jobs again and again between the outages; "
+            "their pods are never all ready within waitForPodsReady.timeout"
+        )
+    elif result.work_left or any(record.bound is None and record.gone is None for record in restarted):
         yield "the replay gave up, since thousands of outages passed and no job ended; try --checkpoint"
     elif result.has_unplayed_events:
         yield (

@@ -267,6 +267,38 @@ def test_a_job_that_never_fits_makes_it_neither_longer_nor_warn(failing_hourly):
     assert (found.summary["end_seconds"], found.warnings) == (2 * HOUR, [])
 
 
+NEVER_READY = {"submit": 0, "duration": 60, "gpus": 15, "pods": 3}
+"""Kueue admits it on two nodes of 8 GPUs, where only two of its pods fit."""
+
+
+def test_it_gives_up_soon_on_a_job_that_times_out_between_the_outages(monkeypatch):
+    monkeypatch.setattr(drawn, "MOST_TIMEOUTS_IN_VAIN", 5)
+    found = noted([NEVER_READY], nodes="2x8gpu", policy="kueue", mtbf="1h", repair="5m", until="9d")
+    assert found.summary["end_seconds"] < 24 * HOUR
+    assert any(each.startswith("the replay gave up, because Kueue evicts") for each in found.warnings)
+
+
+def test_it_does_not_give_up_on_a_job_that_times_out_until_a_listed_repair(monkeypatch):
+    monkeypatch.setattr(drawn, "MOST_TIMEOUTS_IN_VAIN", 5)
+    rows, failures = [{"submit": 1, "duration": 60, "gpus": 16}], [outage("node-1", 0, 24 * HOUR)]
+    found = noted(rows, nodes="2x8gpu", policy="kueue", mtbf="1h", repair="5m", failures=failures)
+    assert found.summary["gangs"]["finished"] == 1
+
+
+def test_it_does_not_give_up_on_a_job_that_runs_between_its_timeouts(monkeypatch):
+    monkeypatch.setattr(drawn, "MOST_TIMEOUTS_IN_VAIN", 3)
+    rows = [{"submit": 0, "duration": 40 * HOUR, "gpus": 8}]
+    found = noted(rows, nodes="1x8gpu", policy="kueue", mtbf="4h", repair="1h", evicted="resume")
+    assert (found.summary["gangs"]["finished"], found.summary["failures"]["jobs_stopped"] > 3) == (1, True)
+
+
+@pytest.mark.parametrize(("down", "stopped"), [(1799, 1), (1800, 0)])
+def test_a_job_that_times_out_at_the_instant_of_an_outage_is_not_stopped_by_it(down, stopped):
+    failures = [outage("node-1", down, 1900)]
+    found = noted([NEVER_READY], nodes="2x8gpu", policy="kueue", gangs="none", failures=failures, until=2000)
+    assert found.summary["failures"]["jobs_stopped"] == stopped
+
+
 def test_a_node_that_joins_during_a_window_counts_as_an_outage_only_once_it_is_down(replay):
     events = [(time, "add", node(f"n{time}", rack="r")) for time in (0, 15, 25)]
     events += [(26, "add", node("brief", rack="r")), (26, "delete", gone("brief")), (99, "add", job("a", seconds=1))]

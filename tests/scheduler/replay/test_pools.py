@@ -208,3 +208,20 @@ def test_a_second_pool_does_not_change_the_outages_of_the_first(first, nodes):
     )
     assert alone["failures"]["jobs_stopped"] > 0
     assert (beside["failures"], beside["end_seconds"]) == (alone["failures"], alone["end_seconds"])
+
+
+@pytest.mark.parametrize(
+    ("up", "until", "removed", "end"), [(500, None, 1, 600), (500, 450, 0, 450), ("", None, 0, 300)]
+)
+def test_a_node_that_is_down_after_the_last_job_is_paid_for_until_it_is_repaired_and_removed(up, until, removed, end):
+    # The node is ordered at 30, and works until 290. Its 100 seconds as an unneeded node begin anew at its repair.
+    failures = [{"node": "node-1", "down": 305, "up": up}]
+    rows = [{"submit": 0, "duration": 200, "gpus": 8}]
+    found = summary(rows, pool="0..1x8gpu", policy="fifo", failures=failures, until=until, **TIMES)
+    assert (found["pools"][0]["removed"], found["end_seconds"], found["node_seconds"]) == (removed, end, end - 30)
+
+
+def test_a_node_that_its_pool_would_keep_is_not_awaited():
+    failures = [{"node": "node-1", "down": 100, "up": 9000}]
+    rows = [{"submit": 0, "duration": 200, "gpus": 8}]
+    assert summary(rows, pool="2..4x8gpu", policy="fifo", failures=failures, **TIMES)["end_seconds"] == 300

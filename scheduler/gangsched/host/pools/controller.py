@@ -79,6 +79,16 @@ class Autoscaler(Controller):
     def pools_with_room(self) -> list[Pool]:
         return list(filter(self.room_in, self.pools.values()))
 
+    def down_and_unused(self) -> list[str]:
+        """Return the failed nodes of the pools that are above their minimum and run no job.
+
+        The autoscaler can remove such a node only after its repair.
+        """
+        down = [name for name in self._down if name in self._pool_of and self._surplus_of(self._pool_of[name]) > 0]
+        pods = self._world.pods.values() if down else ()
+        in_use = {self._pool_of.get(pod.node_name) for pod in pods if not (pod.terminal or belongs_to_node(pod))}
+        return [name for name in down if self._pool_of[name] not in in_use]
+
     def counts(self) -> list[dict[str, Any]]:
         """What has happened to each pool, for JSON. A deleted pool is listed if it has changed the cluster."""
         return [

@@ -17,6 +17,13 @@ from gangsched_framework.objects import Node
 MOST_IN_VAIN = 10_000
 """The replay ends after this many random outages, plus 20 for each node, during which no job arrives or ends."""
 
+MOST_TIMEOUTS_IN_VAIN = 100
+"""The replay ends after this many timeouts of Kueue while no job runs, each after another random outage.
+
+Every outage may change which jobs can start, so it restarts the search for an eviction loop. Without this limit, a job
+that never becomes ready would time out until ``MOST_IN_VAIN`` outages had passed.
+"""
+
 OUTAGES_OF = "gangsched.dev/outages-of"
 """An annotation of a pool's node: it gets the random outages of the node with this prefix and its own number."""
 
@@ -49,6 +56,8 @@ class Failures:
         self._windows_on: dict[str, list[_Window]] = {}  # by node
         self._times: list[int] = []  # one for each node of each outage
         self._in_vain = 0
+        self._timeouts_in_vain = 0
+        self._in_vain_at_timeout = 0
         self.unknown_nodes: dict[str, None] = {}
         self.jobs_stopped = 0
         self.loss = Loss()
@@ -86,17 +95,39 @@ class Failures:
 
     def progressed(self) -> None:
         """Note that a job has arrived or ended, which restarts the count towards ``MOST_IN_VAIN``."""
-        self._in_vain = 0
+        self._in_vain = self._in_vain_at_timeout = self._timeouts_in_vain = 0
+
+    def stopped_ready_job(self) -> None:
+        """Note that an outage has stopped a job that was ready, which shows that its timeouts may lead somewhere."""
+        self._timeouts_in_vain = 0
+
+    def timed_out_in_vain(self) -> None:
+        """Note that Kueue has requeued a job that was not ready, while no other job runs or will arrive.
+
+        It does not count during a listed outage that will end, because that repair may be what the job needs.
+        """
+        awaits_listed_repair = any(not each.is_drawn and each.outage.up is not None for each in self._open)
+        if self._in_vain > self._in_vain_at_timeout and not awaits_listed_repair:
+            self._timeouts_in_vain += 1
+            self._in_vain_at_timeout = self._in_vain
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
     @property
     def is_hopeless(self) -> bool:
-        return self._in_vain > MOST_IN_VAIN + 20 * len(self._draws)
+        return self._in_vain > MOST_IN_VAIN + 20 * len(self._draws) or self.has_only_timeouts
+
+    @property
+    def has_only_timeouts(self) -> bool:
+        return self._timeouts_in_vain >= MOST_TIMEOUTS_IN_VAIN
 
     def awaits_repair(self) -> bool:
         """Whether a node that is down or cordoned will come back."""
-        return any(all(each.outage.up is not None for each in windows) for windows in self._windows_on.values())
+        return any(map(self.will_return, self._windows_on))
+
+    def will_return(self, node: str) -> bool:
+        """Whether every outage that covers the node now has an end."""
+        return all(window.outage.up is not None for window in self._windows_on.get(node, ()))
 
     def next_time(self) -> int | None:
         return self._ahead[0][0] if self._ahead else None

@@ -80,8 +80,8 @@ class Player(Observer):
     """Plays one trace on one new engine. Call ``play`` only once.
 
     Each instant has four steps. First, the pods that succeed and the victims whose ``grace`` (ns) is over are removed,
-    by ``namespace/name``. Then the trace's events are applied in file order. Then the due timers fire. Last, cycles run
-    until nothing is ready.
+    by ``namespace/name``, and the timers of Kueue and of the pools fire. Then the trace's events are applied in file
+    order, and the outages after them. Then the scheduler's timers fire. Last, cycles run until nothing is ready.
 
     ``evicted`` says what happens to victims. ``until`` ends the replay after that time. ``watch`` is called after each
     instant, and may change the cluster through ``engine``. With ``declare_queues``, a queue is created when it is first
@@ -126,6 +126,7 @@ class Player(Observer):
     _client: Client = field(init=False)
     _listener: Listener = field(init=False)
     _requests_seen: int = field(default=0, init=False)
+    _has_requeued: bool = field(default=False, init=False)  # whether this instant has replaced a pod that only waited
     _later_pods: LaterPods = field(factory=LaterPods, init=False)
 
     def play(self, stream: Iterator[TraceEvent], present: Sequence[ClusterObject] = ()) -> ReplayResult:
@@ -191,12 +192,20 @@ class Player(Observer):
         """The time of the next failure or repair. None once no job can be affected, as random outages never run out."""
         if self.failures is None:
             return None
-        engine = self.engine
-        has_work_ahead = self._next_event is not None or engine.api_server.progress.next_due() is not None
-        waits_for_repair = not has_work_ahead and self.failures.awaits_repair() and self._has_waiting_pods()
-        if has_work_ahead or waits_for_repair or self._playback.next_instant() is not None:
+        if self._has_work_ahead() or self._waits_for_repair() or self._playback.next_instant() is not None:
             return self.failures.next_time()
         return None
+
+    def _has_work_ahead(self) -> bool:
+        return self._next_event is not None or self.engine.api_server.progress.next_due() is not None
+
+    def _waits_for_repair(self) -> bool:
+        """Whether a node that will come back may let a job start, or is still paid for until its pool removes it."""
+        if self.failures is None or not self.failures.awaits_repair():
+            return False
+        autoscaler = self.engine.api_server.autoscaler
+        unused = () if autoscaler is None else autoscaler.down_and_unused()
+        return any(map(self.failures.will_return, unused)) or self._has_waiting_pods()
 
     def _has_waiting_pods(self) -> bool:
         pods = self.engine.core.world.pods.values()
@@ -207,7 +216,10 @@ class Player(Observer):
             self.before_instant(time)
         self._playback.pass_time(time)
         self.ledger.advance(time)
+        self._has_requeued = False
         self.engine.run_until(time, self._send_events, jump=True)
+        if self.failures is not None and self._has_requeued and not self._has_work_ahead():
+            self.failures.timed_out_in_vain()
         if self.watch is not None:
             self._requests_seen = self.engine.api_server.requests
             self.watch(self)
@@ -282,9 +294,20 @@ class Player(Observer):
     def cycle_ended(self, report: CycleReport) -> None:
         self.tries += 1
 
+    def replaced(self, old: Pod, new: Pod) -> None:
+        if self.failures is not None and not old.node_name:
+            self._has_requeued |= self.engine.api_server.kueue is not None
+
+    def _is_starting(self, pod: Pod) -> bool:
+        """Whether Kueue has admitted the pod's job, and still waits for it to become ready."""
+        kueue = self.engine.api_server.kueue
+        return kueue is not None and kueue.manages(pod) and kueue.members.of_pod[pod.key][0] in kueue.not_ready
+
     def stopping(self, pods: Sequence[Pod]) -> None:
         if self.failures is not None:
             self.failures.jobs_stopped += 1
+            if not any(map(self._is_starting, pods[:1])):
+                self.failures.stopped_ready_job()
             for pod in pods:
                 self._evictions.meter.blame(pod.key, self.failures.loss)
 
@@ -305,9 +328,8 @@ class Player(Observer):
     # --- the end ----------------------------------------------------------------------------------------------------
 
     def _waits_past_the_cut(self) -> bool:
-        """Whether a job still waits for a repair, or for a timer of Kueue, when no more instants are played."""
-        awaits_repair = self.failures is not None and self.failures.awaits_repair()
-        return (awaits_repair or self._playback.timer_may_start_a_job()) and self._has_waiting_pods()
+        """Whether a repair or a timer of Kueue is still awaited when no more instants are played."""
+        return self._waits_for_repair() or (self._playback.timer_may_start_a_job() and self._has_waiting_pods())
 
     def _has_unplayed_events(self) -> bool:
         return self._next_event is not None and (self.until is None or self._next_event.time <= self.until)
