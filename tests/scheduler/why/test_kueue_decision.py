@@ -1,0 +1,261 @@
+"""``why`` tells the decision of Kueue's cycle: the flavor and the victims, or the rule that is in the way."""
+
+import json
+import random
+
+import pytest
+
+from gangsched.host.kueue.preemption import Protection
+from gangsched.host.kueue.reasons import shortages
+from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, job, node, priority_class, queue
+from tests.scheduler.why.manifests import dumped, loaded
+from tests.scheduler.why.test_kueue_waits import PENDING, answer, condition, held, holding, member, workload
+
+CLASSES = [priority_class(value) for value in (1, 2, 3)]
+
+
+def policies(reclaim="Never", within="Never", **borrowing):
+    return {
+        "preemption": {"reclaimWithinCohort": reclaim, "withinClusterQueue": within, "borrowWithinCohort": borrowing}
+    }
+
+
+def asked(queues, running, waiting, *more):
+    """The engine and its answer for job j, which arrives after the ``running`` jobs."""
+    engine = cluster(*CLASSES, *more, *queues)
+    after(engine, *running)
+    engine.apply(waiting)
+    return engine, engine.why("j")
+
+
+def lent(own, **spec):
+    """Queue y has no quota, so its jobs borrow that of x and of z."""
+    return [*member("x", own, **spec), *member("y", 0), *member("z", 8 - own)]
+
+
+def old(to, priority=2):
+    return [job("old", to, gpus=8, priority=priority)]
+
+
+def new(priority=3):
+    return job("j", "x", gpus=4, priority=priority)
+
+
+BORROWS = f"it must borrow {GPU} in flavor a"
+BORROWING = policies("Any", policy="LowerPriority")
+OF_RULE = {
+    "own queue": (queue("x", 8), old("x"), 3, "withinClusterQueue is Never", "withinClusterQueue to LowerPriority"),
+    "own queue, equal priority": (
+        queue("x", 8, **policies(within="LowerPriority")),
+        old("x"),
+        2,
+        "withinClusterQueue is LowerPriority, and its own priority (2) is not higher",
+        None,
+    ),
+    "lent": (lent(4), old("y"), 3, "reclaimWithinCohort is Never", "reclaimWithinCohort to LowerPriority"),
+    "lent to a higher priority": (
+        lent(4, **policies("LowerPriority")),
+        old("y"),
+        1,
+        "reclaimWithinCohort is LowerPriority, and its own priority (1) is not higher",
+        "reclaimWithinCohort to Any",
+    ),
+    "above its nominal quota": (
+        lent(2),
+        old("y"),
+        3,
+        f"{BORROWS} even if its queue is empty, and reclaimWithinCohort and borrowWithinCohort are Never",
+        "reclaimWithinCohort to LowerPriority and borrowWithinCohort.policy to LowerPriority",
+    ),
+    "borrower of equal priority": (
+        lent(2, **BORROWING),
+        old("y"),
+        2,
+        f"{BORROWS}, and borrowWithinCohort allows only priorities below its own (2)",
+        None,
+    ),
+    "threshold": (
+        lent(2, **policies("Any", policy="LowerPriority", maxPriorityThreshold=1)),
+        old("y"),
+        3,
+        f"{BORROWS}, and borrowWithinCohort allows only priorities below its own (3)"
+        " and up to the maxPriorityThreshold of 1",
+        "borrowWithinCohort.maxPriorityThreshold to 2",
+    ),
+}
+
+
+@pytest.mark.parametrize(("queues", "running", "priority", "rule", "edit"), OF_RULE.values(), ids=OF_RULE)
+def test_the_rule_that_protects_a_holder_is_named_and_the_mildest_change_is_offered(
+    queues, running, priority, rule, edit
+):
+    engine, found = asked(queues, running, new(priority))
+    assert (
+        found.document()["preemption"] == f"For {GPU} in flavor a, it cannot preempt job/default/old, because {rule}."
+    )
+    offered = [each for each in found.remedies if each.kind == "allow-preemption"]
+    assert len(offered) == bool(edit)
+    for remedy in offered:
+        assert remedy.text.startswith(
+            f"set {edit} for all jobs of ClusterQueue x; Kueue then preempts job/default/old;"
+        )
+        remedy.apply(engine)
+        assert after(engine) == {"j": 1}
+
+
+def test_the_patch_of_a_policy_tests_the_old_value_which_a_cluster_has_defaulted():
+    (remedy,) = (each for each in asked(lent(4), old("y"), new(1))[1].remedies if each.kind == "allow-preemption")
+    ((*command, patch),) = remedy.commands
+    path = "/spec/preemption/reclaimWithinCohort"
+    assert (remedy.who, command) == ("administrator", ["kubectl", "patch", "clusterqueue/x", "--type=json", "-p"])
+    assert json.loads(patch) == [
+        {"op": "test", "path": path, "value": "Never"},
+        {"op": "replace", "path": path, "value": "Any"},
+    ]
+
+
+def test_fair_sharing_is_named_if_the_shares_protect_a_borrower():
+    queues = [*member("x", 0, **policies("Any")), *member("y", 0), *member("z", 6)]
+    fair = configuration(fairSharing={"preemptionStrategies": ["LessThanOrEqualToFinalShare", "LessThanInitialShare"]})
+    _, found = asked(queues, [job("old", "y", gpus=3)], new(), fair)
+    assert "it cannot preempt job/default/old, because fair sharing does not allow it" in found.preemption
+
+
+def test_a_job_that_must_borrow_one_resource_cannot_reclaim_another_and_is_offered_that_quota():
+    def with_cpus(queues, cpus):
+        quota = {"name": "a", "resources": [{"name": "cpu", "nominalQuota": cpus}]}
+        (group,) = queues[0]["spec"]["resourceGroups"]
+        group["coveredResources"].append("cpu")
+        group["flavors"][0]["resources"] += quota["resources"]
+        return queues
+
+    waiting = new(2)
+    waiting["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"]["cpu"] = 4
+    queues = [*with_cpus(member("x", 4, **policies("Any")), 1), *with_cpus(member("y", 4), 64)]
+    _, found = asked(queues, old("y"), waiting)
+    assert found.summary.endswith("borrowed by job/default/old, and it may not reclaim that while it must borrow cpu.")
+    assert found.preemption.endswith("because it must borrow cpu in flavor a, and borrowWithinCohort is Never.")
+    assert any("nominalQuota of ClusterQueue x to cpu=4" in each.text for each in found.remedies)
+
+
+def test_only_the_jobs_in_the_lent_flavor_are_called_borrowers():
+    queues = [flavor("b"), *member("x", {"a": 4, "b": 0}), *member("y", {"a": 0, "b": 4})]
+    found = answer(*queues, holding("loan", 4, "y"), holding("own", 4, "y", of="b"), *held())
+    assert found.summary.endswith("its own quota is borrowed by job/default/loan, and reclaimWithinCohort is Never.")
+    assert "in flavor b, it cannot reclaim from job/default/own" in found.preemption
+
+
+UNUSED = "It cannot borrow the 8 GPUs in flavor {} that ClusterQueue y leaves unused, because {}."
+OF_BARRIER = {
+    "borrowingLimit": (
+        [*member("x", 4, {"borrowingLimit": 1}), *member("y", 8)],
+        f"It cannot borrow enough {GPU} in flavor a, because the borrowingLimit of ClusterQueue x is 1.",
+    ),
+    "lendingLimit": (
+        [*member("x", 4), *member("y", 9, {"lendingLimit": 1})],
+        UNUSED.format("a", "the lendingLimit of y is 1"),
+    ),
+    "no cohort": ([*queue("x", 4), *member("y", 8)], UNUSED.format("a", "ClusterQueue x is in no cohort")),
+    "other cohort": (
+        [*member("x", 4), *queue("y", 8, cohortName="far")],
+        UNUSED.format("a", "that is in cohort far, and ClusterQueue x is in all"),
+    ),
+    "unlisted flavor": (
+        [flavor("b"), *member("x", 4), *member("y", {"b": 8})],
+        UNUSED.format("b", "ClusterQueue x does not list that flavor (a nominalQuota of 0 is enough)"),
+    ),
+}
+
+
+@pytest.mark.parametrize(("queues", "line"), OF_BARRIER.values(), ids=OF_BARRIER)
+def test_the_rule_that_keeps_unused_quota_from_a_job_is_named(queues, line):
+    assert answer(*queues, holding("old", 4), *held()).details[:-1] == (line,)
+
+
+def test_a_flavor_with_free_quota_that_does_not_suit_the_job_is_named():
+    tainted = flavor("b")
+    tainted["spec"]["nodeTaints"] = [{"key": "spot", "effect": "NoSchedule"}]
+    found = answer(tainted, *queue("x", {"a": 4, "b": 4}), holding("old", 4), *held())
+    assert found.details[0] == "Flavor b has free quota, but the pods do not tolerate its taint spot."
+
+
+# --- admission --------------------------------------------------------------------------------------------------------
+
+
+def test_a_dumped_job_that_kueue_would_admit_has_its_flavor_and_victims_and_the_engine_is_unchanged():
+    engine = loaded(node(), flavor(), *lent(4, **policies("Any")), holding("old", 8, "y"), *held())
+    line = "By the quotas in the input, Kueue could admit it now, in flavor a, by preempting job/default/old."
+    assert engine.why("j").details[0] == line
+    assert engine.api_server.kueue.members.workloads["Job/default/old"].admitted_by == "y"
+
+
+def test_a_dumped_job_is_not_promised_the_quota_that_a_job_ahead_of_it_would_take():
+    first = dumped(job("first", "x", gpus=8, suspend=True)), workload("first", PENDING)
+    assert answer(*queue("x", 8), *first, *held()).details[0] == (
+        "By the quotas in the input, Kueue would first admit job/default/first, and then it needs 4 GPUs,"
+        " and ClusterQueue x has 0 free; its quota is held by job/default/first."
+    )
+
+
+def test_a_job_of_a_manifest_that_kueue_admits_has_its_flavor_and_victims():
+    _, found = asked(lent(2, **BORROWING), old("y"), new())
+    line = f"Kueue admits it in flavor a, where ClusterQueue x then borrows {GPU}, by preempting job/default/old."
+    assert (found.state, line in found.details) == ("running", True)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_the_reported_protections_agree_with_the_search_for_victims(seed):
+    """If no rule protects the holders of enough quota, Kueue would have preempted them."""
+    draw = random.Random(seed)
+    borrowing = draw.choice([{}, {"policy": "LowerPriority"}])
+    reclaim = draw.choice(["LowerPriority", "Any", *([] if borrowing else ["Never"])])
+    spec = policies(reclaim, draw.choice(["Never", "LowerPriority"]), **borrowing)
+    engine = cluster(*CLASSES, *member("x", draw.randint(1, 4), **spec), *member("y", 0), *member("z", 4))
+    after(engine, *(job(f"old{at}", draw.choice("xyyz"), priority=draw.randint(1, 3)) for at in range(8)))
+    after(engine, job("j", "x", gpus=draw.randint(2, 4), priority=2))
+    kueue = engine.api_server.kueue
+    for waiting, own in kueue.queues.line_of.items():
+        (lack,) = shortages(kueue.assigner, waiting, own)
+        unprotected = [each for each, rule in lack.holders.items() if rule is Protection.NONE]
+        assert own.free(("a", GPU)) + sum(each.usage["a", GPU] for each in unprotected) < lack.short["a", GPU]
+
+
+# --- prevention -------------------------------------------------------------------------------------------------------
+
+ONLY_BORROWERS = "Kueue preempts for another queue only in a ClusterQueue that uses more than its nominal quota."
+QUOTA = "A nominalQuota of 8 GPUs in flavor a in ClusterQueue y would cover it and the jobs admitted there now."
+PRIORITY = "A priority of at least 3 would have protected it from job/default/j."
+RECLAIMS = "ClusterQueue x reclaims because its reclaimWithinCohort is"
+
+
+@pytest.mark.parametrize(
+    ("queues", "to", "prevention"),
+    [
+        (lent(4, **policies("LowerPriority")), "y", (ONLY_BORROWERS, QUOTA, PRIORITY, f"{RECLAIMS} LowerPriority.")),
+        (
+            lent(4, **policies("Any")),
+            "y",
+            (ONLY_BORROWERS, QUOTA, f"{RECLAIMS} Any, so no priority would have protected the job."),
+        ),
+        (
+            queue("x", 8, **policies(within="LowerPriority")),
+            "x",
+            (PRIORITY, "So would withinClusterQueue: Never in ClusterQueue x."),
+        ),
+    ],
+)
+def test_a_job_that_kueue_preempted_is_told_what_would_have_prevented_it(queues, to, prevention):
+    engine, _ = asked(queues, old(to), new())
+    assert engine.why("old").happened.prevention == prevention
+
+
+@pytest.mark.parametrize(
+    ("message", "prevention"),
+    [
+        ("Preempted to accommodate a workload (UID: u) due to reclamation within the cohort", (ONLY_BORROWERS,)),
+        ("Exceeded the PodsReady timeout", ()),
+    ],
+)
+def test_without_the_preemptor_only_the_rule_is_told_and_another_eviction_has_no_advice(message, prevention):
+    engine = loaded(node(), flavor(), *queue("x", 2), *held(PENDING, condition("Evicted", message=message)))
+    assert engine.why("j").happened.prevention == prevention
