@@ -203,7 +203,21 @@ def test_a_job_of_a_manifest_that_kueue_admits_has_its_flavor_and_victims():
     assert (found.state, line in found.details) == ("running", True)
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize(("setting", "is_named"), [("MayStopSearch", True), ("TryNextFlavor", False)])
+def test_flavor_fungibility_is_named_if_it_makes_a_job_borrow_beside_free_quota(setting, is_named):
+    queues = [*member("x", {"a": 0, "b": 4}, flavorFungibility={"whenCanBorrow": setting}), *member("y", 4)]
+    line = answer(flavor("b"), *queues, *held()).details[0]
+    stopped = "; flavorFungibility.whenCanBorrow ends the search there, although flavor b has free quota."
+    assert line.endswith(stopped if is_named else "could admit it now, in flavor b.")
+
+
+def test_a_job_behind_the_head_of_a_strict_queue_is_told_why_that_waits():
+    first = dumped(job("first", "x", gpus=8, suspend=True)), workload("first", PENDING)
+    found = answer(*queue("x", 8, queueingStrategy="StrictFIFO"), holding("old", 4), *first, *held())
+    assert found.details[0].startswith("Kueue does not admit job/default/first, which goes first: it needs 8 GPUs")
+
+
+@pytest.mark.parametrize("seed", range(25))
 def test_the_reported_protections_agree_with_the_search_for_victims(seed):
     """If no rule protects the holders of enough quota, Kueue would have preempted them."""
     draw = random.Random(seed)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
-from itertools import product
+from itertools import product, takewhile
 from typing import NamedTuple
 
 from attrs import evolve, frozen
 
 from gangsched.host.kueue.flavors import Assigner
-from gangsched.host.kueue.preemption import Preemptor, Protection
+from gangsched.host.kueue.preemption import Preemptor, Protection, Victim, without
 from gangsched.host.kueue.quota import Queue, QuotaNode
 from gangsched.host.kueue.workload import PodSet, Usage, Workload
 from gangsched.manifests.kueue.objects import ANY, LOWER_OR_NEWER, LOWER_PRIORITY, NEVER, ClusterQueue, FlavorResource
@@ -159,6 +159,21 @@ def ruled_out_flavors(assigner: Assigner, workload: Workload, queue: Queue, shor
             if reasons and all(reasons) and queue.fits({(flavor, resource): amount}):
                 found[flavor] = reasons[0]
     return found
+
+
+def later_free_flavors(assigner: Assigner, workload: Workload, queue: Queue, *, may_borrow: bool) -> list[str]:
+    """The flavors after those of an admitted Workload in which it would fit now without preemption."""
+    sizes = [(pod_set, pod_set.admitted) for pod_set in workload.pod_sets]
+    taken, found = {flavor for flavor, _ in workload.usage}, []
+    with without([Victim(workload, queue)]):
+        for group in queue.spec.groups:
+            for flavor in takewhile(lambda name: name not in taken, reversed(group.flavors)):
+                chosen, usage = _closest(assigner, queue, sizes, flavor)
+                there = assigner.judge(workload, queue, {}, chosen)
+                is_free = there.succeeds and not there.short and (may_borrow or queue.holds(usage))
+                if is_free and any(name == flavor for name, _ in usage):
+                    found.append(flavor)
+    return found[::-1]
 
 
 def quota_without_borrowing(assigner: Assigner, workload: Workload, queue: Queue, contested: Usage) -> Usage:

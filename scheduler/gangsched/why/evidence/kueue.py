@@ -259,6 +259,8 @@ class Queued:
             return []
         from gangsched.why.evidence import kueue_decision  # most inputs have no Kueue
 
+        if self.wait is not None and self.wait.ahead and (of_head := _WAITS[self._cluster].of(self.wait.ahead[0])):
+            return [f"Kueue does not admit {self.wait.ahead[0].name}, which goes first: {of_head.text}."]
         if self.wait is not None:
             return kueue_decision.unused_lines(kueue, workload, queue, self.wait.shortages)
         if self._retried is not None:

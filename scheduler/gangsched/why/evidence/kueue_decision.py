@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from gangsched.host.kueue.controller import Kueue
 from gangsched.host.kueue.preemption import Protection
 from gangsched.host.kueue.quota import Queue, QuotaNode
-from gangsched.host.kueue.reasons import Barrier, Shortage, Unused, out_of_reach, ruled_out_flavors
+from gangsched.host.kueue.reasons import Barrier, Shortage, Unused, later_free_flavors, out_of_reach, ruled_out_flavors
 from gangsched.host.kueue.workload import Workload
 from gangsched.manifests.kueue.objects import LOWER_OR_NEWER, NEVER
 from gangsched.why.evidence.kueue_quota import Wait, Waits
@@ -23,8 +23,13 @@ def admission_text(kueue: Kueue, workload: Workload) -> str:
     text = f"in flavor {listed(flavors)}" if flavors else "without any quota"
     if borrowed := dict.fromkeys(key[1] for key in workload.usage if queue.borrows([key])):
         text += f", where ClusterQueue {queue.name} then borrows {listed(borrowed)}"
-    victims = kueue.preempted.get(workload.key)
-    return f"{text}, by preempting {listed(victims, 8)}" if victims else text
+    if victims := kueue.preempted.get(workload.key):
+        text += f", by preempting {listed(victims, 8)}"
+    stops = queue.spec.stops_at_preemption if victims else borrowed and queue.spec.stops_at_borrowing
+    if stops and (free := later_free_flavors(kueue.assigner, workload, queue, may_borrow=bool(victims))):
+        setting = "whenCanPreempt" if victims else "whenCanBorrow"
+        text += f"; flavorFungibility.{setting} ends the search there, although flavor {free[0]} has free quota"
+    return text
 
 
 def retry_text(before: Kueue, after: Kueue, workload: Workload) -> str:
@@ -33,10 +38,9 @@ def retry_text(before: Kueue, after: Kueue, workload: Workload) -> str:
         return f"By the quotas in the input, Kueue could admit it now, {admission_text(after, workload)}."
     was_pending = (after.members.workloads.get(each.key) for each in before.queues.line_of)
     first = listed(each.name for each in was_pending if each is not None and each.admitted_by)
+    outcome = f"would first admit {first}" if first else "would still not admit it"
     wait = Waits(after).of(workload)
-    return f"By the quotas in the input, Kueue would first admit {first or 'other jobs'}" + (
-        f", and then {wait.text}." if wait else "."
-    )
+    return f"By the quotas in the input, Kueue {outcome}{f', and then {wait.text}' if wait else ''}."
 
 
 def unused_lines(kueue: Kueue, workload: Workload, queue: Queue, lacks: Sequence[Shortage]) -> list[str]:

@@ -57,6 +57,7 @@ class Waits:
         self._stale = StaleUsage(kueue, facts or Facts({}))
         self._lines: dict[Queue, tuple[tuple[Workload, ...], dict[Workload, int]]] = {}
         self._by_shape: dict[tuple[Queue, Hashable], Wait] = {}
+        self._lacks: dict[tuple[Queue, Hashable], tuple[Shortage, ...]] = {}
         self._texts: dict[Workload, str] = {}
 
     def text_for(self, pod: Pod) -> str:
@@ -78,7 +79,7 @@ class Waits:
         if (refusal := kueue.refusal(workload)) or queue is None:
             return Wait(refusal, is_final=workload.timer is None)
         if text := beyond_limits(kueue, workload, queue):
-            return Wait(text, is_final=True, shortages=self._for_room(workload, queue).shortages)
+            return Wait(text, is_final=True, shortages=self._shortages(workload, queue))
         if queue.ledger is not None and (wait := self._for_room(workload, queue)).is_final:
             return wait
         if queue.spec.is_strict and (ahead := self._ahead(workload, queue)):
@@ -108,11 +109,17 @@ class Waits:
         line, places = self._lines[queue]
         return line[: places.get(workload, 0)]
 
+    def _shortages(self, workload: Workload, queue: Queue) -> tuple[Shortage, ...]:
+        key = queue, workload.shape()
+        if key not in self._lacks:
+            self._lacks[key] = tuple(shortages(self._kueue.assigner, workload, queue))
+        return self._lacks[key]
+
     def _for_room(self, workload: Workload, queue: Queue) -> Wait:
         """The wait of a Workload that lacks quota or a place."""
         key = queue, workload.shape()
         if key not in self._by_shape:
-            lacks = shortages(self._kueue.assigner, workload, queue)
+            lacks = self._shortages(workload, queue)
             wait = self._for_place(workload, queue, lacks) or _for_quota(queue, lacks, self._stale)
             self._by_shape[key] = wait
         return self._by_shape[key]

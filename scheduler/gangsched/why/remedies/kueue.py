@@ -181,10 +181,11 @@ def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> 
         totals = {key: queue.used[key] + amount for key, amount in needs.items()}
         return {queue: {key: total for key, total in totals.items() if total > queue.quotas[key].nominal}}
 
-    yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", by_missing)
     wait = Queued.of(cluster, prover.goal.job).wait
-    is_borrower = wait is not None and any(each.must_borrow for each in wait.shortages)
-    if is_borrower or any(each.spec.is_strict for each in _neighbours(cluster, prover)):
+    if wait is not None and any(set(each.must_borrow).difference(each.short) for each in wait.shortages):
+        yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", without_borrowing)
+    yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", by_missing)
+    if any(each.spec.is_strict for each in _neighbours(cluster, prover)):
         yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", without_borrowing)
 
 
