@@ -61,6 +61,19 @@ def test_a_job_that_would_borrow_beside_its_own_queues_jobs(quota, running, gpus
     assert victims(queues, running, work("x-new", gpus, 5)) == evicted
 
 
+def test_a_job_of_another_queue_is_evicted_before_a_less_important_one_of_the_preemptors_queue():
+    preemption = {"withinClusterQueue": "LowerPriority", "reclaimWithinCohort": "Any"}
+    preemption["borrowWithinCohort"] = {"policy": "LowerPriority"}
+    queues = member("x", 1, preemption=preemption), member("y", 0), member("lender", 1)
+    assert victims(queues, [work("y", 1, 5), work("x1", 1)], work("x-new", 1, 9)) == ["y"]
+
+
+def test_of_the_candidates_that_could_be_spared_the_later_one_is():
+    # The candidates are x3, x2 and x1, the last admitted first. x1 and either small job free enough.
+    running = work("x1", 2), work("x2", 1), work("x3", 1)
+    assert victims([evicting(4)], running, work("x-new", 3, 5)) == ["x1", "x3"]
+
+
 def test_a_queue_that_is_back_within_its_quota_loses_no_further_job():
     running = work("z", 1, 5), work("y1", 1), work("y2", 1)
     assert victims([evicting(2), member("y", 1), member("z", 0)], running, work("x", 2)) == ["y2", "z"]

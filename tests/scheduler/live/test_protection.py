@@ -431,3 +431,14 @@ def test_a_gang_has_only_as_many_surplus_members_as_exceed_its_minimum(one_node)
     live = SteppedHost(*cluster, *preemptor(1 if one_node else 2), preempt=True)
     assert live.settle()
     assert sum(name < "low-4" for name in live.evicted) <= 1
+
+
+def test_a_preemption_evicts_nobody_if_it_relies_on_a_victim_of_another_that_cannot_be_evicted():
+    # The node has 4 CPUs. The first preemptor evicts "large", and the second needs "small" to go as well.
+    on_the_node = pod("large", cpu=3, nodeName="n1"), pod("small", cpu=1, nodeName="n1")
+    preemptors = pod("first", cpu=2, priority=9), pod("second", cpu=2, priority=9)
+    live = SteppedHost(*nodes(1), *on_the_node, *preemptors, preempt=True)
+    live.fault = failing("pods/large", 403, "DELETE")
+    live.run()
+    assert any(each.dry_run and each.path.endswith("pods/small") for each in live.client.requests)
+    assert live.evicted == []

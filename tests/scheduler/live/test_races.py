@@ -187,3 +187,16 @@ def test_a_lease_is_taken_only_after_it_stood_still_for_its_whole_duration(monke
     assert (attempt(36, "b", {}), lease.held()) == (True, True)
     monkeypatch.setattr(time, "monotonic", lambda: 46)
     assert not lease.held()
+
+
+@pytest.mark.parametrize(("holders", "own"), [(60, 15), (15, 60)])
+def test_a_rival_waits_for_the_holders_lease_duration_and_not_its_own(monkeypatch, holders, own):
+    def attempt(now):
+        monkeypatch.setattr(time, "monotonic", lambda: now)
+        spec = {"holderIdentity": "leader", "leaseDurationSeconds": holders, "renewTime": "a"}
+        client.answers = [{"metadata": {"uid": "u"}, "spec": spec}, {}]
+        return lease.acquire()
+
+    client = ScriptedClient()
+    lease = Lease(client, "kube-system", "gangsched", own)
+    assert [attempt(0), attempt(holders - 1), attempt(holders)] == [False, False, True]

@@ -333,6 +333,16 @@ def test_joined_exports_keep_a_deleted_jobs_run_and_count_an_evicted_job_once(tm
     assert {pod["node"] for pod in run.pods} == {"kept", "new"}
 
 
+@pytest.mark.parametrize("order", [1, -1], ids=["oldest export first", "newest export first"])
+def test_of_two_exports_resource_version_1000_is_later_than_999(tmp_path, replayed, order):
+    def export(version, ended):
+        items = json.loads(written([Job("x", "a", 0, 1, [(0, ended)])], "dump", tmp_path).read_text())["items"]
+        return [each | {"metadata": each["metadata"] | {"resourceVersion": version}} for each in items]
+
+    run = replayed(*[export("999", None), export("1000", 70)][::order])
+    assert rows(run, "duration", "estimated") == [("a", 0, 70, False)]
+
+
 def test_a_new_pod_of_an_unknown_owner_replaces_none_of_an_earlier_export(replayed):
     steps = Job("steps", "a", 0, 1, [], kind="example.com/v1/Pipeline")
     assert len(replayed([*its_pods(steps, 0)], [*its_pods(steps, 50, 60)]).pods) == 2

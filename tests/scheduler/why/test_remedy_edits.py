@@ -159,6 +159,14 @@ def test_a_lower_minimum_keeps_every_role():
     assert "lower-minimum" not in remedies_of_train(node("n", 4), train)
 
 
+@pytest.mark.parametrize(("last_image", "is_offered"), [("app", True), ("evaluator", False)])
+def test_a_lower_minimum_drops_no_pod_that_alone_runs_its_image(last_image, is_offered):
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "train", spec={"schedulingPolicy": {"gang": {"minCount": 3}}})
+    members = [pod(name, schedulingGroup={"podGroupName": "train"}) for name in "abc"]
+    members[-1]["spec"]["containers"][0]["image"] = last_image
+    assert ("lower-minimum" in remedies_of_train(node("n", 16), group, *members)) is is_offered
+
+
 def test_missing_members_become_more_replicas():
     group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 3}}})
     manifests = node("n", 32), group, job("train", 2, template(schedulingGroup={"podGroupName": "g"}), scheduling=None)

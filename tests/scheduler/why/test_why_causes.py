@@ -151,6 +151,15 @@ def test_a_gang_that_is_evicted_in_full_does_not_wait_for_members():
     assert (engine.why(), engine.why("low").state) == ([], "evicted")
 
 
+def test_a_bare_pod_that_is_evicted_is_gone_and_does_not_wait():
+    engine = cluster(
+        make_pod("low").requests(cpu=4).node("m").obj(), *make_pods(2, "high").requests(cpu=4).priority(9).obj()
+    )
+    assert (engine.why(), engine.why("pod/low").state) == ([], "evicted")
+    engine.run()
+    assert (list(engine.evicted), "default/low" in engine.cluster.pods) == (["default/low"], False)
+
+
 def test_run_shows_a_group_that_is_its_own_parent():
     assert "invalid" in run_summary(cluster(make_composite_pod_group("a").parent("a").obj()), (), 120)
 

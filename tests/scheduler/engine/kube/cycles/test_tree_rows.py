@@ -310,6 +310,14 @@ def test_a_child_group_of_another_priority_than_the_root_is_an_error_of_all() ->
     all_in_error(cluster, report, text)
 
 
+def test_a_group_below_a_child_of_the_root_must_have_the_roots_priority_too() -> None:
+    groups = inner("R", 1), inner("child", 1, "R"), leaf("grandchild", 1, "child", priority=7)
+    cluster = Cluster(node("n"), *groups, pods("grandchild", 1))
+    report = cluster.cycle()
+    assert cluster.bound == {}
+    assert messages(report)["grandchild-0"].endswith("got 7 (default/grandchild) and 0 (default/R)")
+
+
 def test_different_class_names_of_one_number_are_accepted() -> None:
     cluster = two_leaves()
     cluster.change("a", priority_class_name="low", priority=0)
