@@ -155,8 +155,9 @@ def test_the_recorded_wait_is_a_detail_and_the_estimates_come_last():
 
 
 def test_good_news_moves_below_the_tables_when_the_finding_has_six_sentences():
-    before = run(times(100, lost_gpu_hours=0), x=10, y=90)
-    found = finding(outcome(before, run(times(50, lost_gpu_hours=5), x=20, y=10), seeds=2), None)
+    before = run(times(100, lost_gpu_hours=0), x=10, y=times(90, lost_gpu_hours=0))
+    after = run(times(50, lost_gpu_hours=5), x=20, y=times(lost_gpu_hours=0))
+    found = finding(outcome(before, after, seeds=2), None)
     assert (len(found["sentences"]), [each[:18] for each in found["details"]]) == (6, ["Queue y gains most"])
 
 
