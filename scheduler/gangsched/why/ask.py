@@ -8,15 +8,15 @@ from typing import NamedTuple
 from attrs import evolve
 
 from gangsched.host.names import VCJOB, Name, means, means_other_job
-from gangsched.manifests.dumps.facts import dig, keys_of
+from gangsched.manifests.dumps.facts import dig, keys_of, text_at, workload_key
 from gangsched.manifests.workloads.keys import JOB
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless
 from gangsched.why.answers.autoscaling import with_autoscaler
 from gangsched.why.answers.case import Case, Question
-from gangsched.why.answers.completion import completed
+from gangsched.why.answers.completion import completed, with_prevention
+from gangsched.why.answers.walked import open_steps, with_steps
 from gangsched.why.causes.kueue import owners_of_workload
 from gangsched.why.causes.members import shortfall
-from gangsched.why.causes.not_started import stuck_pods
 from gangsched.why.evidence.labelled_gangs import fellows
 from gangsched.why.happened.recent import failed_keys, is_recent
 from gangsched.why.model import Answer, Simulator
@@ -71,7 +71,8 @@ def answer_to(case: Case) -> Answer | None:
     answer = next(filter(None, answers), None)
     if answer is None:
         return None
-    return _with_released_name(case, aftermath.with_happened(case, completed(case, with_autoscaler(case, answer))))
+    answer = aftermath.with_happened(case, completed(case, with_autoscaler(case, answer)))
+    return _with_released_name(case, with_steps(case, with_prevention(case, answer)))
 
 
 def _with_released_name(case: Case, answer: Answer) -> Answer:
@@ -114,6 +115,8 @@ def _one_job(given: Cluster, text: str, namespace: str | None, on_cause: _OnCaus
             return _for_whole_job(given, *parent, on_cause)
         name, owners = workload
         jobs = [job for job in given.jobs.by_name.values() if not job.names().isdisjoint(owners)]
+        if not jobs and (answer := _outlives_its_pods(Question(given), f"Pod/{owners[0].namespace}/{owners[0].name}")):
+            return answer
         if len(owners) == 1 or not jobs:
             return _one_job(given, str(owners[0]), namespace, on_cause)
     if means_other_job(text, name):  # the Job of the kind that the user has named may have no pods
@@ -169,9 +172,27 @@ def _first_answer(question: Question, workloads: Iterable[str]) -> Answer | None
     return next(filter(None, (answer_to(Case.of_workload(question, key, is_named=True)) for key in workloads)), None)
 
 
+def _outlives_its_pods(question: Question, pod: str) -> Answer | None:
+    """The answer for the Workload of a plain pod that has ended, if that Workload has a step left."""
+    name = text_at(question.as_read.facts.manifest(f"Workload/{pod}"), "metadata", "name")
+    if not name or not pod.startswith("Pod/"):
+        return None
+    case = Case.of_workload(question, pod, is_named=False)
+    answer = answer_to(evolve(case, name=f"workload/{name_of_key(pod).namespace}/{name}"))
+    return evolve(answer, pods=0) if answer and answer.cause == "stalled" else None
+
+
 def _every_job(question: Question) -> list[Answer]:
+    given = question.as_read
     with_pods = (each for each in map(answer_to, _stuck_jobs(question)) if each and each.state != "finished")
-    return sorted((*with_pods, *waiting_without_pods(question.as_read, question.namespace)), key=lambda each: each.job)
+    ended = (key for key in given.facts.ended if question.namespace in (None, name_of_key(key).namespace))
+    answers = (*with_pods, *waiting_without_pods(given, question.namespace))
+    # Several pods or gangs may be stalled by one object, which gets one line.
+    lines: dict[object, Answer] = {}
+    for each in (*answers, *filter(None, (_outlives_its_pods(question, key) for key in ended))):
+        line = (each.job.split("/")[1], each.steps[0]) if each.steps and each.steps[0].blocks else id(each)
+        lines.setdefault(line, each)
+    return sorted(lines.values(), key=lambda each: each.job)
 
 
 def recent_failures(engine: Simulator, namespace: str | None) -> list[Answer]:
@@ -194,13 +215,19 @@ def recent_failures(engine: Simulator, namespace: str | None) -> list[Answer]:
 
 
 def _stuck_jobs(question: Question) -> Iterator[Case]:
-    """The jobs that wait for a scheduler, or for a kubelet."""
+    """The jobs that wait for a scheduler, or that another step blocks."""
     given = question.given
+    is_blocked: dict[str, bool] = {}  # by workload, so that one with many gangs is walked once
     for name, job in sorted(given.jobs.by_name.items()):
         if question.namespace in (None, name.split("/")[1]):
-            waits = given.jobs.waits(job) and not question.has_ended(job)
-            if waits or (given.facts.is_dump and (stuck_pods(given, job.pods) or _has_lost_member(given, job))):
-                yield Case.of_job(question, job)
+            case, waits = Case.of_job(question, job), given.jobs.waits(job) and not question.has_ended(job)
+            if waits or _has_lost_member(given, job):
+                yield case
+            elif job.pods:
+                if (key := workload_key(job.pods[0]) or name) not in is_blocked:
+                    is_blocked[key] = any(step.blocks for step in open_steps(evolve(case, is_named=True)))
+                if is_blocked[key] and any(step.blocks for step in open_steps(case)):
+                    yield case
 
 
 def _has_lost_member(given: Cluster, job: Job) -> bool:
@@ -218,7 +245,7 @@ def waiting_without_pods(given: Cluster, namespace: str | None) -> Iterator[Answ
     question = Question(given, namespace=namespace)
     for key in keys:
         answer = None if key in known else answer_to(Case.of_workload(question, key, is_named=False))
-        if answer is not None and answer.state == "waiting":
+        if answer is not None and (answer.state == "waiting" or (answer.cause and any(s.blocks for s in answer.steps))):
             is_owned = dig(given.manifest(key), "metadata", "ownerReferences")
             if not is_owned or answer.cause in ("queue", "topology"):
                 yield answer

@@ -40,6 +40,7 @@ Cause = Literal[
     "eviction-loop",
     "provisioning",
     "not-started",
+    "stalled",
     "unknown",
 ]
 LossCause = Literal[
@@ -372,6 +373,39 @@ class Autoscaling:
         return {"state": self.state, "pool": self.pool or None, "text": self.text}
 
 
+@frozen
+class OpenStep:
+    """A step in the life of a job that has not happened. ``text`` says of the object ``subject`` what is amiss.
+
+    ``turn`` names who must act next. ``since`` is in RFC 3339, and ``seconds`` is the time from then to the newest time
+    of the input. Both are None if the input does not date the step.
+
+    ``state`` is ``waiting`` for a step that may take any time, such as a wait for quota. Any other step is
+    ``under way`` at first, ``blocked`` after 5 minutes or with a fault, and ``stuck`` after an hour.
+    """
+
+    subject: str
+    text: str
+    turn: str
+    state: Literal["waiting", "under way", "blocked", "stuck"]
+    since: str | None = None
+    seconds: int | None = None
+
+    @property
+    def blocks(self) -> bool:
+        """Whether it is blocked or stuck."""
+        return self.state in ("blocked", "stuck")
+
+    def line(self) -> str:
+        """Two sentences for people."""
+        head = f"{self.subject} {self.text.removesuffix('.')}."
+        if self.since is None:
+            return f"{head} It is the turn of {self.turn}."
+        waited = f" ({duration(self.seconds * SECOND)})" if self.seconds else ""
+        subject = "This step is stuck: it" if self.state == "stuck" else "It"
+        return f"{head} {subject} has been the turn of {self.turn} since {self.since}{waited}."
+
+
 @frozen(repr=False)
 class Answer(ShownAsText):
     """A job's state after the scheduler has placed all it can, and why the job waits.
@@ -389,6 +423,8 @@ class Answer(ShownAsText):
     ``autoscaler`` is None unless the input shows what an autoscaler does for the job.
 
     ``happened`` is None unless the job has failed, restarted or lost pods. The state of a failed job is ``finished``.
+
+    ``steps`` are the steps of the job's life that the cluster's objects show to be open, the earliest first.
     """
 
     job: str
@@ -412,6 +448,7 @@ class Answer(ShownAsText):
     happened: Happened | None = None
     autoscaler: Autoscaling | None = None
     stopped_early: bool = False
+    steps: tuple[OpenStep, ...] = ()
 
     def titled(self, text: str) -> str:
         """The text with generated groups named after their workloads, and with Volcano's Job as ``vcjob``."""
@@ -420,7 +457,8 @@ class Answer(ShownAsText):
     @property
     def brief(self) -> str:
         scaling = f" (autoscaler: {self.autoscaler.state})" if self.autoscaler and self.cause != "provisioning" else ""
-        return f"{self.cause}{scaling}: {self.summary}" if self.cause else self.summary
+        stuck = " (stuck)" if any(step.state == "stuck" for step in self.steps) else ""
+        return f"{self.cause}{scaling}{stuck}: {self.summary}" if self.cause else self.summary
 
     def text(self, width: int = 120) -> str:
         """The answer for people, in ``width`` columns. Details are shortened to fit one screen; caveats are not."""
@@ -428,6 +466,7 @@ class Answer(ShownAsText):
         head = f"{self.job} {'has failed' if has_failed else f'is {self.state}'} ({self.bound}/{self.pods} pods bound)"
         lines = [f"{head}: {self.cause}" if self.cause else head]
         lines += [f"  {line}" for line in (self.summary, self._scaling_line(), *self.details, self.preemption) if line]
+        lines += [f"  {line}" for line in self._step_lines()]
         lines += [f"  The cluster says of {text}" for text in self.reported[:3]]
         if outlook := self._outlook():
             lines.append(f"  {outlook}")
@@ -444,6 +483,13 @@ class Answer(ShownAsText):
         remedies = self._remedy_lines(width)
         diagnosis = fitted([*map(self.titled, lines)], width, max(MAX_LINES - len(remedies), 12), shortened)
         return "\n".join((*diagnosis, *remedies))
+
+    def _step_lines(self) -> list[str]:
+        """The first open step and the first that blocks the job, unless they add nothing to the summary."""
+        blocking = [step for step in self.steps if step.blocks]
+        shown = (step for step in dict.fromkeys((*self.steps[:1], *blocking[:1])) if step.line() != self.summary)
+        lines = [f"Open step: {step.line()}" for step in shown if step.since or step.blocks or not self.cause]
+        return [*lines, f"In all, {len(blocking):,} steps are blocked; -o json lists them."] if blocking[1:] else lines
 
     def _scaling_line(self) -> str:
         text = self.autoscaler.text if self.autoscaler else ""
@@ -494,4 +540,5 @@ class Answer(ShownAsText):
             "forecast": self.forecast.document() if self.forecast else None,
             "autoscaler": self.autoscaler.document() if self.autoscaler else None,
             "happened": self.happened.document() if self.happened else None,
+            "steps": [asdict(step) for step in self.steps],
         }

@@ -246,21 +246,18 @@ def leaving(name, deadline):
 NOW = event_of("Pod", "other", "Pulled", "") | {"lastTimestamp": LATE}
 
 
-@pytest.mark.parametrize(
-    ("deadline", "late"), [(LATE, ""), (EARLY, " The grace period has passed; check the finalizers and the node.")]
-)
+@pytest.mark.parametrize(("deadline", "late"), [(LATE, ""), (EARLY, ", and its grace period has passed")])
 def test_pods_that_are_being_deleted_are_named(deadline, late):
     answer = loaded(node("n"), NOW, leaving("a", LATE), leaving("b", deadline), running("c", 1, OF_JOB)).why("j")
-    assert answer.details == (f"Being deleted: a, b.{late}",)
+    said = [f"{step.subject} {step.text}" for step in answer.steps]
+    assert said == ["pod/a is being deleted", f"pod/b is being deleted{late}"]
 
 
-@pytest.mark.parametrize(
-    ("phase", "details"), [("Pending", ("Bound, but not started by the kubelet: p.",)), ("Running", ())]
-)
-def test_a_bound_pod_that_is_pending_has_not_started(phase, details):
+@pytest.mark.parametrize(("phase", "steps"), [("Pending", [("pod/p", "has not started")]), ("Running", [])])
+def test_a_bound_pod_that_is_pending_has_not_started(phase, steps):
     bound = starting(LATE)
     bound["status"]["phase"] = phase
-    assert loaded(node("a"), bound).why("p").details == details
+    assert [(step.subject, step.text) for step in loaded(node("a"), bound).why("p").steps] == steps
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,7 @@ def test_a_job_is_held_although_its_workload_has_finished():
 def test_a_job_runs_although_its_workload_is_evicted():
     member = started(gpus=1, meta=owned_by("batch/v1", "Job", "j"))
     answer = with_kueue(dumped(queued_job("j", "x")), member, workload("j", "Evicted", gpus=1)).why("j")
-    assert "Kueue has evicted its Workload" in answer.details[0]
+    assert (answer.cause, "workload/w-j reports Evicted=True" in answer.summary) == ("stalled", True)
 
 
 @pytest.mark.parametrize(

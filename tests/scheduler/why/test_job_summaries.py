@@ -71,15 +71,11 @@ def test_a_workload_without_pods_is_judged_by_its_status(workload, expected):
         (pod("p", meta=LEAVING), ["pod/default/p finished 0/1", "Its pods have ended or are being deleted."]),
         (
             running("p", meta=LEAVING),
-            ["pod/default/p running 1/1", "All its pods are being deleted, and none is new.", "Being deleted: p."],
+            ["pod/default/p running 1/1", "All its pods are being deleted, and none is new."],
         ),
         (
             dumped(pod("p", nodeName="n"), phase="Pending", conditions=[condition("PodScheduled")]),
-            [
-                "pod/default/p running 1/1",
-                "Nothing waits for the scheduler: it is on n.",
-                "Bound, but not started by the kubelet: p.",
-            ],
+            ["pod/default/p running 1/1", "No pod waits for a node: it is on n."],
         ),
     ],
 )
@@ -135,7 +131,7 @@ SCHEDULED_EARLY = {"phase": "Pending", "conditions": [condition("PodScheduled", 
                 "the scheduler has done its part, but the kubelet has not started 1 pod on n.",
             ],
         ),
-        (LEAVING, ["running", None, "Nothing waits for the scheduler: it is on n."]),
+        (LEAVING, ["running", None, "No pod waits for a node: it is on n."]),
     ],
 )
 def test_a_job_runs_only_in_part_while_a_pod_that_is_to_stay_is_stuck(meta, expected):
@@ -219,7 +215,7 @@ def test_a_group_of_a_failed_job_is_finished_too():
 
 
 def test_a_pod_of_a_failed_job_runs_if_it_has_a_node_and_else_never_will():
-    assert said("pod/a", FAILED, *LEFT)[:2] == ["pod/default/a running 1/1", "Nothing waits: it is on n."]
+    assert said("pod/a", FAILED, *LEFT)[:2] == ["pod/default/a running 1/1", "No pod waits for a node: it is on n."]
     assert said("pod/c", FAILED, *LEFT)[:2] == [
         "pod/default/c finished 0/1",
         "It belongs to job/default/train. Its status is Failed (late).",

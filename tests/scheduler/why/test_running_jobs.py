@@ -139,7 +139,7 @@ def test_a_running_pod_is_compared_with_the_best_other_node(objects, comparison)
     [
         ([started("p", meta=owned_by("apps/v1", "DaemonSet", "d"))], ()),
         ([dumped(pod("p", nodeName="absent"), phase="Running")], ()),
-        ([started("p", meta={"deletionTimestamp": "2026-03-01T10:00:00Z"})], ("Being deleted: p.",)),
+        ([started("p", meta={"deletionTimestamp": "2026-03-01T10:00:00Z"})], ()),
         ([started("p"), snapshot("Pod")], ()),
         ([started("p", volumes=EPHEMERAL)], (f"{TODAY} --no-run",)),
     ],

@@ -151,7 +151,7 @@ def test_json_has_null_for_what_is_not_known():
         "stoppedEarly": False,
         "observed": False,
         **dict.fromkeys(("preemption", "failedGroup", "trials", "forecast", "autoscaler", "happened")),
-        **{key: [] for key in ("details", "rolledBack", "remedies", "reported", "notModelled")},
+        **{key: [] for key in ("details", "rolledBack", "remedies", "reported", "notModelled", "steps")},
     }
     assert Forecast(5).document() == {
         "startsInSeconds": 5,

@@ -210,6 +210,17 @@ class Facts:
         events = sorted(known.items(), key=lambda item: -item[1][0])
         return [f"{reason}: {message}" for reason, (_, of, message) in events if not (uid and of) or of == uid]
 
+    def timed_warnings(self, key: str, uid: str = "") -> list[tuple[int, str]]:
+        """The time and the text of each of the object's Warning events, newest first.
+
+        Unlike ``warnings``, it includes the event that ``reports`` has.
+        """
+        known = json.loads(self._get("warnings", key) or "{}")
+        events = [(time, of, f"{reason}: {message}") for reason, (time, of, message) in known.items()]
+        if report := self._get("events", key):
+            events.append(tuple(json.loads(report)))
+        return sorted(((time, text) for time, of, text in events if not (uid and of) or of == uid), reverse=True)
+
     def note_signs(self, key: str, texts: list[str]) -> None:
         """The conditions and waiting reasons in the object's status that show a fault."""
         if texts:

@@ -82,12 +82,16 @@ def note_event(tables: Tables, event: Raw, subject: str, uid: str, reason: str, 
 
 
 def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
-    """Keep a pod that has failed, is being deleted, or has restarted a container. ``status`` has a checked shape."""
+    """Keep a pod that has failed or is being deleted, or in which a container has stopped.
+
+    ``status`` has a checked shape. That of a running pod is trimmed, so only a container that is down has a ``state``.
+    """
     containers = (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ()))
     meta = pod["metadata"]
     has_stopped = status.get("phase") == "Failed" or "deletionTimestamp" in meta
+    is_running = status.get("phase") == "Running"
     for each in containers:
-        has_stopped = has_stopped or bool(each.get("restartCount"))
+        has_stopped = has_stopped or bool(each.get("restartCount") or (is_running and each.get("state")))
     if not has_stopped:
         if _PODS in tables:
             tables[_PODS].pop(f"Pod/{meta.get('namespace') or 'default'}/{meta.get('name')}", None)
@@ -99,7 +103,7 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
     limits = {text_at(each, "name"): text_at(each, "resources", "limits", "memory") for each in specs}
     owner = next((each for each in items_at(meta, "ownerReferences") if each.get("controller")), None)
     record = {
-        **{name: meta.get(name) for name in ("uid", "labels", "deletionTimestamp")},
+        **{name: meta.get(name) for name in ("uid", "labels", "deletionTimestamp", "finalizers")},
         **{name: status.get(name) for name in ("phase", "reason", "message", "startTime")},
         "changes": [each.get("lastTransitionTime") for each in items_at(status, "conditions")],
         "owner": owner and [text_at(owner, "kind"), text_at(owner, "name")],
@@ -154,6 +158,11 @@ class LossRecords:
     def events(self) -> Iterator[Event]:
         for key, text in self._tables.get(_EVENTS, {}).items():
             yield Event(*key.split("\n", 3), *text.split("\n", 2))
+
+    def pod(self, key: str) -> dict[str, Any]:
+        """Return the record of the pod ``Pod/namespace/name``. It is empty if nothing of the pod has stopped."""
+        record: dict[str, Any] = json.loads(self._tables.get(_PODS, {}).get(key, "{}"))
+        return record
 
     def pods(self) -> Iterator[tuple[str, dict[str, Any]]]:
         return ((key, json.loads(text)) for key, text in self._tables.get(_PODS, {}).items())

@@ -37,7 +37,7 @@ OBSERVED_KINDS = ("Event", "Workload", CRON_JOB, *_OF_KUEUE, *AUTOSCALER_KINDS)
 _OF_CONTROLLERS = ("PodGroup", "CompositePodGroup", "Workload", "ControllerRevision", "EndpointSlice", "ResourceClaim")
 """Kinds in which controllers keep their own records, so a user loses nothing when one is deleted with its owner."""
 _TIMES = ("creationTimestamp", "deletionTimestamp")
-_METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences")
+_METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences", "finalizers")
 
 
 def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
@@ -96,15 +96,26 @@ def _note_order(context: Context, key: str, workload: Raw) -> None:
 
 
 def _keep_kueues_workload(facts: Facts, manifest: Raw) -> None:
-    """Keep it under the key of each owner, or under its own if it has none."""
+    """Keep it under the key of each owner, or under its own if it has none.
+
+    A finished Workload does not displace another one, because a job that was resized or edited may have both.
+    """
     spec = {name: dig(manifest, "spec", name) for name in ("queueName", "active", "priority")}
     short, itself = (
         {**_trimmed(manifest), "spec": spec},
         {"kind": "Workload", "name": dig(manifest, "metadata", "name")},
     )
     for owner in items_at(manifest, "metadata", "ownerReferences") or [itself]:
-        job = key_of(text_at(owner, "kind"), text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
-        facts.keep(short, f"Workload/{job}")
+        kind = kind_name(text_at(owner, "apiVersion"), text_at(owner, "kind"))
+        job = key_of(kind, text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
+        other = facts.manifest(f"Workload/{job}") if _is_finished(manifest) else None
+        if other is None or _is_finished(other) or dig(other, "metadata", "name") == itself["name"]:
+            facts.keep(short, f"Workload/{job}")
+
+
+def _is_finished(workload: Raw) -> bool:
+    conditions = items_at(workload, "status", "conditions")
+    return any((each.get("type"), each.get("status")) == ("Finished", "True") for each in conditions)
 
 
 def last_seen(manifest: Raw) -> str:

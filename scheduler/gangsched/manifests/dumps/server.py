@@ -68,8 +68,12 @@ def failure_of(manifest: Raw) -> Failure | None:
 def _places_of_state(status: object) -> list[tuple[object, str]]:
     """Each part of a status that may name the workload's state, with the name of that field."""
     conditions = (each for each in items_at(status, "conditions") if each.get("status") == "True")
-    places: list[tuple[object, str]] = [(each, "type") for each in conditions]
-    places += [(status, "jobDeploymentStatus"), (status, "state"), (status, "phase")]
+    return [*((each, "type") for each in conditions), *places_of_phase(status)]
+
+
+def places_of_phase(status: object) -> list[tuple[object, str]]:
+    """Those places of the state that are no conditions."""
+    places = [(status, "jobDeploymentStatus"), (status, "state"), (status, "phase")]
     return [*places, (dig(status, "state"), "phase"), (dig(status, "applicationState"), "state")]
 
 
@@ -105,7 +109,7 @@ def trimmed_pod(manifest: Raw) -> Raw:
         for name in ("containerStatuses", "initContainerStatuses"):
             if status.get(name):
                 status[name] = [
-                    (ending_of_container(each) if has_ended or each.get("restartCount") else {})
+                    (ending_of_container(each) if has_ended or each.get("restartCount") or _is_down(each) else {})
                     | {key: each.get(key) for key in kept}
                     for each in status[name]
                 ]
@@ -118,9 +122,22 @@ def trimmed_pod(manifest: Raw) -> Raw:
     return {**manifest, "metadata": _without(manifest["metadata"], ("managedFields",)), "spec": spec, "status": status}
 
 
+def _is_down(container: Raw) -> bool:
+    """Whether the container waits or has failed. Every pod's init containers have succeeded, so that does not count."""
+    state = container.get("state")
+    if not state or "running" in state:
+        return False
+    return "waiting" in state or bool(dig(state, "terminated", "exitCode"))
+
+
 def ending_of_container(status: Raw) -> dict[str, Any]:
-    """The part of a container's status that says how it has ended. The message is left out: it may quote the log."""
+    """The part of a container's status that says how it has ended, and why it waits to start again.
+
+    The messages are left out, because they may quote the log.
+    """
     ending: dict[str, Any] = {"restartCount": status.get("restartCount") or 0}
+    if reason := text_at(status, "state", "waiting", "reason"):
+        ending["state"] = {"waiting": {"reason": reason}}
     for name in ("state", "lastState"):
         if isinstance(ended := dig(status, name, "terminated"), dict):
             ending[name] = {"terminated": {key: ended.get(key) for key in _ENDING}}

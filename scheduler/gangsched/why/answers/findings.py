@@ -6,7 +6,6 @@ from collections.abc import Iterable
 
 from gangsched.host.jobs import state_of
 from gangsched.why.causes.preemption import why_no_preemption
-from gangsched.why.evidence.observed import is_starting
 from gangsched.why.model import Answer, Forecast, Remedy
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
@@ -48,7 +47,6 @@ def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterabl
     elif all(pod.deleting for pod in pods):
         summary = "All its pods are being deleted, and none is new."
     else:
-        head = "Nothing waits for the scheduler" if any(map(is_starting, pods)) else "Nothing waits"
         nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
-        summary = f"{head}: it is on {listed(nodes)}."
+        summary = f"Nothing waits: it is on {listed(nodes)}."
     return Answer(name, "running" if bound else "finished", bound, len(pods), summary=summary, details=tuple(details))

@@ -14,7 +14,6 @@ from gangsched.why.causes.admission import unlisted_kind
 from gangsched.why.causes.members import shortfall
 from gangsched.why.causes.not_started import stuck_in_kubelet
 from gangsched.why.diagnosis import before_attempt, diagnose
-from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.landing import landing_lines
 from gangsched.why.evidence.observed import blame_controller, disagreement, is_observed, left_out, never_created
 from gangsched.why.evidence.victims import victim_lines, victims_of
@@ -41,8 +40,8 @@ def lacks_members(case: Case) -> Answer | None:
 
 def running(case: Case) -> Answer:
     given = case.given
-    details = (Queued.of(given, case.goal.job).runs_unadmitted(), *victim_lines(given, given, case.jobs, case.pods))
-    return nothing_waits(given, case.name, case.pods, (*details, *landing_lines(given, case.pods)))
+    victims = victim_lines(given, given, case.jobs, case.pods)
+    return nothing_waits(given, case.name, case.pods, (*victims, *landing_lines(given, case.pods)))
 
 
 def ended(case: Case) -> Answer:

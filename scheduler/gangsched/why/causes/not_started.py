@@ -16,24 +16,24 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 
-_PATIENCE = 300 * SECOND
+PATIENCE = 300 * SECOND
 """A large image takes minutes to pull, so a start counts as stuck only after this long, or with a fault."""
 
 
 def stuck_pods(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
     """The pods that a real cluster has bound, but that fail to start or take too long."""
-    bound = (pod for pod in pods if pod.node_name and not pod.deleting)
+    bound = (pod for pod in pods if pod.node_name and not pod.deleting and pod.status.phase == "Pending")
     starting = (pod for pod in bound if is_starting(pod) or given.facts.signs(keys_of(pod)[0]))
-    return [pod for pod in starting if fault_of(given, pod) or _is_long_ago(given, _bound_at(pod))]
+    return [pod for pod in starting if fault_of(given, pod) or _is_long_ago(given, bound_at(pod))]
 
 
-def _bound_at(pod: Pod) -> int:
+def bound_at(pod: Pod) -> int:
     scheduled = pod.condition("PodScheduled")
     return (scheduled.last_transition_time if scheduled else 0) or pod.status.start_time or pod.creation_timestamp
 
 
 def _is_long_ago(given: Cluster, time: int) -> bool:
-    return bool(time) and given.dump_time is not None and time + _PATIENCE <= given.dump_time
+    return bool(time) and given.dump_time is not None and time + PATIENCE <= given.dump_time
 
 
 def stuck_in_kubelet(given: Cluster, pods: Sequence[Pod]) -> Finding | None:

@@ -91,16 +91,6 @@ class Queued:
         entries = items_at(self.workload, "status", "reclaimablePods")
         return {text_at(each, "name"): each["count"] for each in entries if isinstance(each.get("count"), int)}
 
-    def runs_unadmitted(self) -> str:
-        """For a job whose pods run: a sentence if its Workload says that they should not, or else ''."""
-        if _holds(self.workload, "Finished"):
-            return "Its pods run, but its Workload is Finished, so Kueue counts no quota for them."
-        if evicted := _condition(self.workload, "Evicted", "True"):
-            return f"Its pods still run, although Kueue has evicted its Workload ({_condition_text(evicted)})."
-        if _condition(self.workload, "QuotaReserved", "False"):
-            return "Its pods run, although Kueue has not admitted its Workload, so they use no quota."
-        return ""
-
     def _read_local(self, namespace: str, name: str) -> Raw | None:
         return self._cluster.facts.manifest(key_of("LocalQueue", namespace, name))
 

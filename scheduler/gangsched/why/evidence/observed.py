@@ -13,7 +13,6 @@ from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of, stands_
 from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.groups import VOLCANO_API
-from gangsched.manifests.objects.nodes import is_down
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause, S
@@ -167,12 +166,11 @@ def _awaits_readiness(given: Cluster, goal: Goal) -> Finding | None:
 
 
 def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
-    """Lines on pods that the count of bound pods does not describe: not created, not started, lost or leaving."""
+    """Lines on pods that the count of bound pods does not describe: not created, about to be evicted, or old."""
     bound = [pod for pod in pods if pod.node_name and pod.key not in given.engine.bindings]
     return [
         *_not_created(given, after_run, pods),
-        *_not_running(given, bound),
-        *_leaving(given, after_run, bound),
+        *_victims(after_run, bound),
         *_rollout(given, pods, cause),
         *only_in_model(given, after_run, cause),
     ]
@@ -188,23 +186,11 @@ def _not_created(given: Cluster, after_run: Cluster, pods: Sequence[Pod]) -> Ite
         yield f"{text}; the model expands the job's template."
 
 
-def _not_running(given: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
-    if starting := [pod.name for pod in bound if is_starting(pod)]:
-        yield f"Bound, but not started by the kubelet: {listed(starting)}."
-    nodes = filter(None, map(given.view.nodes.get, dict.fromkeys(pod.node_name for pod in bound)))
-    if lost := [node.name for node in nodes if is_down(node)]:
-        yield f"Its pods on {listed(lost)} may not run: the node is not ready or unreachable."
-
-
-def _leaving(given: Cluster, after_run: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
+def _victims(after_run: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
     if victims := [pod for pod in bound if pod.key in after_run.engine.evicted]:
         by = after_run.engine.evicted[victims[0].key]
         yield f"The model would evict {counted(len(victims), 'pod')} of it for {by}."
         yield from failure_lines(after_run, victims)
-    if deleting := [pod for pod in bound if pod.deleting]:
-        stuck = any(map(given.is_stuck_terminating, deleting))
-        late = " The grace period has passed; check the finalizers and the node." if stuck else ""
-        yield f"Being deleted: {listed(pod.name for pod in deleting)}.{late}"
 
 
 def only_in_model(given: Cluster, after_run: Cluster, cause: Cause | None) -> list[str]:

@@ -18,10 +18,10 @@ from gangsched.why.happened.rules import Lost, Ruling, ruling_on, spent_retries
 from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Traces
 from gangsched.why.model import Happened
-from gangsched.why.state.cluster import Cluster
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Pod
 
+NO_CAUSE = "The input names no cause"
 _EVENT_TTL = 3600 * SECOND
 _KNOCK_ON = 120 * SECOND
 """How soon after a pod's removal the exit of another pod counts as its effect."""
@@ -40,8 +40,8 @@ _COUNTERS = ("failed", "retryCount", "restarts")
 class Dumped:
     """The losses of one dump."""
 
-    def __init__(self, given: Cluster) -> None:
-        self._given, self._traces = given, Traces(given)
+    def __init__(self, traces: Traces) -> None:
+        self._given, self._traces = traces.given, traces
         self._kueue = KueueEvictions(self._traces)
 
     @cached_property
@@ -161,9 +161,7 @@ class Dumped:
 
     def _why_unknown(self, manifest: Raw, failure: Failure | None) -> str:
         given, counters, ended = self._given, _counters(manifest), parsed(failure.time) if failure else None
-        head = (
-            f"Its status shows {counters}, but the input does not say why" if counters else "The input names no cause"
-        )
+        head = f"Its status shows {counters}, but the input does not say why" if counters else NO_CAUSE
         restarts_in_place = text_at(manifest, "spec", "template", "spec", "restartPolicy") == "OnFailure"
         if restarts_in_place and failure is not None and failure.reason == "BackoffLimitExceeded":
             return f"{head}. {_RESTARTS_COUNT}"

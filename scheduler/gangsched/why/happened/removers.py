@@ -12,7 +12,7 @@ from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.losses import DESCHEDULED
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
 from gangsched.why.evidence.protections import how_to_protect, vain_protection
-from gangsched.why.happened.times import parsed, written
+from gangsched.why.happened.times import of_engine, parsed, written
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched.why.model import Loss, LossCause
 from gangsched.why.state.jobs import name_of_key
@@ -199,7 +199,7 @@ def _by_descheduler(_: Traces, trace: Trace) -> Removal | None:
 # --- nodes ------------------------------------------------------------------------------------------------------------
 
 
-def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
+def _by_kubelet(traces: Traces, trace: Trace) -> Removal | None:
     reason, message = text_at(trace.record, "reason"), text_at(trace.record, "message")
     event = next(filter(None, map(trace.events.get, ("Evicted", "Preempting", "DeadlineExceeded"))), None)
     if not reason and event is not None:
@@ -210,7 +210,7 @@ def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
         gist = "the deadline of a pod"
         return Removal(cause="deadline", text=text, gist=gist, time=time, is_disrupted=False, is_own_fault=True)
     if reason.startswith(_REFUSED_BY_KUBELET) or message.startswith(_REJECTED):
-        verb, gist, time = "refused", f"a refusal by the kubelet ({reason})", time or _time_of_refusal(trace)
+        verb, gist, time = "refused", f"a refusal by the kubelet ({reason})", time or _time_of_refusal(traces, trace)
     elif reason in _BY_KUBELET or _disruption(trace, "reason") == "TerminationByKubelet":
         verb, gist, message = "evicted", "an eviction by the kubelet", message or _disruption(trace, "message")
         # Of the kubelet's evictions, only those for the pod's own limits set no DisruptionTarget.
@@ -231,10 +231,13 @@ def _by_kubelet(_: Traces, trace: Trace) -> Removal | None:
     )
 
 
-def _time_of_refusal(trace: Trace) -> int | None:
-    """The kubelet sets ``startTime`` as it refuses a new pod. If it refuses one that ran before, a condition tells."""
-    times = (trace.record.get("startTime"), *trace.record.get("changes", ()))
-    return max(filter(None, map(parsed, times)), default=None)
+def _time_of_refusal(traces: Traces, trace: Trace) -> int | None:
+    """The latest time of the pod and its warnings, because a pod that ran before the refusal keeps its startTime."""
+    times = map(parsed, (trace.record.get("startTime"), *trace.record.get("changes", ())))
+    warned = (
+        of_engine(traces.given, time) for time, _ in traces.given.facts.timed_warnings(trace.key, trace.uid) if time
+    )
+    return max(filter(None, (*times, *warned)), default=None)
 
 
 def _by_taint(traces: Traces, trace: Trace) -> Removal | None:

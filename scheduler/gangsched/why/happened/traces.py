@@ -88,6 +88,7 @@ class Traces:
             else:
                 self.of_others[event.subject].append(event)
         self._expanded: dict[str, list[Pod]] = {}
+        self._controllers: dict[str, str] = {}
 
     @cached_property
     def by_pod(self) -> dict[str, list[Trace]]:
@@ -177,12 +178,19 @@ class Traces:
         """The keys of the workload's owners, the highest first, as far as the input holds the manifests."""
         keys: list[str] = []
         for _ in range(_MOST_OWNERS):
-            references = items_at(self.given.manifest(key), "metadata", "ownerReferences")
-            if (owner := next((each for each in references if each.get("controller")), None)) is None:
+            if not (key := self.owner_of(key)):
                 break
-            kind = kind_name(text_at(owner, "apiVersion"), text_at(owner, "kind"))
-            keys.insert(0, key := f"{kind}/{key.split('/')[1]}/{text_at(owner, 'name')}")
+            keys.insert(0, key)
         return keys
+
+    def owner_of(self, key: str) -> str:
+        """The key of the workload's controller, or ''."""
+        if key not in self._controllers:
+            references = items_at(self.given.manifest(key), "metadata", "ownerReferences")
+            owner = next((each for each in references if each.get("controller")), None)
+            kind = kind_name(text_at(owner, "apiVersion"), text_at(owner, "kind"))
+            self._controllers[key] = f"{kind}/{key.split('/')[1]}/{text_at(owner, 'name')}" if owner else ""
+        return self._controllers[key]
 
     def _like(self, trace: Trace) -> Pod | None:
         """A pod of the same template: one that exists, or else one that a dumped workload would create.

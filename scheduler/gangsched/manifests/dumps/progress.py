@@ -1,0 +1,65 @@
+"""Reads from the status of a dumped workload whether its controller has work left to do.
+
+The words are those of Kubernetes, JobSet, LeaderWorkerSet, Kubeflow, KubeRay, Spark and Volcano. They are matched by
+their stems, because other operators use the same conventions.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.dumps.server import places_of_phase
+from gangsched.manifests.reading.fields import Raw
+
+_FAULT = re.compile(r"fail|error|unhealthy|stalled|degraded|blocked|evicted", re.IGNORECASE)
+_UNSETTLED_PHASE = re.compile(
+    r"pending|waiting|queued|submitted|unknown|suspend|(initializ|creat|start|retry|resum|abort|complet|terminat|succeed"
+    r"|invalidat|resett)ing",
+    re.IGNORECASE,
+)
+_UNSETTLED_IF_TRUE = re.compile(r"Suspend|Restarting|StartupPolicyInProgress|SuccessCriteriaMet")
+"""A rollout is left out, because a large one takes hours while the workload serves."""
+_UNSETTLED_IF_FALSE = re.compile(r"(Ready|Available|Provisioned|Running|Healthy)$")
+_ROLLOUT_TIMED_OUT = "ProgressDeadlineExceeded"
+"""The reason counts, and not the condition, because Progressing is false for a healthy LeaderWorkerSet."""
+
+
+class OpenState(NamedTuple):
+    """A phase or a condition that a running workload does not keep. ``time`` is '' if the status gives none."""
+
+    text: str
+    time: str
+    is_fault: bool
+
+
+def open_states(manifest: Raw) -> Iterator[OpenState]:
+    """Yield the phases, and then the conditions, by which the workload is not simply running."""
+    status = manifest.get("status")
+    for holder, name in (*places_of_phase(status), (status, "jobStatus")):
+        word = text_at(holder, name)
+        if _FAULT.search(word) or _UNSETTLED_PHASE.search(word):
+            message = text_at(holder, "message") or text_at(holder, "errorMessage") or text_at(holder, "reason")
+            text = f"has the status {word}{f' ({message})' if message else ''}"
+            yield OpenState(text, text_at(holder, "lastTransitionTime"), bool(_FAULT.search(word)))
+    for each in items_at(status, "conditions"):
+        kind, is_true = text_at(each, "type"), each.get("status") == "True"
+        is_fault = (is_true and bool(_FAULT.search(kind))) or each.get("reason") == _ROLLOUT_TIMED_OUT
+        if is_fault or (_UNSETTLED_IF_TRUE if is_true else _UNSETTLED_IF_FALSE).search(kind):
+            yield OpenState(f"reports {quoted(each)}", text_at(each, "lastTransitionTime"), is_fault)
+
+
+def quoted(condition: Raw) -> str:
+    """Return the condition as ``Type=Status (message)``."""
+    message = text_at(condition, "message") or text_at(condition, "reason")
+    return f"{text_at(condition, 'type')}={text_at(condition, 'status')}{f' ({message})' if message else ''}"
+
+
+def times_of_changes(manifest: Raw) -> list[str]:
+    """Return the times at which the object was created, was started, and changed its phase or a condition."""
+    status = manifest.get("status")
+    changes = (text_at(each, "lastTransitionTime") for each in (dig(status, "state"), *items_at(status, "conditions")))
+    starts = (text_at(status, name) for name in ("startTime", "completionTime", "endTime", "lastSubmissionAttemptTime"))
+    return [*filter(None, (text_at(manifest, "metadata", "creationTimestamp"), *starts, *changes))]

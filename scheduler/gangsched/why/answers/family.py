@@ -1,0 +1,85 @@
+"""Finds the objects that make up a job: its workloads from the highest down, their Workloads of Kueue, and its pods."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from functools import cache, cached_property
+from typing import NamedTuple
+
+from gangsched.host.owners import owner_chain
+from gangsched.manifests.dumps.facts import workload_key
+from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
+from gangsched.manifests.reading.fields import Raw
+from gangsched.why.happened.traces import Trace, Traces
+from gangsched_framework.objects import Pod
+
+
+class Family(NamedTuple):
+    """The objects of one job. Those that the input lacks are left out.
+
+    Attributes:
+        workloads: The manifests by key. An owner precedes its children.
+        queued: Kueue's Workloads, by the key of the workload or pod that each is for.
+        pods: All pods of the workloads, including those that only the model has created.
+        failed: The failed pods, each with the key of its controller.
+    """
+
+    workloads: dict[str, Raw]
+    queued: dict[str, Raw]
+    pods: list[Pod]
+    failed: list[tuple[str, Trace]]
+
+
+class Families:
+    """The indexes of one input. Each is built on first use, so that a list of all jobs reads every object once."""
+
+    def __init__(self, traces: Traces) -> None:
+        self.traces, self._given = traces, traces.given
+        self._manifest = cache(self._given.manifest)
+
+    def of(self, keys: Iterable[str], pods: Sequence[Pod]) -> Family:
+        """Return the family to which these workloads and pods belong."""
+        given, owners = self._given, [*keys, *(key for pod in _one_of_each_owner(pods) for key in owner_chain(pod))]
+        owners = [*dict.fromkeys(each for key in filter(None, owners) for each in (*self.traces.above(key), key))]
+        # An owner that the input lacks, such as a CronJob, may have unrelated children. So the descent starts below it.
+        workloads: dict[str, Raw] = {}
+        members = {pod.key: pod for pod in pods}
+        unvisited = owners[::-1]
+        while unvisited:
+            if (key := unvisited.pop()) not in workloads and (manifest := self._manifest(key)):
+                workloads[key] = manifest
+                members.update((pod.key, pod) for pod in self._pods.get(key, ()))
+                unvisited += self._children.get(key, ())
+        # The pods of a group share one Workload.
+        plain = {pod.labels.get(KUEUE_POD_GROUP, pod.key): f"Pod/{pod.key}" for pod in reversed(pods)}
+        queued = {key: given.facts.manifest(f"Workload/{key}") for key in (*owners, *workloads, *plain.values())}
+        failed = [(key, trace) for key in workloads for trace in self._failed.get(key, ())]
+        return Family(workloads, {key: each for key, each in queued.items() if each}, [*members.values()], failed)
+
+    @cached_property
+    def _children(self) -> dict[str, list[str]]:
+        given, found = self._given, defaultdict(list)
+        for key in (key for kind in given.kinds for key in given.facts.keys(kind.name)):
+            if owner := self.traces.owner_of(key):
+                found[owner].append(key)
+        return found
+
+    @cached_property
+    def _pods(self) -> dict[str, list[Pod]]:
+        found = defaultdict(list)
+        for pod in self._given.pods.values():
+            found[workload_key(pod)].append(pod)
+        return found
+
+    @cached_property
+    def _failed(self) -> dict[str, list[Trace]]:
+        found = defaultdict(list)
+        for trace, *_ in self.traces.by_pod.values():
+            if trace.record.get("phase") == "Failed" and trace.record["owner"]:
+                found[owner_chain(self.traces.as_pod(trace))[-1]].append(trace)
+        return found
+
+
+def _one_of_each_owner(pods: Iterable[Pod]) -> Iterable[Pod]:
+    return {pod.owner: pod for pod in pods}.values()

@@ -1,0 +1,323 @@
+"""Walks the objects of a job in the order of its life, and finds the steps that have not happened."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from itertools import islice
+from typing import Literal
+
+from gangsched.host.owners import owner_chain
+from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
+from gangsched.manifests.dumps.progress import open_states, quoted, times_of_changes
+from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
+from gangsched.manifests.objects.nodes import is_down
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.uncreated import reports_pods
+from gangsched.why.answers.family import Family
+from gangsched.why.causes.not_started import PATIENCE, bound_at, stuck_pods
+from gangsched.why.evidence.observed import is_starting
+from gangsched.why.happened.times import age, of_engine, parsed, written
+from gangsched.why.happened.traces import Trace, Traces
+from gangsched.why.model import OpenStep
+from gangsched.why.state.jobs import name_of_key
+from gangsched.why.wording import listed
+from gangsched_framework.durations import SECOND
+from gangsched_framework.objects import Group, Pod
+from gangsched_framework.values import UNSET
+
+Urgency = Literal["wait", "due", "fault"]
+"""A wait, as for quota, may take any time. A step that is due takes minutes at most. A fault blocks the job at once."""
+_STUCK = 3600 * SECOND
+_LONGEST_BACKOFF = 1000 * SECOND
+"""A controller that fails retries within this time, so an older Warning event is about something that has passed."""
+
+
+class Walk:
+    """One walk through a ``family``. Of its pods and groups, only those that were asked about are judged.
+
+    ``is_explained`` is true if the model knows why pods are missing or have no node, so that nobody is late with that.
+    """
+
+    def __init__(
+        self, traces: Traces, family: Family, pods: Sequence[Pod], groups: Sequence[Group], *, is_explained: bool
+    ) -> None:
+        self._traces, self._given, self._family, self._groups = traces, traces.given, family, groups
+        self._pods = [pod for pod in pods if has_server_uid(pod)]
+        self._uncreated = [pod for pod in pods if not has_server_uid(pod)]
+        self._existing = [pod for pod in family.pods if has_server_uid(pod)]
+        self._runs = bool(self._existing) and all(pod.node_name for pod in family.pods)
+        self._active = {key: each for key, each in family.workloads.items() if wants_pods(each)}
+        self._if_unexplained: Urgency = "wait" if is_explained else "due"
+
+    def steps(self) -> list[OpenStep]:
+        """Return the open steps, the earliest first. No pod is due while an earlier step keeps it back."""
+        workloads = self._family.workloads
+        if workloads and (top := next(iter(workloads))) not in self._active:
+            return [*self._deletion(), *self._after_end(top), *self._termination()]
+        steps = [*self._admission(), *self._suspension(), *self._failures()]
+        for stage in (self._creation, self._scheduling):
+            if not any(step.state == "waiting" or step.blocks for step in steps):
+                steps += islice(stage(), 1)
+        steps += (*self._running(), *self._deletion(), *self._termination())
+        return steps or [*self._statuses(), *self._warnings()]  # these only follow from any other step
+
+    def faults(self) -> list[str]:
+        """Return what else has gone wrong in a job that has failed: its failed parts and its Warning events."""
+        own = failure_of(next(iter(self._family.workloads.values()), {}))
+        warnings = ((key, text) for key, _, text in self._warning_events() if not (own and own.reason in text))
+        failed = [f"{step.subject} {step.text}" for step in self._failures()]
+        return [*failed, *(f"{_short(key)} reports {text}" for key, text in warnings)]
+
+    def recent_warnings(self) -> tuple[str, ...]:
+        """Return the Warning events of the workloads that may still hold, in the form of ``Answer.reported``."""
+        return tuple(f"{_short(key)}: {text}" for key, time, text in self._warning_events() if self._is_recent(time))
+
+    def _warning_events(self) -> Iterator[tuple[str, int | None, str]]:
+        for key, manifest in self._family.workloads.items():
+            for time, text in self._given.facts.timed_warnings(key, text_at(manifest, "metadata", "uid")):
+                yield key, self._time(time), text
+
+    def _is_recent(self, time: int | None) -> bool:
+        return time is not None and (age(self._given, time) or 0) <= _LONGEST_BACKOFF
+
+    def _step(self, key: str, text: str, turn: str, since: int | None, urgency: Urgency) -> OpenStep:
+        waited = None if (elapsed := age(self._given, since)) is None else max(elapsed, 0)
+        state: Literal["waiting", "under way", "blocked", "stuck"] = "waiting"
+        if urgency != "wait":
+            is_late = urgency == "fault" or (waited or 0) >= PATIENCE
+            state = "stuck" if (waited or 0) >= _STUCK else "blocked" if is_late else "under way"
+        return OpenStep(_short(key), text, turn, state, written(since), waited and waited // SECOND)
+
+    def _time(self, engine_time: int | None) -> int | None:
+        return of_engine(self._given, engine_time) if engine_time and engine_time != UNSET else None
+
+    @cached_property
+    def _last_change(self) -> int | None:
+        """When any object of the job last changed. A step that has no time of its own has been open since then."""
+        family = self._family
+        texts = [
+            text for each in (*family.workloads.values(), *family.queued.values()) for text in times_of_changes(each)
+        ]
+        texts += (text for _, trace in family.failed for text in trace.record.get("changes", ()))
+        times = [pod.creation_timestamp for pod in self._existing]
+        times += (each.last_transition_time for pod in self._existing for each in pod.status.conditions)
+        return max(filter(None, (*map(parsed, texts), *map(self._time, times))), default=None)
+
+    # --- the workloads ------------------------------------------------------------------------------------------------
+
+    def _admission(self) -> Iterator[OpenStep]:
+        for workload in self._family.queued.values():
+            if found := self._lack_of_admission(workload):
+                text, turn, time, urgency = found
+                since = parsed(time or text_at(workload, "metadata", "creationTimestamp"))
+                yield self._step(f"Workload//{text_at(workload, 'metadata', 'name')}", text, turn, since, urgency)
+
+    def _lack_of_admission(self, workload: Raw) -> tuple[str, str, str, Urgency] | None:
+        """Return the text, the turn, the time and the urgency of the step that a Workload of Kueue waits for."""
+        holds = _true_conditions(workload)
+        times = {
+            each.get("type"): text_at(each, "lastTransitionTime") for each in items_at(workload, "status", "conditions")
+        }
+        if "Finished" in holds:
+            text = "is Finished, so Kueue counts no quota for the pods that still run"
+            return (text, "the job's controller", times["Finished"], "due") if self._runs else None
+        if "Evicted" in holds and (self._runs or "QuotaReserved" in holds):
+            text = f"reports {quoted(holds['Evicted'])}, but Kueue has not finished stopping the job"
+            return text, "Kueue and the job's controller", times["Evicted"], "fault" if self._runs else "due"
+        if "Admitted" in holds:
+            if (lack := "WaitingForReplacementPods") not in holds:
+                return None
+            text = "is admitted and holds its quota, but waits for replacement pods, which Kueue does not create"
+            return text, "whoever created its pods", times[lack], "fault"
+        if "QuotaReserved" in holds:
+            checks = (each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready")
+            names = listed(text_at(each, "name") for each in checks)
+            turn = f"the controller of the admission check {names}" if names else "Kueue"
+            return "has its quota, but is not admitted", turn, times["QuotaReserved"], "due"
+        since = times.get("QuotaReserved", "")
+        if self._runs:
+            return ("is not admitted, so the pods that run use no quota", "Kueue", since, "fault") if times else None
+        if dig(workload, "spec", "active") is False:
+            return "is deactivated", "its owner", times.get("Evicted", since), "wait"
+        if "Requeued" not in holds and (due := text_at(workload, "status", "requeueState", "requeueAt")):
+            if (age(self._given, parsed(due)) or 0) > 0:
+                return "is not queued again, although its backoff has ended", "Kueue", due, "due"
+        return "has no quota", "Kueue", since, "wait"
+
+    def _suspension(self) -> Iterator[OpenStep]:
+        """Yield a step for each suspended workload whose owner is not suspended."""
+        suspended = {key: each for key, each in self._active.items() if self._given.kinds.is_suspended(each)}
+        for key, manifest in suspended.items():
+            if (owner := self._traces.owner_of(key)) in suspended:
+                continue
+            since = parsed(dig(_true_conditions(manifest).get("Suspended"), "lastTransitionTime"))
+            queued = self._family.queued.get(key)
+            if admitted := _true_conditions(queued).get("Admitted"):
+                since = max(filter(None, (since, parsed(admitted.get("lastTransitionTime")))), default=None)
+                yield self._step(key, "is still suspended, although it is admitted", "Kueue", since, "due")
+            elif owner in self._active:
+                text = f"is suspended (suspend: true), although its owner {_short(owner)} is not"
+                yield self._step(key, text, "Kueue" if queued else "whoever suspended it", since, "fault")
+            elif self._runs:
+                yield self._step(key, "is suspended, but still has pods", _controller(key), since, "fault")
+            elif not queued:
+                yield self._step(key, "is suspended", "whoever suspended it", since, "wait")
+
+    def _failures(self) -> Iterator[OpenStep]:
+        """Yield a step for each failed child and each failed pod that nothing has replaced."""
+        workloads = self._family.workloads
+        for key, manifest in workloads.items():
+            if (failure := failure_of(manifest)) and (owner := self._traces.owner_of(key)) in workloads:
+                ended = parsed(failure.time)
+                siblings = (each for other, each in workloads.items() if self._traces.owner_of(other) == owner)
+                if not (ended and any((_created(each) or 0) >= ended > (_created(manifest) or 0) for each in siblings)):
+                    text = f"has failed ({failure.message or failure.reason or failure.word})"
+                    yield self._step(key, text, _controller(owner), ended, "fault")
+        for key, trace in self._family.failed:
+            if not (trace.is_deleted or self._is_replaced(key, trace)):
+                said = trace.record["message"] or trace.record["reason"]
+                text = f"has failed{f' ({said})' if said else ''}, and no pod has replaced it"
+                ended = max(filter(None, map(parsed, trace.record.get("changes", ()))), default=self._last_change)
+                yield self._step(trace.key, text, _controller(key), ended, "fault")
+
+    def _is_replaced(self, controller: str, failed: Trace) -> bool:
+        """Return whether another pod may have taken the place of the failed one, or none needs to."""
+        if self._existing and controller not in self._active:
+            return True
+        names = [pod.name for pod in self._traces.expanded(controller)]
+        own = [pod for pod in self._existing if pod.owner and list(pod.owner) == failed.record["owner"]]
+        if len(own) >= len(names) or dig(self._family.workloads[controller], "status", "succeeded"):
+            return True
+        if failed.name in names:  # its replacement would have the same name
+            return False
+        started = parsed(failed.record["startTime"])
+        return not started or any((self._time(pod.creation_timestamp) or 0) > started for pod in own)
+
+    def _creation(self) -> Iterator[OpenStep]:
+        """Yield a step for each group that must be admitted first, and for each workload that lacks pods."""
+        given = self._given
+        if not (given.engine.decoder.context.has_cluster_pods or given.facts.is_snapshot):
+            return
+        for group in self._groups:
+            if group.phase == "Pending" and not self._runs:
+                since = self._time(group.creation_timestamp)
+                yield self._step(f"PodGroup//{group.name}", "is not admitted", "Volcano's scheduler", since, "wait")
+        with_pods = {
+            key for pod in {each.owner: each for each in self._existing}.values() for key in self._traces.owners(pod)
+        }
+        with_pods.update(*map(self._traces.above, list(with_pods)))
+        lacking = {key for pod in self._uncreated[:1] for key in owner_chain(pod)}
+        for key, manifest in reversed(self._active.items()):
+            if (
+                given.kinds.is_suspended(manifest)
+                or runs_elsewhere(manifest)
+                or dig(manifest, "spec", "parallelism") == 0
+            ):
+                continue
+            if key in lacking or not (key in with_pods or reports_pods(manifest) or given.kinds.of_key(key).is_service):
+                text = "lacks some of its pods" if key in with_pods else "has no active pod"
+                yield self._step(key, text, _controller(key), self._last_change, self._if_unexplained)
+
+    def _statuses(self) -> Iterator[OpenStep]:
+        for key, manifest in reversed(self._active.items()):
+            for state in open_states(manifest):
+                since = parsed(state.time) or self._last_change
+                yield self._step(key, state.text, _controller(key), since, "fault" if state.is_fault else "due")
+
+    def _warnings(self) -> Iterator[OpenStep]:
+        """Yield a step for each recent Warning event of a workload, if nothing of the job has changed since."""
+        for key, time, text in self._warning_events():
+            if time and self._is_recent(time) and time > (self._last_change or time):
+                urgency: Urgency = "fault" if "Create" in text.partition(":")[0] else "wait"
+                yield self._step(key, f"reports {text}", _controller(key), time, urgency)
+
+    def _deletion(self) -> Iterator[OpenStep]:
+        for key, manifest in self._family.workloads.items():
+            if since := parsed(dig(manifest, "metadata", "deletionTimestamp")):
+                turn = _finalizers(manifest["metadata"]) or "the garbage collector"
+                yield self._step(key, "is being deleted", turn, since, "due")
+
+    def _after_end(self, top: str) -> Iterator[OpenStep]:
+        """Yield the steps that remain when the job has ended: Kueue frees its quota, and its pods stop."""
+        if word := final_status(self._family.workloads[top])[0]:
+            holds = _true_conditions(self._family.queued.get(top))
+            if "QuotaReserved" in holds and "Finished" not in holds:
+                yield self._step(top, "has ended, but its Workload holds quota", "Kueue", self._last_change, "due")
+            if not all(pod.deleting for pod in self._pods):
+                yield self._step(top, f"has the status {word}, but still has pods", "its owner", None, "wait")
+
+    # --- the pods -----------------------------------------------------------------------------------------------------
+
+    def _scheduling(self) -> Iterator[OpenStep]:
+        for pod in (each for each in self._pods if not each.node_name and not each.deleting):
+            key, since = f"Pod/{pod.key}", self._time(pod.creation_timestamp)
+            if gates := listed(pod.scheduling_gates):
+                is_admitted = any("Admitted" in _true_conditions(each) for each in self._family.queued.values())
+                urgency: Urgency = "due" if is_admitted and gates.startswith("kueue.") else "wait"
+                yield self._step(key, "is gated", f"the controller of the gate {gates}", self._last_change, urgency)
+            else:
+                urgency = "wait" if pod.condition("PodScheduled") else self._if_unexplained
+                yield self._step(key, "has no node", f"its scheduler ({pod.scheduler_name})", since, urgency)
+
+    def _running(self) -> Iterator[OpenStep]:
+        for group in self._groups:
+            if (evicted := group.condition("DisruptionTarget")) and evicted.status == "True" and self._pods:
+                if evicted.last_transition_time >= max(pod.creation_timestamp for pod in self._pods):
+                    text, since = f"is being evicted ({evicted.reason})", self._time(evicted.last_transition_time)
+                    yield self._step(f"PodGroup//{group.name}", text, "its scheduler", since, "due")
+        for pod in (each for each in self._pods if each.node_name and not each.deleting):
+            key, kubelet = f"Pod/{pod.key}", f"the kubelet of {pod.node_name}"
+            ready, evicted = pod.condition("Ready"), pod.condition("DisruptionTarget")
+            since = self._time(ready.last_transition_time) if ready and ready.status != "True" else None
+            if (node := self._given.view.nodes.get(pod.node_name)) and is_down(node):
+                yield self._step(key, "may not run: its node is not ready or unreachable", kubelet, since, "fault")
+            elif evicted and evicted.status == "True":
+                text, since = f"is marked for eviction ({evicted.reason})", self._time(evicted.last_transition_time)
+                yield self._step(key, text, "whoever evicts it", since, "fault")
+            elif (is_late := stuck_pods(self._given, [pod])) or is_starting(pod):
+                yield self._step(
+                    key, "has not started", kubelet, self._time(bound_at(pod)), "fault" if is_late else "due"
+                )
+            elif ready and ready.status != "True":
+                down = next(filter(None, map(_why_down, items_at(self._given.losses.pod(key), "containers"))), "")
+                text = f"is not ready{f': {said}' if (said := down or ready.message) else ''}"
+                yield self._step(key, text, f"its containers and {kubelet}", since, "fault" if down else "due")
+
+    def _termination(self) -> Iterator[OpenStep]:
+        for pod in (each for each in self._pods if each.deleting):
+            key, is_late = f"Pod/{pod.key}", self._given.is_stuck_terminating(pod)
+            turn = _finalizers(self._given.losses.pod(key)) or f"the kubelet of {pod.node_name or 'its node'}"
+            text = "is being deleted, and its grace period has passed" if is_late else "is being deleted"
+            since = self._time(pod.deletion_timestamp) if is_late else None
+            yield self._step(key, text, turn, since, "fault" if is_late else "due")
+
+
+def _short(key: str) -> str:
+    name = name_of_key(key)
+    return f"{name.kind}/{name.name}"
+
+
+def _controller(key: str) -> str:
+    return f"the controller of {_short(key)}"
+
+
+def _created(manifest: Raw) -> int | None:
+    return parsed(dig(manifest, "metadata", "creationTimestamp"))
+
+
+def _true_conditions(manifest: Raw | None) -> dict[str, Raw]:
+    conditions = items_at(manifest, "status", "conditions")
+    return {text_at(each, "type"): each for each in conditions if each.get("status") == "True"}
+
+
+def _finalizers(holder: Raw) -> str:
+    names = holder.get("finalizers")
+    return f"whoever removes the finalizer {listed(map(str, names))}" if names and isinstance(names, list) else ""
+
+
+def _why_down(container: Raw) -> str:
+    name, code = text_at(container, "name"), dig(container, "state", "terminated", "exitCode")
+    if reason := text_at(container, "state", "waiting", "reason"):
+        return f"container {name} waits ({reason})"
+    return f"container {name} has exited with code {code}" if code else ""

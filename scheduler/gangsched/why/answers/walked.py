@@ -1,0 +1,63 @@
+"""Corrects an answer by the walk of the job's objects, so that no job with an open step is simply called running."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.host.jobs import state_of
+from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.why.answers.case import Case
+from gangsched.why.answers.walk import Walk
+from gangsched.why.happened.dumped import NO_CAUSE
+from gangsched.why.happened.removers import sentence
+from gangsched.why.model import Answer, Forecast, OpenStep
+
+
+def walk_of(case: Case, *, is_explained: bool = False) -> Walk:
+    question, groups = case.question, [group for job in case.jobs for group in job.groups]
+    family = question.families.of((case.workload, *map(workload_key, groups)), case.pods)
+    pods = family.pods if case.is_named and case.part is None else case.pods
+    return Walk(question.families.traces, family, pods, groups, is_explained=is_explained)
+
+
+def open_steps(case: Case, *, is_explained: bool = False) -> list[OpenStep]:
+    """Return the job's open steps.
+
+    Plain manifests have no status, and that in a dump no longer holds once the engine has placed pods of the job.
+    """
+    given = case.question.as_read
+    is_outdated = any(
+        pod.node_name and (pod.key in given.engine.bindings or not has_server_uid(pod)) for pod in case.pods
+    )
+    return walk_of(case, is_explained=is_explained).steps() if given.facts.is_dump and not is_outdated else []
+
+
+def with_steps(case: Case, answer: Answer) -> Answer:
+    """Return the answer with the open steps. If it names no cause, the first step that blocks the job becomes that."""
+    steps = open_steps(case, is_explained=answer.cause not in (None, "unknown", "not-started", "no-scheduler"))
+    answer = _with_faults(case, evolve(answer, steps=tuple(steps)))
+    # The pods of a Workload may all have ended while the Workload has not.
+    if answer.cause or not steps or not (answer.state == "running" or case.name.startswith("workload/")):
+        return answer
+    if (first := next((step for step in steps if step.blocks), None)) is None:
+        return evolve(answer, summary=answer.summary.replace("Nothing waits:", "No pod waits for a node:"))
+    return evolve(
+        answer,
+        state=state_of(answer.bound, answer.bound + 1),
+        cause="stalled",
+        summary=first.line(),
+        reported=walk_of(case).recent_warnings(),
+        forecast=answer.forecast and Forecast(reason="the model cannot tell when this cause ends"),
+    )
+
+
+def _with_faults(case: Case, answer: Answer) -> Answer:
+    """Quote what the job's objects show, in place of the claim that the input names no cause of its failure."""
+    if answer.happened is None or not answer.happened.unknown.startswith(NO_CAUSE):
+        return answer
+    faults = " ".join(map(sentence, walk_of(case).faults()[:2]))
+    if not (faults or answer.happened.losses):
+        return answer
+    head = "The input does not show for certain what has ended it"
+    unknown = f"{head}, but {faults}" if faults else f"{head}: no loss above is dated shortly before its end."
+    return evolve(answer, happened=evolve(answer.happened, unknown=unknown))

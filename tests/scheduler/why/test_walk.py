@@ -1,0 +1,181 @@
+"""``why`` walks a job's objects, and names the first step that has not happened, since when, and whose turn it is."""
+
+import pytest
+
+from tests.scheduler.why.loss_records import at, cluster, condition, ended, event, failed, member
+from tests.scheduler.why.manifests import dumped, loaded, node, obj, pod, with_meta
+from tests.scheduler.why.whole_jobs import WholeJob, event_on, running_pod
+
+pytestmark = pytest.mark.filterwarnings("ignore::gangsched_framework.errors.GangschedWarning")
+
+
+def steps(job):
+    return [(each.subject, each.state, each.turn) for each in job.engine().why(job.name).steps]
+
+
+def test_a_suspended_child_is_the_cause_in_text_and_in_json():
+    job = WholeJob("RayJob")
+    job.add_job("submit", conditions=[condition("Suspended", "", clock="11:36:00")])["spec"]["suspend"] = True
+    answer = job.engine().why(job.name)
+    assert answer.text(300).splitlines()[:2] == [
+        "rayjob/default/j is partly running (2/2 pods bound): stalled",
+        "  job/submit is suspended (suspend: true), although its owner rayjob/j is not."
+        " It has been the turn of whoever suspended it since 2026-03-02T11:36:00Z (24m).",
+    ]
+    (step,) = answer.document()["steps"]
+    assert [step[key] for key in ("subject", "state", "since", "seconds")] == [
+        "job/submit",
+        "blocked",
+        at("11:36:00"),
+        1440,
+    ]
+
+
+def test_the_statuses_of_a_dump_do_not_outlast_a_remedy():
+    job = WholeJob("Job")
+    job.top["spec"]["suspend"], job.pods, job.queued = True, [], dumped(pod("other", 0, nodeName="n"), phase="Running")
+    job.top["status"]["conditions"] = [condition("Suspended", "")]
+    engine = job.engine()
+    answer = engine.why(job.name)
+    assert [(each.text, each.state) for each in answer.steps] == [("is suspended", "waiting")]
+    answer.remedies[0].apply(engine)
+    engine.run()
+    assert (engine.why(job.name).state, engine.why(job.name).steps) == ("running", ())
+
+
+@pytest.mark.parametrize(
+    ("clock", "state", "is_listed"),
+    [("11:55:01", "under way", False), ("11:55:00", "blocked", True), ("11:00:00", "stuck", True)],
+)
+def test_a_step_is_under_way_then_blocked_then_stuck(clock, state, is_listed):
+    job = WholeJob("RayJob")
+    job.top["status"] = {"jobDeploymentStatus": "Initializing", "startTime": at(clock)}
+    engine = job.engine()
+    text = engine.why(job.name).text(300)
+    assert steps(job) == [("rayjob/j", state, "the controller of rayjob/j")]
+    assert ("has the status Initializing" in text, "Nothing waits" in text) == (True, False)
+    assert ("stuck" in text, bool(engine.why())) == (state == "stuck", is_listed)
+
+
+def test_the_earliest_step_comes_first_and_a_status_that_follows_from_it_is_left_out():
+    job = WholeJob("JobSet")
+    job.top["status"]["conditions"] = [condition("Ready", "", status="False")]
+    job.pods[0]["status"]["conditions"][1] = condition("Ready", "", status="False")
+    job.queued["status"]["conditions"].append(condition("Evicted", "Preempted"))
+    assert [subject for subject, *_ in steps(job)] == ["workload/w", "pod/j-worker-0"]
+
+
+RESERVED, PENDING = condition("QuotaReserved", ""), condition("QuotaReserved", "Pending", status="False")
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"),
+    [
+        ({"conditions": [PENDING]}, ("workload/w", "waiting", "Kueue")),
+        ({"conditions": [PENDING], "requeueState": {"requeueAt": at("09:00:00")}}, ("workload/w", "stuck", "Kueue")),
+        ({"conditions": [PENDING], "requeueState": {"requeueAt": at("13:00:00")}}, ("workload/w", "waiting", "Kueue")),
+        ({"conditions": [RESERVED, condition("Admitted", "")]}, ("job/j", "stuck", "Kueue")),
+        (
+            {"conditions": [RESERVED, condition("Evicted", "")]},
+            ("workload/w", "stuck", "Kueue and the job's controller"),
+        ),
+        (
+            {"conditions": [RESERVED], "admissionChecks": [{"name": "nodes", "state": "Pending"}]},
+            ("workload/w", "stuck", "the controller of the admission check nodes"),
+        ),
+    ],
+)
+def test_a_wait_for_quota_is_never_stuck_but_kueues_other_steps_are(status, expected):
+    job = WholeJob("Job")
+    job.top["spec"]["suspend"], job.pods, job.queued["status"] = True, [], status
+    assert steps(job) == [expected]
+
+
+@pytest.mark.parametrize(
+    ("conditions", "words"),
+    [([condition("Finished", "")], "is Finished, so Kueue counts no quota"), ([PENDING], "is not admitted")],
+)
+def test_pods_that_run_are_compared_with_their_workload(conditions, words):
+    job = WholeJob("Job")
+    job.queued["status"]["conditions"] = conditions
+    assert job.engine().why(job.name).summary.startswith(f"workload/w {words}")
+
+
+def test_a_finished_workload_does_not_hide_the_one_that_has_replaced_it():
+    job = WholeJob("Job")
+    job.others.append(with_meta(job.queued, name="old") | {"status": {"conditions": [condition("Finished", "")]}})
+    assert steps(job) == []
+
+
+def test_a_workload_that_outlives_its_pods_is_answered_for_and_listed_once():
+    labels = {"labels": {"kueue.x-k8s.io/pod-group-name": "g"}}
+    pods = [dumped(pod(name, meta=labels, nodeName="n"), phase="Failed") for name in "ab"]
+    owners = {"ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": name, "uid": name} for name in "ab"]}
+    conditions = [condition(each, "") for each in ("QuotaReserved", "Admitted", "WaitingForReplacementPods")]
+    queued = dumped(obj("kueue.x-k8s.io/v1beta2", "Workload", "g", owners, spec={}), conditions=conditions)
+    engine = loaded(node("n"), *pods, queued)
+    for answer in (engine.why("workload/g"), *engine.why()):
+        assert (answer.job, answer.state) == ("workload/default/g", "waiting")
+        assert "waits for replacement pods" in answer.summary
+    assert (len(engine.why()), engine.why("pod/a").state) == (1, "finished")
+
+
+def test_a_failed_pod_with_a_fixed_name_is_not_replaced_by_a_younger_one():
+    job = WholeJob("PyTorchJob")
+    job.pods[0]["status"]["phase"], job.pods[1] = "Failed", running_pod(job.top, "j-worker-1", "07:00:00")
+    assert steps(job) == [("pod/j-worker-0", "stuck", "the controller of pytorchjob/j")]
+
+
+def test_a_failed_child_that_a_newer_one_has_replaced_is_no_fault():
+    job = WholeJob("JobSet")
+    job.add_job("first", conditions=[condition("Failed", "", clock="07:00:00")])
+    job.pods.append(running_pod(job.add_job("second", "07:00:01"), "second-x7k2p", "07:00:01"))
+    assert steps(job) == []
+
+
+@pytest.mark.parametrize(
+    ("warned", "last_pod", "count"),
+    [("11:55:00", "06:00:00", 1), ("11:55:00", "11:56:00", 0), ("11:10:00", "06:00:00", 0)],
+)
+def test_a_warning_counts_only_if_it_is_recent_and_nothing_has_happened_since(warned, last_pod, count):
+    job = WholeJob("RayJob")
+    job.pods[1] = running_pod(job.workloads[-1], "j-worker-1", last_pod)
+    job.others.append(event_on(job.top, "FailedToCreateRayJobSubmitter", warned))
+    assert steps(job) == [("rayjob/j", "blocked", "the controller of rayjob/j")] * count
+
+
+def test_the_filter_of_a_dump_keeps_why_a_container_is_down_but_not_its_message():
+    job = WholeJob("Job")
+    job.pods[0]["status"]["conditions"][1] = condition("Ready", "", clock="11:59:59", status="False")
+    waiting = {"reason": "CrashLoopBackOff", "message": "hunter2"}
+    job.pods[0]["status"]["containerStatuses"] = [{"name": "main", "state": {"waiting": waiting}}]
+    answer = job.engine(is_filtered=True).why(job.name)
+    assert answer.summary.startswith("pod/j-worker-0 is not ready: container main waits (CrashLoopBackOff).")
+    assert "hunter2" not in str(answer.document())
+
+
+def test_an_ended_job_that_holds_quota_waits_for_kueue():
+    job = WholeJob("Job")
+    job.top["status"], job.pods = {"conditions": [condition("Complete", "", clock="08:00:00")]}, []
+    assert steps(job) == [("job/j", "stuck", "Kueue")]
+
+
+def test_a_failed_job_quotes_its_failed_child_in_place_of_no_cause():
+    job = WholeJob("JobSet")
+    job.pods, job.top["status"] = [], {"conditions": [condition("Failed", "FailedJobs")]}
+    job.workloads[1]["status"] = {"conditions": [condition("Failed", "DeadlineExceeded", "too late")]}
+    unknown = job.engine().why(job.name).happened.unknown
+    assert unknown == "The input does not show for certain what has ended it, but job/j-c has failed (too late)."
+
+
+def test_a_failed_job_with_an_early_loss_does_not_claim_that_nothing_is_named():
+    early = member(phase="Failed", containerStatuses=ended())
+    job = failed(clock="11:50:00")
+    job["status"].pop("failed")
+    assert "no loss above is dated shortly before its end" in cluster(job, early).why("train").happened.unknown
+
+
+def test_the_event_dates_the_refusal_of_a_pod_that_had_run():
+    refused = member(phase="Failed", reason="OutOfcpu", startTime=at("07:00:00"))
+    happened = cluster(failed(), refused, event("OutOfcpu", "no", type="Warning")).why("train").happened
+    assert (happened.cause, happened.losses[0].time) == ("kubelet", at("10:50:00"))
