@@ -22,6 +22,7 @@ from gangsched_framework.interface import (
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.preemption.base import may_read_clock
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
@@ -310,6 +311,10 @@ class Framework:
     def weigh_placement_score(self, number: int, state: PodGroupCycleState, raw: list[int]) -> list[int] | Status:
         """Normalise and weight the raw scores of ``placement_scorers[number]``. This overwrites ``raw``."""
         return run_podgroup.weigh_placement_score(*self.placement_scorers[number], state, raw)
+
+    def refusal_may_expire(self, priority: int) -> bool:
+        """Whether a post-filter may help a tree of this priority later, although nothing but the time changes."""
+        return any(may_read_clock(plugin) and not plugin.powerless(priority) for plugin in self._group_post_filter)
 
     def refusal_lasts(self, priority: int) -> bool:
         """Whether the post-filters allow the engine to cache the rejection of a tree of this priority.

@@ -18,7 +18,8 @@ from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits
 from gangsched_framework.preemption.row_memo import RowMemo
-from gangsched_framework.preemption.rule import CustomRule, PreemptionUnit
+from gangsched_framework.preemption.rule import ANY_PRIORITY, CustomRule, PreemptionUnit
+from gangsched_framework.preemption.units import UnitFinder
 from gangsched_framework.status import Status, error, unresolvable, unschedulable
 
 
@@ -78,6 +79,34 @@ class Preemption:
         return self._victim_search.for_group(self, state, root, schedule)
 
 
+class LowerPriorityPreemption(Preemption):
+    """A ``Preemption`` that evicts only lower priorities: ``victims`` is given no other units.
+
+    Prefer it if your rule only spares some of DefaultPreemption's victims. A replay can then skip the retries of a gang
+    while no pod or group has a lower priority.
+    """
+
+    def powerless(self, priority: int) -> bool:
+        """True if no pod or group has a lower priority, and no pod is on an unknown node. O(1).
+
+        It is always False if you override ``why_not_eligible``, because your reason may differ at each attempt.
+        """
+        if type(self).why_not_eligible is not Preemption.why_not_eligible:
+            return False
+        return UnitFinder(self.handle.forest, self.handle.snapshot).none_to_evict(priority)
+
+
+def may_read_clock(plugin: object) -> bool:
+    """Return whether the plugin has inherited ``powerless``, and yet may answer differently on an unchanged cluster.
+
+    A plugin that defines ``powerless`` itself promises that it does not.
+    """
+    if not isinstance(plugin, LowerPriorityPreemption):
+        return False
+    cls = type(plugin)
+    return cls.victims is not Preemption.victims or cls.why_not_eligible is not Preemption.why_not_eligible
+
+
 def guard_preemption(plugins: Iterable[object], guard: Guard) -> None:
     """Make each ``Preemption`` among the plugins obey the stricter rules of a host that deletes real pods."""
     for plugin in plugins:
@@ -133,7 +162,8 @@ class _Search:
         """None if ``victims`` is not overridden. The search may then use what it has cached by priority."""
         if type(plugin).victims is Preemption.victims:
             return None
-        return CustomRule(plugin.victims, preemptor, self._handle.forest)
+        below = preemptor.priority if isinstance(plugin, LowerPriorityPreemption) else ANY_PRIORITY
+        return CustomRule(plugin.victims, preemptor, self._handle.forest, below)
 
     def _framework(self, pod: Pod) -> PluginRunner:
         framework = self._handle.framework_for(pod.scheduler_name)

@@ -15,7 +15,7 @@ from gangsched_framework.preemption.guard import NOT_CACHED, VictimRules
 from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits, PotentialVictims, UnitByUnit
 from gangsched_framework.preemption.ranking import RANK_NODES, VictimRanking
-from gangsched_framework.preemption.rule import ANY_PRIORITY, CustomRule, awaits_victim
+from gangsched_framework.preemption.rule import CustomRule, awaits_victim
 from gangsched_framework.preemption.trial import SUBJECT, PreemptorPod, Trial
 from gangsched_framework.preemption.units import Unit, UnitFinder, by_node, pods_of
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
@@ -75,7 +75,7 @@ class GroupPreemption:
         A rule that allows only so many victims may pick a few on every node, and so free no node for a large pod. The
         second try counts only if the rule allows all of its victims together.
         """
-        running = self._units.everywhere(ANY_PRIORITY)
+        running = self._units.everywhere(custom.below) if self._units.any_below(custom.below) else []
         running = self._rules.allowed(running) if self._rules else running
         picked = custom.among(running)
         if not picked:

@@ -45,10 +45,13 @@ class CustomRule:
     _victims: Callable[[PreemptionUnit, Sequence[PreemptionUnit]], Iterable[PreemptionUnit]]
     _preemptor: PreemptionUnit
     _forest: Forest
+    below: int
+    """The rule is offered only the units of a priority less than this."""
 
     def among(self, units: Sequence[Unit]) -> list[Unit]:
         """The units that the rule allows, in the order in which to spare them. ``units`` are most important first."""
-        offered = {_public(unit): unit for unit in reversed(units) if not self._is_preemptor(unit)}
+        low_enough = (unit for unit in reversed(units) if unit.priority < self.below)
+        offered = {_public(unit): unit for unit in low_enough if not self._is_preemptor(unit)}
         if not offered:
             return []
         chosen: dict[Unit, None] = {}

@@ -13,8 +13,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
 from gangsched_framework.objects import EntityKey, Pod
-from gangsched_framework.preemption.base import Preemption
-from gangsched_framework.preemption.units import UnitFinder
+from gangsched_framework.preemption.base import LowerPriorityPreemption
 from gangsched_framework.saved_state import State
 from gangsched_framework.status import Status, unresolvable
 from gangsched_plugins import names
@@ -22,8 +21,8 @@ from gangsched_plugins.default_preemption.gate import EvictionGate
 
 
 @final
-class DefaultPreemption(Preemption):
-    """Evicts pods of lower priority. It is final, because ``powerless`` is true of no other rule."""
+class DefaultPreemption(LowerPriorityPreemption):
+    """Evicts pods of lower priority. For a rule of your own, subclass its base class."""
 
     name = names.DEFAULT_PREEMPTION
     pre_enqueue_scope = "tree"
@@ -79,10 +78,6 @@ class DefaultPreemption(Preemption):
         if self._asynchronous and result is not None and result.victims and not self.handle.rehearsal:
             self._gate.close(root.key, result.victims)
         return result, status
-
-    def powerless(self, priority: int) -> bool:
-        """True if no pod or group has a lower priority, and no pod is on an unknown node. O(1)."""
-        return UnitFinder(self.handle.forest, self.handle.snapshot).none_to_evict(priority)
 
 
 def _never(pod: Pod, old: object, new: object) -> Hint:
