@@ -1,4 +1,4 @@
-"""How fast each job runs on each node. A duration is the time at speed 1."""
+"""Says how fast each job runs on each node. A job's duration is the time that it takes at speed 1."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ _KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
 
 
 class SpeedRule(NamedTuple):
-    """The speed, as a fraction, of the jobs that have these ``cells`` on the nodes of these ``models``.
+    """One row of a table of speeds: which jobs run how fast on which GPU models.
 
-    ``cells`` are pairs of a column and its text. Without models, the rule is for all nodes.
+    ``cells`` selects the jobs, by pairs of a column of the job table and its text. ``models`` selects the nodes, and is
+    empty for all nodes. ``speed`` is a fraction, as its numerator and denominator.
     """
 
     models: tuple[str, ...]
@@ -29,7 +30,10 @@ class SpeedRule(NamedTuple):
 
 
 class Speeds:
-    """The speeds of a replay. It is false if none was given, and then every speed is 1."""
+    """The relative speed of each job on each node of a replay.
+
+    The object is false if the user gave no speeds. Every speed is then 1.
+    """
 
     def __init__(self, rules: Iterable[SpeedRule] = (), nodes: Iterable[Node] = ()) -> None:
         self.rules = tuple(rules)
@@ -46,18 +50,18 @@ class Speeds:
         return bool(self.rules)
 
     def on(self, pod: Pod, node: Node) -> Fraction:
-        """How fast the pod's job runs on this node. At 2, it takes half its duration."""
+        """Return how fast the pod's job runs on this node. At speed 2, it takes half its duration."""
         key = models_of(node), self.cells_of(pod)
         if (speed := self._known.get(key)) is None:
             speed = self._known[key] = self._first_match(*key)
         return speed
 
     def cells_of(self, pod: Pod) -> tuple[str, ...]:
-        """All that a pod's speeds depend on."""
+        """Return the pod's value in each column that the rules read. Pods with equal values have equal speeds."""
         return tuple([cell_of(pod, column) for column in self.columns])
 
     def cells_of_no_job(self) -> list[tuple[tuple[str, str], ...]]:
-        """The ``cells`` of the rules that match none of the jobs whose speed was asked for, each once."""
+        """Return the ``cells`` of each rule that has matched no job so far, because such a rule may be misspelt."""
         jobs = [dict(zip(self.columns, cells, strict=True)) for cells in {cells for _, cells in self._known}]
         wanted = dict.fromkeys(rule.cells for rule in self.rules if rule.cells)
         column_sets = {tuple(column for column, _ in cells) for cells in wanted}
@@ -72,11 +76,11 @@ class Speeds:
         return NORMAL
 
     def slowest_first(self, pod: Pod) -> list[tuple[Fraction, list[Node]]]:
-        """The nodes of each model, with the pod's speed on them."""
+        """Return the pod's speed on each GPU model, with the nodes of that model. The slowest model comes first."""
         return sorted(((self.on(pod, nodes[0]), nodes) for nodes in self._by_model.values()), key=itemgetter(0))
 
     def of_gang(self, gang: EntityKey, forest: Forest, node_named: Callable[[str], Node | None]) -> Fraction | None:
-        """The speed of the slowest node that has a pod of the gang. None if it has no node."""
+        """Return the speed of the slowest node that runs a pod of the gang, or None if none of its pods has a node."""
         speeds = (
             self.on(forest.pods(leaf)[uid], node)
             for leaf in forest.leaves_below(gang)
@@ -87,7 +91,11 @@ class Speeds:
 
 
 def models_of(node: Node) -> tuple[str, ...]:
-    """The names under which a node gets a speed or a price: its GPU model or ``gpu``, and ``cpu`` if it has no GPU."""
+    """Return the model names that a speed or a price may use for this node.
+
+    A node with GPUs has the name of its GPU model, or ``gpu`` if it has no such label. A node without GPUs has the name
+    ``cpu``.
+    """
     model = node.labels.get(GPU_MODEL)
     for resource, amount in node.allocatable.scalars.items():
         if amount and resource.endswith("/gpu"):
@@ -96,7 +104,10 @@ def models_of(node: Node) -> tuple[str, ...]:
 
 
 def cell_of(pod: Pod, column: str) -> str:
-    """A job's text in a column of its table. For a pod from a cluster, that is its label, queue or namespace."""
+    """Return the value of the pod's job in this column of the job table.
+
+    A pod from a cluster has no table, so its label, queue or namespace of that name stands in.
+    """
     if text := pod.annotations.get(COLUMN + column) or pod.labels.get(column):
         return text.removesuffix(".0")
     if column == "queue":
@@ -105,7 +116,10 @@ def cell_of(pod: Pod, column: str) -> str:
 
 
 def runs_with(pod: Pod, forest: Forest) -> EntityKey | None:
-    """The group whose pods keep this pod's pace: its tree if that is a gang or runs as a whole, else its gang."""
+    """Return the key of the group that runs at one common speed with this pod, or None if the pod runs alone.
+
+    That is the pod's whole tree if the root is a gang or has a duration, and otherwise the pod's own gang.
+    """
     if pod.group_key is None:
         return None
     root, leaf = forest.group(forest.root(pod.group_key) or pod.group_key), forest.group(pod.group_key)
@@ -115,5 +129,5 @@ def runs_with(pod: Pod, forest: Forest) -> EntityKey | None:
 
 
 def at_speed(length: int, speed: Fraction) -> int:
-    """The time that work of this length takes, rounded up."""
+    """Return the time that work of this length takes at this speed, rounded up."""
     return length if length == FOREVER else min(LATEST, -(-length * speed.denominator // speed.numerator))

@@ -1,4 +1,4 @@
-"""Turns durations and time limits, which hold at speed 1, into the times that backfill plans with."""
+"""Converts durations and time limits, which are given for speed 1, to the run times that backfill plans with."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class RunTimes:
         self._of_gangs: dict[Hashable, Fraction] = {}
 
     def of_waiting(self, pods: Sequence[Pod], length: int) -> int:
-        """How long a job takes on the slowest node that it may get."""
+        """Return how long a waiting job would take on the slowest node that it may get."""
         if not self._handle.speeds:
             return length
         return at_speed(length, min(map(self._slowest_for, {pod.spec: pod for pod in pods}.values())))
@@ -37,11 +37,14 @@ class RunTimes:
         return self._slowest[key]
 
     def pods_moved(self) -> None:
-        """Call this before a series of calls to ``of_running``."""
+        """Forget the cached speeds of gangs. Call it before a series of calls to ``of_running``."""
         self._of_gangs.clear()
 
     def of_running(self, pod: Pod, row: int, length: int) -> int:
-        """How long a pod takes on the node in this row of the table, beside the other pods of its job."""
+        """Return how long a running pod takes on the node in this row of the node table.
+
+        A member of a gang runs only as fast as the gang's slowest node.
+        """
         handle = self._handle
         if not handle.speeds:
             return length
@@ -59,7 +62,7 @@ class RunTimes:
 
 
 def _may_take(node: Node, spec: PodSpec) -> bool:
-    """Whether the empty node suits the pod. A cordon does not count, as it may be lifted."""
+    """Whether the pod would fit the node if that were empty. A cordon is ignored, because it may be lifted."""
     required = None if spec.node_affinity is None else spec.node_affinity.required
     return (
         all(node.allocatable.get(name) >= amount for name, amount in request_of(spec.requests.requested))

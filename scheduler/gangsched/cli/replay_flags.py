@@ -1,4 +1,4 @@
-"""Makes a flag of each row of ``ReplayOptions``."""
+"""Builds the command line's flags from the fields of ``ReplayOptions``."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gangsched_framework.errors import InputError
 
 
 class Moment(click.ParamType[str]):
-    """Seconds since the start of the trace, or a duration such as ``1d12h``."""
+    """The type of a flag that takes a time: seconds since the start of the trace, or a duration such as ``1d12h``."""
 
     name = "TIME"
 

@@ -1,4 +1,4 @@
-"""Leaves a configuration's HTTP extenders out, for the commands that only answer a question and can say so."""
+"""Removes the HTTP extenders from a configuration, for commands whose answer can say that they were not called."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ NOT_CALLED = "the scheduler's extenders are not called, and they may refuse or p
 
 
 def without_extenders(config: SchedulerConfig, extenders: Sequence[Mapping[str, Any]]) -> SchedulerConfig:
-    """Mark every profile, since all share the extenders.
+    """Return the configuration with the extenders marked as not modelled in every profile, because all share them.
 
     As in kube-scheduler's buildExtenders, the resources that they mark ``ignoredByScheduler`` replace the
     ``ignoredResources`` of NodeResourcesFit.

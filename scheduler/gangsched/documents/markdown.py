@@ -1,4 +1,7 @@
-"""Markdown for a comment on a pull request. All text passes through ``text``, so a user's name never becomes markup."""
+"""Writes Markdown for a comment on a pull request.
+
+All text passes through ``text``, so that a name from the user's input never becomes markup.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ _ZERO_WIDTH_SPACE = "&#8203;"
 
 
 def text(plain: str) -> str:
-    """One line that renders as ``plain``."""
+    """Escape ``plain`` as one line of Markdown that renders as that same text."""
     escaped = _MARKUP.sub(lambda mark: "\\" + mark[0], on_one_line(plain).strip())
     return _LINKED_BY_HOSTS.sub(lambda start: start[0] + _ZERO_WIDTH_SPACE, escaped)
 
@@ -35,7 +38,10 @@ def bullets(items: Iterable[str]) -> str:
 
 
 def table(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
-    """The first row is the header. ``right`` names the columns that are aligned right."""
+    """Return the rows as a Markdown table.
+
+    The first row is the header. ``right`` lists the columns that are aligned right.
+    """
     header, *body = (["" if not cell else text(cell) for cell in row] for row in rows)
     rule = ["--:" if column in right else "---" for column in range(len(header))]
     return "\n".join(f"| {' | '.join(row)} |" for row in (header, rule, *body))

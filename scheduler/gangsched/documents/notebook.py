@@ -8,7 +8,10 @@ MOST_LINES = 60
 
 
 class ShownAsText:
-    """A subclass defines ``__str__``. IPython shows all of that text, and ``repr`` at most a screen of it."""
+    """A base class for results that show their ``__str__`` in a notebook.
+
+    IPython shows all of that text, and ``repr`` shows at most 60 lines of it.
+    """
 
     __slots__ = ()
 

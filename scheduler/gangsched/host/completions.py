@@ -25,11 +25,14 @@ from gangsched_framework.objects import ClusterObject, Pod
 
 
 class _NeedsAllPods(Exception):
-    """More has changed than that pods have succeeded."""
+    """Raised if a sample of a Job's pods is not enough, because something other than a pod's success has happened."""
 
 
 class _Run:
-    """The objects of one workload. Its ``record`` is a view of them, so that a new pod copies nothing."""
+    """Tracks the objects of one running workload.
+
+    ``record`` is a live view of them, so that adding a pod does not copy the others.
+    """
 
     def __init__(self, record: Expansion) -> None:
         self.objects = {identity_of(obj): obj for obj in record.objects}
@@ -53,7 +56,7 @@ class _Run:
 
 
 class Completions(Observer):
-    """Plans the next pods of Jobs. The caller must apply each batch."""
+    """Plans the pods that a Job creates for its later completions. The caller must apply each batch."""
 
     takes_samples = True
     """The off switch, for tests and benchmarks."""
@@ -79,7 +82,10 @@ class Completions(Observer):
         self._runs.pop(key, None)
 
     def next_pods(self, workload: Expansion) -> Batch | None:
-        """The batch that creates the workload's next pods, if it has Jobs with later completions. Raises InputError."""
+        """Return the batch that creates the workload's next pods, or None if it has no later completions.
+
+        Raises InputError if the workload's manifest cannot be expanded.
+        """
         assert workload.manifest is not None
         if self._may_sample(workload):
             with suppress(_NeedsAllPods, InputError), self._decoder.context.reverting_counters():
@@ -138,7 +144,11 @@ class Completions(Observer):
                 run.remove(pod)
 
     def _are_unchanged(self, old: Sequence[ClusterObject], new: Sequence[ClusterObject]) -> bool:
-        """A group whose size follows from the number of its pods fails this test."""
+        """Whether the workload's groups all still exist, and equal the newly expanded ones.
+
+        This is False for a group whose size follows from the number of its pods, because the expansion saw only a
+        sample of them.
+        """
         if not len(old) == len(new) == len(self._workloads.existing(old)):
             return False
         return all(map(same_group, old, new))

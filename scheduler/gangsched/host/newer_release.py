@@ -14,9 +14,9 @@ _LAST_COMPARED = 38
 
 
 def release_caveats(api: ApiServer, minor: int, about: Sequence[Pod | Group] | None = None) -> list[str]:
-    """One sentence, if Kubernetes 1.``minor`` may treat the pods and groups ``about`` in another way.
+    """Return a warning if Kubernetes 1.``minor`` may schedule the objects ``about`` differently from the model.
 
-    By default these are all that the engine has.
+    The list has one sentence or none. Without ``about``, all the engine's pods and groups are checked.
     """
     if minor <= RULES_MINOR:
         return []

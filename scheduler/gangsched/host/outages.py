@@ -1,4 +1,4 @@
-"""The nodes that are out of service for a while: down, or cordoned before maintenance."""
+"""Tracks the nodes that are out of service for a while, because they are down or cordoned for maintenance."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _FOR_MAINTENANCE = "gangsched.dev/cordoned-for-maintenance"
 
 
 class Outages:
-    """The ``ApiServer`` changes this state, and others may read it."""
+    """Holds the nodes that are down or cordoned for maintenance. Only the ``ApiServer`` changes it."""
 
     def __init__(self) -> None:
         self.down: dict[str, Node] = {}
@@ -24,7 +24,10 @@ class Outages:
         return isinstance(obj, Node) and obj.name in self.down
 
     def with_cordon(self, node: Node) -> Node:
-        """The node as the schedulers must see it. A cordon by its owner outlasts the maintenance."""
+        """Return the node as the schedulers must see it: cordoned while it is in maintenance.
+
+        If the user has cordoned the node too, it stays cordoned after the maintenance.
+        """
         if node.name in self.cordoned and not node.unschedulable:
             return evolve(node, unschedulable=True, annotations={**node.annotations, _FOR_MAINTENANCE: "true"})
         return node if node.name in self.cordoned else without_maintenance(node)
@@ -38,7 +41,7 @@ class Outages:
 
 
 def without_maintenance(node: Node) -> Node:
-    """The node as its owner has set it."""
+    """Return the node without the cordon that maintenance has added to it."""
     if _FOR_MAINTENANCE not in node.annotations:
         return node
     annotations = {name: text for name, text in node.annotations.items() if name != _FOR_MAINTENANCE}

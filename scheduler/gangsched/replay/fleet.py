@@ -1,4 +1,4 @@
-"""Hands ``--speed``, ``--price`` and ``--add-nodes`` to a replay."""
+"""Applies ``--speed``, ``--price`` and ``--add-nodes`` to a replay."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class Fleet:
         return [*nodes, *self._added]
 
     def _with_columns_of(self, table: TableTrace) -> list[SpeedRow]:
-        """The rows, with each column spelt as in the job table. The jobs then keep their cells in those columns."""
+        """Return the speed rows with their columns spelt as in the job table, and make the table keep those columns."""
         spelling = {normal(name): name for name in (*_COLUMNS_OF_EVERY_JOB, *table.reader.header)}
         asked = dict.fromkeys(column for row in self._rows for column, _ in row.cells)
         unknown = [column for column in asked if normal(column) not in (*spelling, *_REMARKS)]
@@ -92,7 +92,7 @@ class Fleet:
     def matched_with(
         self, events: Iterator[TraceEvent], present: Sequence[object], kueue_objects: Mapping[str, str]
     ) -> Iterator[TraceEvent]:
-        """Like ``match``, with the nodes that the events bring too. Returns the events, with their times at speed 1.
+        """Do what ``match`` does, also for the nodes that the events add. Return the events with durations at speed 1.
 
         ``kueue_objects`` has the JSON of the objects that Kueue starts with, by key.
         """
@@ -113,12 +113,18 @@ class Fleet:
         return iter(every)
 
     def check(self, present: Sequence[object]) -> None:
-        """Raise now what the replay would raise about speeds and prices. This uses up the trace."""
+        """Raise the errors about speeds and prices that a replay would raise, without replaying.
+
+        This reads the trace to its end.
+        """
         events = () if isinstance(self._source, TableTrace) else self._source.events()
         self.match(_possible_nodes([*present, *(event.obj for event in events)]))
 
     def match(self, nodes: Sequence[Node]) -> None:
-        """Find the models among ``nodes``, which are all that the replay may have."""
+        """Match the model names of ``--speed`` and ``--price`` with those of ``nodes``.
+
+        ``nodes`` must hold every node that the replay may ever have.
+        """
         self._nodes = nodes
         self._advise_flags(nodes)
         if not self:
@@ -141,7 +147,7 @@ class Fleet:
     def _labels(
         self, flag: str, models: Iterable[str], known: Collection[str], without_added: Collection[str]
     ) -> dict[str, tuple[str, ...]]:
-        """The nodes' own names for each model."""
+        """Map each model name that the user gave to the node labels that it matches, and warn if it matches none."""
         labels = {model: tuple(labels_of_model(model, known, without_added)) for model in models}
         if absent := [printable(model) for model, own in labels.items() if own[0] not in known]:
             existing = listed(map(printable, known), _MOST_NAMED)
@@ -171,7 +177,10 @@ class Fleet:
         raise invalid(f"the node {node} has no price; add --price {model}=AMOUNT", "--price")
 
     def cost(self, records: Records, node_time: NodeTime | None = None) -> Cost | None:
-        """Without ``node_time``, the nodes were there throughout."""
+        """Return what the replay's nodes cost, or None if no price was given.
+
+        Without ``node_time``, every node counts as present for the whole replay.
+        """
         if not self._given_prices:
             return None
         leases = (
@@ -184,7 +193,10 @@ class Fleet:
         return Cost(leases, prices, period_of(records), records.end, pool_minimums)
 
     def doubts_on_added_nodes(self, summary: ReplaySummary) -> Iterator[str]:
-        """Nodes of a made-up size, or that no job may use, would make a purchase look better or worse than it is."""
+        """Yield a warning if added nodes have a default size that may be wrong, or if no job used them.
+
+        Either would make a purchase look better or worse than it is.
+        """
         if self._shapes and any(job.milli_cpu for job in summary.records.jobs):
             own = [node for node in self._nodes if node.name not in self.added_names]
             for text, example in zip(self._shape_texts, self._shapes, strict=True):
@@ -199,7 +211,7 @@ class Fleet:
                 )
 
     def warnings(self, ledger: Ledger) -> Iterator[str]:
-        """What the finished replay shows about the speeds."""
+        """Yield the warnings about speeds that only the finished replay can show, such as a row that matches no job."""
         if not self.speeds:
             return
         records = list(ledger.all_pods())
@@ -221,7 +233,7 @@ class Fleet:
 
 
 def _possible_nodes(objects: Sequence[object]) -> list[Node]:
-    """The nodes among the objects, and one of each pool."""
+    """Return the nodes among the objects, and one example node of each pool."""
     pools = (evolve(obj, min=1, max=1) for obj in objects if isinstance(obj, Pool))
     return [*(obj for obj in objects if isinstance(obj, Node)), *(grown_to("min", [pool], ())[0] for pool in pools)]
 

@@ -1,4 +1,4 @@
-"""What the command line, a run folder, a report and a sweep need to know of one field of ``ReplayOptions``."""
+"""Describes each field of ``ReplayOptions`` for the command line, a run folder, a report and a sweep."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ The last three may be repeated. "by model" is like "several", but is a dict of n
 
 @frozen
 class OptionRow:
-    """One option. A field without a row is for Python only."""
+    """Describes one replay option: its flag, help and type. A field without a row exists only in Python."""
 
     heading: str
     takes: Takes = "text"
@@ -46,5 +46,5 @@ class OptionRow:
 
 
 def row(heading: str, takes: Takes = "text", metavar: str | None = None, text: str = "", **rest: Any) -> dict[str, Any]:
-    """The ``metadata`` of a field. ``text`` is the help of its flag."""
+    """Return the ``metadata`` that attaches an ``OptionRow`` to a field. ``text`` is the help of its flag."""
     return {"row": OptionRow(heading, takes, metavar, text, **rest)}

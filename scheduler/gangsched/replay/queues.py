@@ -1,4 +1,4 @@
-"""The queues of a replay: those of ``--queues``, and what they leave of the trace's own."""
+"""Sets up the queues of a replay, from ``--queues`` and from those of the trace that it does not replace."""
 
 from __future__ import annotations
 
@@ -38,7 +38,10 @@ ONLY_UNDER_KUEUE = "Kueue's quotas and topology requests apply only under --poli
 
 
 def has_queues(options: ReplayOptions) -> bool:
-    """``queues=[]`` only asks for the shares, so it does not replace the trace's own queues."""
+    """Whether the user gave queues that replace those of the trace.
+
+    An empty list does not count, because it only asks for a report of the shares.
+    """
     queues = options.queues
     is_empty = isinstance(queues, Collection) and not isinstance(queues, str | Mapping) and not len(queues)
     return queues is not None and not is_empty
@@ -46,7 +49,7 @@ def has_queues(options: ReplayOptions) -> bool:
 
 @frozen
 class _Given:
-    """What ``--queues`` holds."""
+    """The objects that ``--queues`` holds."""
 
     volcano: Mapping[str, Queue] = {}
     kinds: frozenset[str] = frozenset()
@@ -57,7 +60,10 @@ class _Given:
 
 
 class OtherObjects:
-    """Sees what a file holds beside its queues. A rendered chart has Kueue's own Deployment, say, or a sample Job."""
+    """Filters out what a ``--queues`` file holds beside its queues.
+
+    A rendered chart may also have Kueue's own Deployment, for example, or a sample Job.
+    """
 
     def __init__(self, decoder: Decoder, *, in_kueue: bool) -> None:
         self._workload_kinds = decoder.context.kinds
@@ -66,7 +72,7 @@ class OtherObjects:
         self.has_resource_quota = False
 
     def is_left_out(self, manifest: Raw) -> bool:
-        """A job would join the replay, and hold quota that no job of the trace has held."""
+        """Whether to skip this manifest of ``--queues``. Workloads are skipped because they would consume quota."""
         kind = text_at(manifest, "kind")
         self.has_resource_quota |= kind == "ResourceQuota"
         if kind in self._unused_kinds or self._workload_kinds.expands(manifest):
@@ -80,7 +86,7 @@ class OtherObjects:
 
 
 def apply_queues(engine: Engine, queues: Any) -> OtherObjects:
-    """Give the engine a path, manifests or objects, without the manifests of jobs. Raises InputError."""
+    """Apply a path, manifests or objects to the engine, and skip the workloads among them. Raises InputError."""
     others = OtherObjects(engine.decoder, in_kueue=True)
     with engine.decoder.leaving_out(others.is_left_out):
         engine.apply(queues if isinstance(queues, str | os.PathLike | Mapping) else list(queues))
@@ -129,7 +135,10 @@ class ReplayQueues:
         return given
 
     def _give_namespaces(self, table: TableTrace) -> None:
-        """A table has no namespaces, so a job's queue stands for the namespace of a given ElasticQuota or the like."""
+        """Make each job of a table run in the namespace that is named like its queue, if that has a custom object.
+
+        A table has no namespaces, so an ElasticQuota or a similar object would otherwise apply to no job.
+        """
         table.queue_namespaces = namespaces = {obj.namespace for obj in self._given.custom} - {""}
         if namespaces and "default" not in namespaces and namespaces.isdisjoint(job.queue for job in table.jobs()):
             kinds = ", ".join(sorted({obj.kind for obj in self._given.custom if obj.namespace}))
@@ -137,7 +146,7 @@ class ReplayQueues:
             self._tell(as_warning(f"{text}; choose the column with --columns queue=NAME"))
 
     def _take_listed(self, workloads: WorkloadList) -> None:
-        """A list of Workloads has no events for its other objects, so they exist from the start."""
+        """Apply the namespaces and queues of a list of Workloads at time 0, because the list has no events for them."""
         if not self._in_kueue:
             self._tell(as_advice(ONLY_UNDER_KUEUE))
             return
@@ -158,33 +167,45 @@ class ReplayQueues:
 
     @property
     def present(self) -> list[Queue]:
-        """Volcano's Queues that exist at time 0."""
+        """The Queues of Volcano from ``--queues``, which exist from time 0."""
         return closed_with_parents(self._given.volcano.values())
 
     @property
     def custom_objects(self) -> tuple[CustomObject, ...]:
-        """The plugins' objects that exist at time 0. Under Kueue the engine has read the file, and has them already."""
+        """The custom objects from ``--queues`` that the replay must still add at time 0.
+
+        Under Kueue there are none, because the engine has read the whole file.
+        """
         return () if self._in_kueue else self._given.custom
 
     @property
     def may_be_the_traces(self) -> bool:
-        """Whether the trace may bring Kueue's queues itself."""
+        """Whether the trace itself may contain Kueue's queues."""
         source = self._source
         has_none = self._is_plain_table or (isinstance(source, WorkloadList) and not source.has_cluster_queues)
         return self._in_kueue and not has_none
 
     @property
     def declares_others(self) -> bool:
-        """Whether a queue gets the weight 1 when a job first names it. A real job needs its Queue, if any are given."""
+        """Whether the replay creates a missing Queue, with weight 1, when a job first names it.
+
+        It does so for tables. A job from a cluster needs its Queue, if any Queues are given.
+        """
         return self._is_plain_table or (isinstance(self._source, WorkloadList) and not self._given.volcano)
 
     @property
     def _has_lost_its_queues(self) -> bool:
-        """Whether the file is what a change has left of one with LocalQueues. A lone Topology asks for equal shares."""
+        """Whether the change under comparison has removed every queue from the ``--queues`` file.
+
+        A file with only a Topology does not count, because it asks for queues with equal shares.
+        """
         return removes_local_queues(self._removed) and not self._given.volcano and "Topology" not in self._given.kinds
 
     def kueue_options(self) -> KueueOptions | None:
-        """Call ``without_replaced`` first, which sees the history."""
+        """Return the options of Kueue for this replay, or None if it does not run Kueue.
+
+        Call ``without_replaced`` first, because that finds out whether the recorded cluster ran Kueue.
+        """
         if not self._in_kueue:
             return None
         options = self._engine.api_server.kueue_options
@@ -204,7 +225,7 @@ class ReplayQueues:
         )
 
     def without_replaced(self, events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
-        """The trace's events, except those about objects that the given ones replace for the whole replay."""
+        """Return the trace's events, except those about objects that ``--queues`` replaces for the whole replay."""
         if isinstance(self._source, TableTrace):
             return events
         if self._in_kueue and self._source.header.recorded:  # a history is read whole anyway
@@ -223,7 +244,10 @@ class ReplayQueues:
         return kind != Queue.__name__ or self._keeps_queue(event.identity)
 
     def _keeps_of_kueue(self, kind: str) -> bool:
-        """A file of ClusterQueues often leaves the LocalQueues to the teams, who keep them in their namespaces."""
+        """Whether the trace's Kueue objects of this kind stay, although ``--queues`` is given.
+
+        Only LocalQueues may stay, because a file of ClusterQueues often leaves those to the teams.
+        """
         kinds = self._given.kinds
         leaves_them_out = "ClusterQueue" in kinds and "LocalQueue" not in kinds
         if kind != "LocalQueue" or not leaves_them_out or removes_local_queues(self._removed):
@@ -244,7 +268,10 @@ class ReplayQueues:
         return True
 
     def warnings(self) -> Iterator[str]:
-        """What Volcano's Queues lost on their way to Kueue, and what Kueue's lack. Call it after the replay."""
+        """Yield warnings about Queue fields that Kueue ignores, and about objects that ``--queues`` lacks.
+
+        Call it after the replay.
+        """
         kueue = self._engine.api_server.kueue
         if kueue is not None and kueue.catalog.shares_by_weight:
             yield from not_carried_over(self._engine.core.world.queues.values())
@@ -253,7 +280,10 @@ class ReplayQueues:
 
 
 def closed_with_parents(queues: Collection[Queue]) -> list[Queue]:
-    """Volcano's controller closes all the queues below one that is not open (syncHierarchicalQueue)."""
+    """Return the queues, with each descendant of a closed queue closed too, as Volcano's controller does.
+
+    Upstream: ``syncHierarchicalQueue``.
+    """
     closed = {queue.name for queue in queues if queue.state in ("Closed", "Closing")}
     below: set[str] = set()
     while children := {queue.name for queue in queues if queue.parent in closed} - closed:
@@ -268,7 +298,10 @@ def _names_a_local_queue(event: TraceEvent) -> bool:
 
 
 def _read_without_kueue(queues: Any, decoder: Decoder) -> _Given:
-    """Kueue's objects are skipped, with a warning. One file may serve all the policies of a comparison."""
+    """Read ``--queues`` for a policy without Kueue, and skip Kueue's objects with a warning.
+
+    They are no error, because one file may serve all the policies of a comparison.
+    """
     before = dict(decoder.skipped)
     objects = cluster_queues(queues, decoder)
     volcano = {obj.name: obj for obj in objects if isinstance(obj, Queue)}
@@ -278,7 +311,10 @@ def _read_without_kueue(queues: Any, decoder: Decoder) -> _Given:
 
 
 def _check_without_queues(kinds: frozenset[str], path: str) -> None:
-    """Refuse what would be replayed under quotas that nobody wrote."""
+    """Raise InputError if a ``--queues`` file without queues is probably a mistake.
+
+    The replay would otherwise run under default quotas that nobody wrote.
+    """
     dependents = [kind for kind in _NEED_A_CLUSTER_QUEUE if kind in kinds]
     if kinds and not dependents:
         return

@@ -1,4 +1,4 @@
-"""The options of a replay as run.json holds them."""
+"""Converts the options of a replay to the form that run.json stores."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _IN_OTHER_FORMS = ("seed", "until", "grace", "restart_cost", "slowdown", "pool")
 
 
 def recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[str, Any]:
-    """The keys that every run.json has, and then each further option that is set."""
+    """Return the options for run.json: the keys that every such file has, and then each other option that is set."""
     always = _always_recorded(options, trace, evicted)
     given = {name: value for name, value in options.keywords().items() if name in ROWS and ROWS[name].recorded}
     further = {name: _as_json(name, value) for name, value in given.items() if name not in (*always, *_IN_OTHER_FORMS)}
@@ -55,7 +55,7 @@ def _always_recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[
 
 
 def _as_json(name: str, value: Any) -> object:
-    """What the option's flag would take. A table or an object from Python is None."""
+    """Return an option's value as its flag would take it, or None for a table or an object that came from Python."""
     option = ROWS[name]
     if option.takes == "time":
         return seconds(nanoseconds(value, name))

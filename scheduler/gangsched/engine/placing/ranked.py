@@ -1,4 +1,7 @@
-"""``victimRanking``: in a preemption's trial, a pod goes to the nodes whose victims cost least. Upstream: RankNodes."""
+"""Implements ``victimRanking``: during a preemption, each pod goes to the nodes whose victims cost least.
+
+Upstream: ``RankNodes``.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ from gangsched_framework.status import Status
 
 @define(eq=False, kw_only=True)
 class RankedAlgorithm(PodAlgorithm):
-    """Searches the nodes rank by rank. Scores then decide only within the first rank that has a feasible node."""
+    """Searches the nodes in groups of equal victim cost, the cheapest group first.
+
+    Scores decide only within the first group that has a feasible node.
+    """
 
     rank_nodes: RankNodes
     mark: int

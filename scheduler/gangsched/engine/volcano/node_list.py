@@ -1,4 +1,4 @@
-"""Volcano's NodeList: the order in which the scheduler first saw the nodes, and in which evictions try them."""
+"""Orders the nodes as Volcano's NodeList does: by when the scheduler first saw them. Evictions try that order."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ def is_scheduler(pod: Pod) -> bool:
 
 
 def eviction_ranks(table: NodeTable, tried_last: Container[str]) -> Rows:
-    """By row, each node's place in the list. The nodes ``tried_last`` are moved to its end."""
+    """Return each node's position in Volcano's list, indexed by the node's row in the table.
+
+    The nodes in ``tried_last`` move to the end of the list.
+    """
     nodes = table.nodes
     rows = list(range(len(nodes)))
     if table.tie_seed is None:  # otherwise the rows are in the drawn order already
@@ -33,7 +36,11 @@ def _scheduler_start(table: NodeTable) -> int | None:
 
 
 def _arrival(node: Node, scheduler_start: int | None) -> tuple[int, int, str]:
-    """A sort key: the scheduler's first list, the nodes that joined later, and those that the run itself created."""
+    """Return a key that sorts nodes by when the scheduler saw them.
+
+    The nodes that existed at its start come first, then those that joined later, and last those that the simulation
+    created.
+    """
     if not node.is_dated:
         return 2, node.creation_timestamp, node.name
     if scheduler_start is not None and node.creation_timestamp < scheduler_start:

@@ -30,7 +30,7 @@ def cannot_grow(pool: Pool) -> str:
 
 
 def waiting_for_place(api: Requests, simulation: Simulation, pools: Sequence[Pool]) -> Iterator[tuple[Workload, Pool]]:
-    """Each pending Workload that lacks a place, with each of the ``pools`` whose new nodes would take its pods."""
+    """Yield each pending Workload that fits no topology domain, paired with each pool whose new nodes would suit it."""
     kueue = next((gate for gate in api.admission.gates if isinstance(gate, Kueue)), None)
     if kueue is None or not (kueue.queues.placing and kueue.queues.line_of and pools):
         return

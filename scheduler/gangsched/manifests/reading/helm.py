@@ -16,7 +16,7 @@ _TAR_NAME = 100
 
 
 def refuse_chart(path: str, text: str) -> None:
-    """Raise InputError if the file is a packaged chart, or a part of a chart other than a plain manifest."""
+    """Raise InputError if the file is a Helm chart, or a part of one that must be rendered first."""
     file = Path(path)
     if text[:_TAR_NAME].rstrip("\0").endswith(f"/{_CHART}"):
         raise _error(path, path)
@@ -29,7 +29,7 @@ def refuse_chart(path: str, text: str) -> None:
 
 
 def explain(error: InputError, text: str) -> None:
-    """Add the likely cause to the error of a text that is no YAML. A template may have been copied out of its chart."""
+    """Add a hint about ``helm template`` to a YAML error, if the text looks like a template of a Helm chart."""
     if _ACTION.search(text):
         error.message += "; if this is a template of a Helm chart, render it first: helm template CHART"
 

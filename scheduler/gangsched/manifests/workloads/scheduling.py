@@ -34,10 +34,10 @@ def with_pod_group(
     size: int,
     template: Raw | None,
 ) -> list[ClusterObject]:
-    """The PodGroup that the ``block`` at ``path`` asks for, followed by its pods.
+    """Return the PodGroup that the scheduling ``block`` at ``path`` asks for, followed by its pods.
 
-    ``default`` is the policy if the block has none, and ``size`` a gang's minimum if it has none. The group has the
-    priority of the pod ``template``.
+    ``default`` is the policy if the block names none, and ``size`` is a gang's minimum if the block gives none. The
+    group gets the priority of the pod ``template``.
     """
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, path_text(path))
@@ -54,12 +54,12 @@ def with_pod_group(
 
 
 def priority_of(template: Raw | None) -> dict[str, object]:
-    """The fields that give a group the priority of a pod template."""
+    """Return the fields that give a group the same priority as this pod template."""
     return {key: dig(template, "spec", key) for key in ("priorityClassName", "priority")}
 
 
 def check_minimum(workload: Workload, block: Raw, path: tuple[Step, ...], most: int, counted_by: str) -> None:
-    """Refuse a gang that needs more pods than the ``most`` which the field ``counted_by`` allows."""
+    """Raise InputError if a gang's ``minCount`` exceeds ``most``, the pods that the field ``counted_by`` allows."""
     minimum = dig(block, *MIN_COUNT) or 0
     if minimum > most and workload.context.strict:
         raise found(describe(minimum), f"at most {most}, the {counted_by}", *path, *MIN_COUNT)

@@ -32,7 +32,7 @@ from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 
 
 class OldTraceClient(Client):
-    """A ``Client`` that warns where an earlier release took what is an error today."""
+    """A ``Client`` that only warns about events that are errors today, if an earlier release accepted them."""
 
     def __init__(self, engine: Engine, complaints: Complaints, known: dict[Identity, ClusterObject]) -> None:
         super().__init__(engine, complaints, known)
@@ -62,7 +62,10 @@ class OldTraceClient(Client):
         self._optional.discard(identity)
 
     def _make_way(self, event: TraceEvent) -> None:
-        """A trace for 0.1.0 lists the pods and groups that 0.1.0 did not create. They replace the workload's own."""
+        """Remove the object that a workload has created, so that the trace can add its own of the same name.
+
+        A trace for 0.1.0 lists the pods and groups that 0.1.0 did not create itself.
+        """
         self._optional.remove(event.identity)
         if (made := self.known.get(event.identity)) is not None:
             self._complaints.warn(event.line, at(event.identity, invalid("exists already")), "this one replaces it")
@@ -77,7 +80,10 @@ class OldTraceClient(Client):
         super()._change(event)
 
     def _may_have_existed(self, identity: Identity) -> bool:
-        """Whether 0.3.0 may have had this pod or group. It had no controllers, so a changed workload had others."""
+        """Whether this unknown pod or group may have existed when 0.3.0 replayed the trace.
+
+        That release had no controllers, so a workload that changed could have other pods than it has today.
+        """
         if identity in self._optional:
             return True
         stems = accumulate(identity.name.split("-"), lambda stem, part: f"{stem}-{part}")
@@ -85,7 +91,10 @@ class OldTraceClient(Client):
         return is_owned and any(self._was_changed.get((identity.namespace, stem)) for stem in stems)
 
     def _update_pod(self, event: TraceEvent, current: Pod, new: Pod) -> None:
-        """A trace for 0.1.0 updates a workload's pod without the group that 0.1.0 did not create."""
+        """Update a pod, but keep its group if the update only omits it.
+
+        A trace for 0.1.0 omits that group, because 0.1.0 did not create it.
+        """
         if not new.group_name and Identity("PodGroup", new.namespace, current.group_name) in self._optional:
             moved = at(event.identity, found("another group", "the same as before"))
             self._complaints.warn(event.line, moved, "the pod keeps its group")
@@ -127,7 +136,7 @@ class OldTraceClient(Client):
         return objects
 
     def _expanded(self, event: TraceEvent, content: Raw) -> list[ClusterObject]:
-        """The workload's objects. If it is invalid today, warn and read it as 0.1.0 did."""
+        """Return the objects that the workload creates. If it is invalid today, warn and read it as 0.1.0 did."""
         try:
             return super()._expanded(event, content)
         except InputError as problem:
@@ -142,7 +151,10 @@ class OldTraceClient(Client):
             return objects
 
     def _takes(self, event: TraceEvent, content: Raw, obj: ClusterObject) -> bool:
-        """Leave out the optional objects whose names the trace's own objects have."""
+        """Whether to apply this object of a workload.
+
+        An object that 0.1.0 did not create is left out if the trace has added its own of that name.
+        """
         identity, is_optional = Identity.of(obj), not was_created(obj, content)
         if self._api.admission.known(obj) is None:
             self._optional.add(identity) if is_optional else self._optional.discard(identity)
@@ -189,7 +201,7 @@ class OldTraceClient(Client):
         super()._carry_out(event, manifest, batch)
 
     def _stopped_by_suspension(self, key: str, batch: Batch) -> set[Identity]:
-        """The pods that ``Suspensions`` would stop after this update."""
+        """Return the pods that this update would stop, because it suspends their workload."""
         workloads, held = self._api.workloads, self._api.admission.held
         if not workloads.is_or_was_suspended(key):
             return set()
@@ -209,7 +221,7 @@ class OldTraceClient(Client):
         return others if len(others) < len(deleted) and self._keeps_its_objects(event, manifest) else list(deleted)
 
     def _keeps_its_objects(self, event: TraceEvent, manifest: Manifest) -> bool:
-        """A change to a workload deletes none of its pods and groups, if a later line names any of them."""
+        """Whether this change must keep the workload's pods and groups, because a later line names one of them."""
         workload = self._api.workloads.applied.get(key_of_manifest(manifest.content))
         if workload is None or not any(Identity.of(obj) in manifest.spared for obj in workload.objects):
             return False

@@ -13,7 +13,7 @@ from gangsched_framework.speeds import NORMAL, at_speed
 
 @define(eq=False)
 class _Run:
-    """``took`` is the time that the progress ``done`` has taken. The rest goes at ``speed``."""
+    """Tracks one job's progress. The work ``done`` so far took the time ``took``, and the rest runs at ``speed``."""
 
     first_pods: list[PodRecord]
     speed: Fraction = NORMAL
@@ -22,7 +22,10 @@ class _Run:
 
 
 class RunTimeMeter:
-    """Replaces the ledger's durations, which hold at speed 1, so that a slow node does not pass for a long wait."""
+    """Replaces each job's duration in the ledger by the time that it really took on its nodes.
+
+    The given durations are for speed 1, so time on a slow node would otherwise count as waiting.
+    """
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger

@@ -19,7 +19,10 @@ from gangsched_framework.objects import Pod
 
 
 def with_whole_jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Iterator[TraceEvent]:
-    """A job is a Workload of Kueue, or a Volcano Job. Its pods also get the name of its LocalQueue."""
+    """Yield the events, with each pod annotated with its job and its LocalQueue.
+
+    A job is a Workload of Kueue, or a Volcano Job.
+    """
     pods = {at: event.obj for at, event in enumerate(events) if event.verb == "add" and isinstance(event.obj, Pod)}
     jobs = _scattered(_jobs(pods, kinds), pods, events)
     first, queues = first_pods(events, jobs), _queue_names(pods)
@@ -40,7 +43,7 @@ def with_whole_jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Itera
 
 
 def _jobs(pods: dict[int, Pod], kinds: WorkloadKinds) -> dict[int, str]:
-    """The key of each pod's job, by the pod's position. A name that is used again gets a number."""
+    """Map each pod's position in the trace to the key of its job. A job that reuses a name gets a number after it."""
     submissions: defaultdict[str, dict[str, int]] = defaultdict(dict)
     jobs = {}
     for position, pod in pods.items():
@@ -58,7 +61,7 @@ def _jobs(pods: dict[int, Pod], kinds: WorkloadKinds) -> dict[int, str]:
 
 
 def _scattered(jobs: dict[int, str], pods: dict[int, Pod], events: Sequence[TraceEvent]) -> dict[int, str]:
-    """Without the jobs that are one row already: a single pod, or the pods of one tree of groups."""
+    """Return ``jobs`` without those that the results count once anyway: a single pod, or one tree of groups."""
     parents = parents_in(events)
     rows: defaultdict[str, set[object]] = defaultdict(set)
     for position, job in jobs.items():
@@ -68,7 +71,7 @@ def _scattered(jobs: dict[int, str], pods: dict[int, Pod], events: Sequence[Trac
 
 
 def _queue_names(pods: dict[int, Pod]) -> dict[tuple[str, str], str]:
-    """As under Kueue, a name that several namespaces use has its namespace."""
+    """Map each LocalQueue to the name that the results show: ``NAMESPACE/NAME`` if several namespaces use its name."""
     namespaces: defaultdict[str, set[str]] = defaultdict(set)
     for pod in pods.values():
         if queue := kueues_queue_of(pod):

@@ -1,4 +1,4 @@
-"""What the nodes of a replay cost."""
+"""Computes what the nodes of a replay cost."""
 
 from __future__ import annotations
 
@@ -21,8 +21,9 @@ COST_COLUMNS = ("node", "model", "pool", "ordered", "removed", "price")
 
 @frozen
 class Cost:
-    """``prices`` has the price of a node for an hour, by ``Lease.models``. ``period`` begins at time 0.
+    """The cost of a replay's nodes, from the time that each was in the cluster and its price.
 
+    ``prices`` has the price of a node for an hour, by ``Lease.models``. The cost is a mean from time 0 to ``period``.
     ``end`` is the end of the replay, and ``pool_minimums`` has the least number of nodes of each pool.
     """
 
@@ -40,7 +41,7 @@ class Cost:
         return round(float(24 * Fraction(within + after) / period), 6)
 
     def _paid_after(self, period: int, pool: str, minimum: int) -> Fraction:
-        """What a pool pays to finish the period's jobs after its end, in price × nanoseconds.
+        """Return what a pool pays after the period's end to finish the period's jobs, in price × nanoseconds.
 
         The pool's minimum is left out, because those nodes are paid for with or without jobs, as fixed nodes are.
         """
@@ -55,7 +56,7 @@ class Cost:
         return {"cost_per_day": self.per_day, "cost_period_seconds": seconds(self.period)}
 
     def rows(self) -> Iterator[dict[str, Any]]:
-        """A row for each time that a node was in the cluster."""
+        """Yield a row for each stay of a node in the cluster, with its times and its price."""
         for lease in self.leases:
             removed = None if lease.removed is None else seconds(lease.removed)
             cells = lease.node, lease.models[0], lease.pool or None, seconds(lease.ordered), removed
@@ -63,11 +64,14 @@ class Cost:
 
 
 def period_of(records: Records) -> int:
-    """The time that the cost covers. It ends at the last arrival, so that all runs of one trace cover the same."""
+    """Return the length of time that the cost covers.
+
+    It ends at the last arrival, so that all runs of one trace cover the same time.
+    """
     all_at_once = len({job.created for job in records.jobs}) <= 1
     return records.end if all_at_once or not records.arrived else records.arrived
 
 
 def money(amount: float) -> str:
-    """An amount in no particular currency. Cents show only where they matter."""
+    """Format an amount of money without a currency. Cents are shown only below 1,000, and not for whole amounts."""
     return f"{amount:,.0f}" if abs(amount) >= 1000 or round(amount, 2) == round(amount) != 0 else f"{amount:,.2f}"

@@ -9,7 +9,10 @@ from gangsched.replay.results.records import Records
 
 
 class Estimated(NamedTuple):
-    """The jobs that had not ended in the history. ``gpu_time`` is their part of it, or None without GPUs."""
+    """Counts the jobs whose duration is estimated, because they had not ended in the history.
+
+    ``gpu_time`` is their fraction of all GPU time, or None if no job uses a GPU.
+    """
 
     jobs: int = 0
     gpu_time: float | None = None
@@ -30,7 +33,7 @@ class Estimated(NamedTuple):
         return self._asdict()
 
     def text(self) -> str:
-        """'' if no job is estimated."""
+        """Return a clause that says how many durations are estimated, or '' if none is."""
         jobs = "1 job" if self.jobs == 1 else f"{self.jobs:,} jobs"
         part = "" if self.gpu_time is None else f", with {self.gpu_time:.0%} of the GPU time"
         return f"durations are estimated for {jobs} that had not ended in the history{part}" if self.jobs else ""

@@ -1,4 +1,4 @@
-"""The record of a history's job whose pods are not one gang, such as a Job under Kueue."""
+"""Builds one result record for a history's job whose pods are not one gang, such as a Job under Kueue."""
 
 from __future__ import annotations
 
@@ -16,12 +16,15 @@ from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 
 
 def shown_queue(pod: Pod | None, of_scheduler: str) -> str | None:
-    """The LocalQueue of a history's job, unless its scheduler has a queue for it. So every policy has the same rows."""
+    """Return the LocalQueue under which the results list the pod's job, or None if its scheduler has a queue for it.
+
+    That gives every policy of a comparison the same rows.
+    """
     return pod.annotations.get(SHOWN_QUEUE) if pod is not None and of_scheduler in ("", DEFAULT_QUEUE) else None
 
 
 def pods_by_job(ledger: Ledger) -> dict[str, list[PodRecord]]:
-    """The runs of each such job's pods, by their arrival."""
+    """Group the records of pods by the job that they are annotated with. Each list is in the order of arrival."""
     jobs: dict[str, list[PodRecord]] = {}
     for record in sorted(ledger.all_pods(), key=lambda record: (record.arrived, record.restarts)):
         if key := record.pod.annotations.get(WHOLE_JOB):
@@ -30,7 +33,11 @@ def pods_by_job(ledger: Ledger) -> dict[str, list[PodRecord]]:
 
 
 def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: Reasons, end: int) -> JobRecord:
-    """It starts when all its first pods have, as for Kueue's PodsReady. ``like`` is the record of its first pod."""
+    """Combine the records of a job's pods into one record of the job.
+
+    The job starts when all its first pods have started, as for Kueue's PodsReady. ``like`` is the record of its first
+    pod, which supplies the other fields.
+    """
     pods = [each for each in runs if not each.restarts]
     first = [each for each in pods if STARTS_JOB in each.pod.annotations] or pods
     slowest = max(first, key=lambda each: (each.bound is None, each.bound or 0))
@@ -63,20 +70,23 @@ def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: R
 
 
 def _recorded(first: Sequence[PodRecord], pods: Sequence[PodRecord], created: int) -> Recorded:
-    """What the history shows of the job, counted from its own creation."""
+    """Return the job's wait and time queued as the history recorded them, counted from the job's creation."""
     of_first = [Recorded.of(each.pod).later_by(each.created - created) for each in first]
     is_estimated = any(Recorded.of(each.pod).is_estimated for each in pods)
     return recorded_of_job(of_first, len(first), is_estimated=is_estimated)
 
 
 def _finished(last_runs: Sequence[PodRecord]) -> int | None:
-    """A pod that was withdrawn before it ever ran does not keep its job from finishing."""
+    """Return when the job's last pod finished, or None if one has not.
+
+    A pod that was deleted before it ever ran is ignored.
+    """
     needed = [each for each in last_runs if each.gone is None or each.bound is not None or each.failed or each.restarts]
     ends = [each.finished for each in needed if each.finished is not None]
     return max(ends) if ends and len(ends) == len(needed) else None
 
 
 def _left(last_runs: Sequence[PodRecord]) -> int | None:
-    """When the last of the pods ended or was removed. None if one is still there."""
+    """Return when the last of the pods ended or was removed, or None if one is still there."""
     ends = [time for each in last_runs if (time := each.gone if each.finished is None else each.finished) is not None]
     return max(ends) if len(ends) == len(last_runs) else None

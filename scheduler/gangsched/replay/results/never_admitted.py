@@ -1,4 +1,4 @@
-"""Warnings about the jobs of a replay that their queues can never admit, each with the cause and the fix."""
+"""Warns about the jobs of a replay that their queues can never admit, and gives the cause and the fix."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ class _Stuck(NamedTuple):
 
 
 def never_admitted(engine: Engine, records: Records, *, is_over: bool) -> Iterator[str]:
-    """One warning for each queue and fix. ``is_over`` means that no running job will end and return its share."""
+    """Yield a warning for each queue and fix, about the jobs that can never start in that queue.
+
+    ``is_over`` is True if no running job will still end and return its share.
+    """
     waiting = [job for job in records.jobs if job.placed is None and job.deleted is None]
     if not waiting:
         return
@@ -99,7 +102,10 @@ def _in_volcanos_queues(engine: Engine, waiting: list[JobRecord], *, is_over: bo
 
 
 def _fix_of(cause: Refusal, engine: Engine, *, is_over: bool) -> str:
-    """'' if the queues are not to blame, or if the job may still start."""
+    """Return the change to the queues that would lift this refusal.
+
+    Return '' if the queues are not the cause, or if the job may still start.
+    """
     if cause.reason == "QueueHierarchy":
         return "correct the Queues' parents"
     if is_over and cause.reason == "Overused":

@@ -1,4 +1,7 @@
-"""A spec's *signature* is everything of it that a columnar plugin may read: what it requests, and the rest."""
+"""Computes the signature of a pod spec: all its fields that a plugin with columns may read.
+
+Pods with equal signatures get equal answers, so they can share cached columns.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ _MAX_SPECS = 16_384
 
 
 class Signatures(dict[PodSpec, tuple[Hashable, Hashable]]):
-    """The signature of each spec for one set of plugins, computed on first use. Valid until a Node changes.
+    """Caches the signature of each pod spec for one set of plugins. The cache is valid until a Node changes.
 
     Most jobs have an image of their own. In-tree plugins cannot tell apart the images that no node holds, so those
     count as equal. A user's plugin may read any image's name.

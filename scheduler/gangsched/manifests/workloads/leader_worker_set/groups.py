@@ -1,4 +1,6 @@
-"""The PodGroups of a LeaderWorkerSet's ``spec.scheduling``, as in LeaderWorkerSet 0.11 (phaseOneLeafItems).
+"""Builds the PodGroups that a LeaderWorkerSet's ``spec.scheduling`` asks for, as LeaderWorkerSet 0.11 does.
+
+Upstream: ``phaseOneLeafItems``.
 
 The block acts at one level: it gives one group for the whole set, one for each replica, or one for each role of a
 replica. A real controller adds hashes to their names.
@@ -23,7 +25,11 @@ _EXCLUSIVE = "leaderworkerset.sigs.k8s.io/exclusive-topology"
 
 
 class _Level(NamedTuple):
-    """``covers`` is ``set``, ``replica`` or a role. ``default`` is its policy if the block has none."""
+    """One block of ``spec.scheduling``, with the pods that it groups.
+
+    ``covers`` is ``set``, ``replica`` or the name of a role. ``default`` is the scheduling policy if the block names
+    none.
+    """
 
     covers: str
     block: Raw
@@ -32,7 +38,7 @@ class _Level(NamedTuple):
 
 
 def with_native_groups(workload: Workload, replicas: Sequence[list[Pod]]) -> list[ClusterObject]:
-    """The pods of the ``replicas``, each leader first, and their groups."""
+    """Return the pods of the ``replicas`` together with their PodGroups. Each replica lists its leader first."""
     levels = _levels(workload.spec["scheduling"])
     if workload.context.strict:
         _validate(workload, levels)
@@ -58,7 +64,10 @@ def with_native_groups(workload: Workload, replicas: Sequence[list[Pod]]) -> lis
 
 
 def _levels(scheduling: Raw) -> list[_Level]:
-    """The block that is in effect, or those of both roles (SchedulingModeFor)."""
+    """Return the scheduling blocks that apply: one for the set or the replica, or one for each of the two roles.
+
+    Upstream: ``SchedulingModeFor``.
+    """
     replica, path = scheduling.get("replica"), (*_PATH, "replica")
     if sets_group(scheduling):
         if replica is not None:
@@ -72,7 +81,7 @@ def _levels(scheduling: Raw) -> list[_Level]:
 
 
 def _validate(workload: Workload, levels: Sequence[_Level]) -> None:
-    """Refuse what the webhook refuses (validatePhaseOneSemantics)."""
+    """Raise InputError for a ``spec.scheduling`` that the webhook refuses. Upstream: ``validatePhaseOneSemantics``."""
     templates = workload.spec["leaderWorkerTemplate"]
     size = workload.count(templates, "size", 1)
     for level in levels:
