@@ -79,7 +79,8 @@ class CustomKind:
     Attributes:
         api_version: The API group and version, such as ``scheduling.x-k8s.io/v1alpha1``.
         kind: The kind in a manifest, such as ``ElasticQuota``.
-        plural: The resource's name on the API server. The default is the kind in lower case with an ``s``.
+        plural: The resource's name on the API server. The default is the regular English plural in lower case, such as
+            ``policies`` for ``Policy``.
         namespaced: False for a cluster-wide kind.
         validate: A function that the readers call with each ``CustomObject``. If it raises ValueError or a
             GangschedError, the user gets that message with the object's file and line.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, cast
 
+from gangsched_framework.custom_objects import declared_kinds
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.fair_order import DynamicSortPlugin, FairOrder
@@ -74,8 +75,10 @@ class Framework:
         enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
         post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
         preempts = enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
-        self.key_watch = KeyWatch(handle.clock, handle.gpu_seconds) if isinstance(handle.clock, WatchedClock) else None
-        """Knows whether a user's queue order reads the clock; None for the in-tree orders."""
+        self.key_watch: KeyWatch | None = None
+        """Knows whether a user's queue order reads the clock or a custom kind; None for the in-tree orders."""
+        if isinstance(handle.clock, WatchedClock):
+            self.key_watch = KeyWatch(handle.clock, handle.gpu_seconds, declared_kinds(sort))
         self.fair_order = FairOrder(handle.accounts, tiers, preempts, self.key_watch) if tiers else None
         """The dynamic form of queueSort; None if the profile uses the static form."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest

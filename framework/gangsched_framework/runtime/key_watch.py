@@ -5,9 +5,10 @@ Only an engine with a user's queue order gets a ``WatchedClock``. The others pay
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.infos import QueueingParams
 from gangsched_framework.interface import Plugin
 from gangsched_framework.objects import Pod
@@ -43,7 +44,9 @@ class KeyWatch:
     Once one does, ``timed`` is True, and every change of the time calls ``on_expiry``.
     """
 
-    def __init__(self, clock: WatchedClock, gpu_seconds: Callable[[Pod], float]) -> None:
+    def __init__(self, clock: WatchedClock, gpu_seconds: Callable[[Pod], float], kinds: Sequence[CustomKind]) -> None:
+        self.kinds = kinds
+        """The custom kinds that the keys may read. The keys expire when such an object changes."""
         self.timed = False
         self.on_expiry: list[Callable[[], None]] = []
         self._frozen: dict[str, None] = {}
@@ -67,7 +70,7 @@ class KeyWatch:
                     self._frozen[plugin.name] = None
                 elif not self.timed:
                     self.timed = True
-                    clock.on_change.append(self._expire)
+                    clock.on_change.append(self.expire)
             return key
 
         return ask
@@ -78,6 +81,7 @@ class KeyWatch:
             for name in self._frozen
         ]
 
-    def _expire(self) -> None:
+    def expire(self) -> None:
+        """Make the queue ask for every key again."""
         for notify in self.on_expiry:
             notify()

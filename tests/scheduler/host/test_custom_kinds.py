@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from gangsched import Engine, GangschedError, replay_trace
+from gangsched.manifests.dumps.snapshots import plural_of
 from gangsched_framework.api import (
     Action,
     ClusterEvent,
@@ -23,7 +24,7 @@ from gangsched_framework.api import (
     parse_resources,
     unresolvable,
 )
-from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
 
 BAN = CustomKind(
     "example.com/v1", "Ban", namespaced=False, validate=lambda ban: parse_resources(ban.spec.get("above"), "spec.above")
@@ -273,3 +274,53 @@ def test_listers_show_pods_nodes_and_priority_classes():
 def test_quantities_are_parsed_in_the_schedulers_units():
     parsed = parse_resources({"cpu": 0.5, "memory": "1Ki", "nvidia.com/gpu": "2"})
     assert (parsed.get("cpu"), parsed.get("memory"), parsed.get("nvidia.com/gpu")) == (500, 1024, 2)
+
+
+@pytest.mark.parametrize(
+    "kind, plural",
+    [("Ban", "bans"), ("NodeResourceTopology", "noderesourcetopologies"), ("Key", "keys"), ("Class", "classes")],
+)
+def test_a_cluster_is_asked_for_the_regular_plural(kind, plural):
+    assert plural_of(CustomKind("example.com/v1", kind)) == plural
+    assert plural_of(CustomKind("example.com/v1", kind, plural="given")) == "given"
+
+
+# --- a queue order that reads a kind ----------------------------------------------------------------------------------
+
+
+class BannedLast:
+    """Puts each job that has a Ban of its name behind the others."""
+
+    custom_kinds = (BAN,)
+    stable_key = True
+
+    def __init__(self, args, handle):
+        self.bans = handle.lister(BAN)
+
+    def sort_key(self, job):
+        return (int(self.bans.get(job.pods[0].name) is not None), job.sequence)
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo"])
+@pytest.mark.parametrize("forked", [False, True])
+def test_the_queue_is_sorted_again_when_an_object_changes(policy, forked):
+    engine = Engine(plugins=[BannedLast], policy=policy)
+    engine.apply(make_node("n").capacity(pods=9).obj(), ban("a"), *(make_pod(name).obj() for name in "abc"))
+    engine = engine.fork() if forked else engine
+    engine.apply(ban("b"))
+    engine.delete("ban/a")
+    engine.run()
+    assert list(engine.bindings) == ["default/a", "default/c", "default/b"]
+
+
+@pytest.mark.parametrize("idle", [False, True])
+def test_gangs_whose_retries_are_skipped_follow_the_new_order_too(idle):
+    engine = Engine(plugins=[BannedLast], idle=idle)
+    engine.apply(make_node("n").capacity(gpu=1, pods=9).obj(), make_pod("old").requests(gpu=1).node("n").obj())
+    for name in "ab":
+        engine.apply(make_pod_group(name).min_count(1).obj(), make_pod(name).requests(gpu=1).in_group(name).obj())
+    engine.run_until(100 * 10**9)
+    engine.apply(ban("a"))
+    engine.delete("pod/old")
+    engine.run_until(200 * 10**9)
+    assert list(engine.bindings) == ["default/b"]

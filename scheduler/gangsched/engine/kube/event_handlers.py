@@ -299,6 +299,8 @@ class EventHandlers:
         store.set((kind, obj.key), new)
         if isinstance(obj, CustomObject) and old != new:
             self.world.custom_object_changed()
+            if (keys := self.queue.waiting.key_watch) is not None and kind in keys.kinds:
+                keys.expire()
         self._send_event_for(shown, store.lister(kind).get(obj.key))
         self._claims_changed(old, new)
 

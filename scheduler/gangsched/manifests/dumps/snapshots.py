@@ -37,7 +37,12 @@ def is_snapshot_item(manifest: Raw) -> bool:
 
 def plural_of(kind: CustomKind) -> str:
     """Return the name under which an API server lists a plugin's kind."""
-    return kind.plural or f"{kind.kind.lower()}s"
+    if kind.plural:
+        return kind.plural
+    singular = kind.kind.lower()
+    if singular.endswith("y") and not singular.endswith(("ay", "ey", "oy", "uy")):
+        return f"{singular[:-1]}ies"
+    return f"{singular}es" if singular.endswith(("s", "x", "ch", "sh")) else f"{singular}s"
 
 
 def snapshot_item(

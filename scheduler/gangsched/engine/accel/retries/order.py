@@ -7,6 +7,7 @@ position has two parts: a *rank*, which the trees of a batch share and which may
 from __future__ import annotations
 
 from gangsched.engine.accel.retries.batches import Member
+from gangsched_framework.custom_objects import declared_kinds
 from gangsched_framework.fair_order import Key
 from gangsched_framework.framework import Framework
 from gangsched_queue.entities import Entity
@@ -27,7 +28,8 @@ class RetryOrder:
         self._by_last_attempt = plugins[0].name == "PrioritySort"
         self.by_priority_and_time = self._by_last_attempt and fair is None
         of_jobs = [plugin for plugin in plugins if fair is None or hasattr(plugin, "job_key")]
-        self._stable = all(getattr(plugin, "stable_key", False) for plugin in of_jobs)
+        # A key that reads a custom kind changes with its objects, whatever the plugin declares.
+        self._stable = all(getattr(plugin, "stable_key", False) for plugin in of_jobs) and not declared_kinds(plugins)
         self._key = framework.sort_key if fair is None else fair.job_key
         self.known = self._stable or self._by_last_attempt
 
