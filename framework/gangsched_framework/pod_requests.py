@@ -182,7 +182,8 @@ def parse_resources(quantities: Mapping[str, Any] | None, field: str = "") -> Re
     """
     path = field.split(".") if field else []
     if not isinstance(quantities, Mapping | None):
-        raise InputError("", None, f"found {quantities!r:.60}, but expected a map of quantities").under(*path)
+        found = "a list" if isinstance(quantities, list | tuple) else f"{quantities!r:.60}"
+        raise InputError("", None, f"found {found}, but expected a map of quantities").under(*path)
     amounts = {}
     for name, quantity in (quantities or {}).items():
         try:

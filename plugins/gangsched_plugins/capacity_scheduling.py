@@ -45,6 +45,9 @@ class Excess(NamedTuple):
 
 def read_quota(obj: CustomObject) -> Quota:
     low, high = obj.spec.get("min"), obj.spec.get("max")
+    unknown = [field for field in obj.spec if field not in ("min", "max")]
+    if unknown and None in (low, high):  # a misspelt max would silently mean no limit
+        raise ValueError(f"spec has the unknown field {unknown[0]!r}; an ElasticQuota has min and max")
     return Quota(obj, parse_resources(low, "spec.min"), None if high is None else parse_resources(high, "spec.max"))
 
 
@@ -148,6 +151,11 @@ class CapacityScheduling(Preemption):
         """Do nothing, because the snapshot counts reserved pods. Upstream's configurations enable this point."""
 
     def unreserve(self, state: CycleState, pod: Pod, node_name: str) -> None: ...
+
+    def export_state(self) -> None:
+        """Nothing, because a fork or a checkpoint can read the quotas again."""
+
+    def restore_state(self, state: None) -> None: ...
 
     def clears(self, pod: Pod) -> bool:
         return pod.namespace not in self.quotas

@@ -6,6 +6,7 @@ import pytest
 
 from gangsched import Engine, InputError
 from gangsched_framework.state.namespace_requests import NamespaceRequests
+from gangsched_plugins.capacity_scheduling import CapacityScheduling
 from tests.plugins.ported import (
     CAPACITY,
     GPU,
@@ -105,6 +106,22 @@ def test_events_retry_a_refused_job(size, policy, event):
 def test_a_bad_quantity_is_an_error_with_its_field():
     with pytest.raises(InputError, match=r"spec\.max\.cpu"):
         engine_of(CAPACITY, quota("a", None, {"cpu": "lots"}))
+
+
+@pytest.mark.parametrize(
+    ("spec", "words"), [({"maximum": {"cpu": 1}}, "unknown field 'maximum'"), ({"max": [1]}, "found a list")]
+)
+def test_a_limit_that_cannot_be_read_is_an_error(spec, words):
+    with pytest.raises(InputError, match=words):
+        engine_of(CAPACITY, quota("a") | {"spec": spec})
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_users_copy_of_the_plugin_is_forked_without_a_warning():
+    own = type("Own", (CapacityScheduling,), {"name": "Own"})
+    fork = engine_of(None, [node("n"), quota("a", 8, 4), pod("a/w0", 4)], plugins=[own]).fork()
+    play(fork, pod("a/w1", 4))
+    assert bound(fork) == ["w0"]
 
 
 # --- the victims ----------------------------------------------------------------------------------------------------
