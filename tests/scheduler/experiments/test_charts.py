@@ -203,6 +203,15 @@ def test_the_timeline_has_thirty_jobs_and_ten_of_them_come_before_the_longest_wa
     assert [row["created"] for row in shown] == list(range(count))[first : first + 30]
 
 
+def test_the_timeline_knows_a_tables_job_in_another_namespace():
+    def in_namespace(namespace):
+        return run(namespace, job("x", 60, 120, 300) | {"job": f"podgroup/{namespace}/job-000001"})
+
+    runs = [in_namespace("default"), in_namespace("research")]
+    waits = [spans_of(axes.collections[0]) for axes in charts.timeline(runs, runs[0].jobs).axes]
+    assert waits[0] == waits[1] != []
+
+
 def test_a_job_waits_along_a_line_and_runs_along_a_bar_in_the_panel_of_each_run():
     first = run("a", job("x", 60, 60, 300), job("y", 120, 300, 660, gpus=2.5), job("z", 180, None, gpus=None), end=660)
     second = run("b", job("x", 60, 420, 540), job("y", 120, 120, 420), job("not shown", 0, 0), end=540)
