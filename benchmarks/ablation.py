@@ -33,6 +33,7 @@ ROUNDS = 3
 LONG_PAIR = 2.0
 """CPU seconds. A gain whose first pair of runs takes longer is not repeated, so that the page takes five minutes."""
 SMALL_JOBS = (1, 1, 1, 1, 2, 4, 8, 16)
+WIDE_JOBS = (*SMALL_JOBS, 32, 64)
 
 SINGLE_PODS = Cycles(workloads.basic, Sizes(5000, 5000))
 RACK_GANGS = Cycles(workloads.gangs_in_racks, Sizes(5000, 750, 0, 4))
@@ -49,6 +50,8 @@ def gains() -> Iterator[Gain]:
     yield Gain("columns", "single pods on 5,000 nodes; plans are off too", SINGLE_PODS)
     yield Gain("plans", "gangs of 1,000 on 5,000 nodes", Cycles(workloads.gangs, Sizes(5000, 6, 0, 1000)))
     yield Gain("scan", "single pods on 5,000 nodes, 10 % sampling", evolve(SINGLE_PODS, percentage=10))
+    stateless_filter = evolve(SINGLE_PODS, plugins=(StatelessFilter,))
+    yield Gain("watched reads", "single pods on 5,000 nodes, a Filter with `stateless`", stateless_filter)
     yield Gain("boards", "gangs in racks on 5,000 nodes", RACK_GANGS)
     yield Gain("memo", "failing trees on 5,000 nodes", Cycles(workloads.rolled_back_trees, Sizes(5000, 300, 2, 4)))
 
@@ -61,6 +64,8 @@ def gains() -> Iterator[Gain]:
     yield Gain("slot counts", "`kube`, 300 jobs with different CPU requests", replay(different, 8))
     wide = backlog(25, range(400, 1600, 8), 13_000)
     yield Gain("gangs below their minimum", "`kube`, 25 gangs of 50 to 200 pods", replay(wide, 256))
+    scored = replay(backlog(100, WIDE_JOBS, 400), 16, plugins=[job_tables.StatelessPack])
+    yield Gain("ignored scores", "`kube`, 100 jobs of up to 8 nodes, a Score with `stateless`", scored)
     for_hours = [{**job, "duration": 30 * job["duration"]} for job in few[:30]]
     plain_pods = replay(for_hours, 4, feature_gates=NO_GROUPS)
     yield Gain("repeated failures", "`kube`, 30 jobs of plain pods that run for hours", plain_pods)
@@ -121,6 +126,10 @@ class Filter:
         return unresolvable("not here") if node.node.name[-1] in "012" else None
 
 
+class StatelessFilter(Filter):
+    stateless = True
+
+
 class SignedFilter(Filter):
     locality = "node"
 
@@ -151,6 +160,7 @@ COSTS = (
     Cost("single pods", "10 % sampling", evolve(SINGLE_PODS, percentage=10)),
     Cost("single pods", "upstream node order", evolve(SINGLE_PODS, node_order="upstream")),
     Cost("single pods", "a Filter with `sign_pod`", evolve(SINGLE_PODS, plugins=(SignedFilter,))),
+    Cost("single pods", "a Filter with `stateless`", evolve(SINGLE_PODS, plugins=(StatelessFilter,))),
     Cost("single pods", "a Filter that declares nothing", evolve(SINGLE_PODS, plugins=(Filter,))),
     Cost("gangs in racks", "a Filter with `sign_pod`", evolve(RACK_GANGS, plugins=(SignedFilter,))),
     Cost("gangs in racks", "a Reserve that never fails", evolve(RACK_GANGS, plugins=(Reserve,))),

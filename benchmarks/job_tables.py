@@ -25,10 +25,14 @@ Job = dict[str, Any]
 
 
 class Pack:
-    """The Score plugin of docs/guides/plugins.md. It declares nothing."""
+    """The Score plugin of docs/guides/plugins.md, without its declaration."""
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int:
         return 100 // (1 + max(node.free(GPU) - pod.incoming.requested.get(GPU), 0))
+
+
+class StatelessPack(Pack):
+    stateless = True
 
 
 def philly(count: int, first: int = _FIRST_JOB) -> list[Job]:

@@ -148,6 +148,17 @@ def options(folder: Path) -> Rows:
         yield f"`{policy}`", option, *command(folder, "replay", *arguments, "--nodes", "32x8gpu", "-o", "json")
 
 
+def declaration(folder: Path) -> Rows:
+    job_tables.write_csv(folder / "busy.csv", job_tables.backlog(300, ablation.WIDE_JOBS, 400))
+    yield "Plugin", "CPU s", "Peak MB"
+    for about, arguments in (
+        ("none", ()),
+        ("the guide's Score plugin, with `stateless = True`", ("--plugin", f"{job_tables.__file__}:StatelessPack")),
+        ("the same without that line", ("--plugin", f"{job_tables.__file__}:Pack")),
+    ):
+        yield about, *command(folder, "replay", "busy.csv", *arguments, "--nodes", "32x8gpu", "-o", "json")
+
+
 def commands(folder: Path) -> Rows:
     yield "Work", "CPU s", "Peak MB"
     yield "`gangsched --version`", *command(folder, "--version")
@@ -174,7 +185,7 @@ def commands(folder: Path) -> Rows:
         yield about, f"{forking.milliseconds(work, 1) / 1000:.2g}", ""
 
 
-TABLES = (cycles, replays, options, commands, plugins, gains)
+TABLES = (cycles, replays, options, declaration, commands, plugins, gains)
 
 
 def host() -> str:

@@ -13,11 +13,13 @@ from unittest.mock import patch
 from attrs import evolve
 
 from gangsched.config import SchedulerConfig
+from gangsched.engine.accel.retries import plugin_key
 from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.gang_failure import GangFailure
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
+from gangsched.engine.accel.scan.pod_reads import PodReads
 from gangsched.engine.accel.sessions import fast_search
 from gangsched.engine.accel.sessions.backlog import Backlog
 from gangsched.engine.accel.sessions.fast_search import FastSearch
@@ -82,6 +84,8 @@ OFF: dict[str, Switch] = {
     "boards": _setting(boards=False),
     "memo": _setting(memo=False),
     "column watch": _replacing((Memo, "_watched", _always(None))),
+    "ignored scores": _replacing((plugin_key, "are_interchangeable", _always(False))),
+    "watched reads": _replacing((PodReads, "signature", _always(None))),
     "skipped retries": _setting(idle=False),
     "slot counts": _setting(slot_counts=False),
     "gangs below their minimum": _replacing((GangFailure, "of", _always(None))),

@@ -164,6 +164,20 @@ class SignsPods(DeclaresLocality, Protocol):
 
 
 @runtime_checkable
+class Stateless(Plugin, Protocol):
+    """A plugin whose ``filter`` and ``score`` depend only on the pod, and on that node with its pods.
+
+    They do not depend on the pod's name or UID, on earlier calls, on the clock or on other nodes. They may read the
+    objects of the plugin's ``custom_kinds``. A ``normalize_score`` depends only on its arguments. The engine then
+    caches the answers, and a replay skips more retries. Only ``stateless = True`` counts, and only if ``locality`` is
+    absent or ``node``. ``testing.check_declarations`` tests this promise.
+    """
+
+    @property
+    def stateless(self) -> bool: ...
+
+
+@runtime_checkable
 class ReservesAlways(Plugin, Protocol):
     """A Reserve plugin that only keeps records and never fails, so it need not run in the placements that lose.
 

@@ -46,6 +46,36 @@ def test_a_false_declaration_is_named(lie, message):
         check_declarations(type("Liar", (Team,), lie), NODES, PODS)
 
 
+class Stateless:
+    stateless = True
+
+    def __init__(self, args, handle):
+        self.handle, self.calls = handle, []
+
+    def score(self, state, pod, node):
+        return node.pod_count + (node.labels["team"] == pod.labels["team"])
+
+
+def test_a_stateless_plugin_may_read_the_pod_and_the_node_with_its_pods():
+    assert check_declarations(Stateless, NODES, PODS) is None
+
+
+@pytest.mark.parametrize(
+    ("lie", "message"),
+    [
+        ({"score": lambda self, *_: self.calls.append(1) or len(self.calls)}, "a later call for default/b differs"),
+        ({"score": lambda self, state, pod, node: len(pod.name)}, "with the name and UID of default/renamed"),
+        ({"score": lambda self, state, pod, node: int(pod.uid == PODS[1].uid)}, "with the name and UID of default/b"),
+        ({"score": lambda self, *_: int(self.handle.clock.time > 10**12)}, "the time changes the answer"),
+        ({"score": lambda self, *_: self.handle.snapshot.nodes[1].pod_count}, "stateless is True, but a pod on b"),
+        ({"locality": "global"}, "stateless has no effect beside locality = 'global'"),
+    ],
+)
+def test_a_false_stateless_is_named(lie, message):
+    with pytest.raises(AssertionError, match=message):
+        check_declarations(type("Liar", (Stateless,), lie), NODES, PODS)
+
+
 def test_too_few_examples_are_refused():
     with pytest.raises(ValueError, match="two nodes"):
         check_declarations(Team, NODES[:1], PODS)

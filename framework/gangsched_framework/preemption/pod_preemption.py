@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from functools import cached_property
 
 import numpy as np
@@ -114,12 +114,27 @@ class PodPreemption:
             return
         if pod.spec.has_claims:  # Claims differ between the pods of one spec, and can change while the node does not.
             return
-        self._cached, self._may_cache = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority)), True
+        signatures = self._signatures()
+        if signatures is None:
+            return
+        self._cached, self._may_cache = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority, signatures)), True
         own = self._snapshot.node(handle.nominations.nominated_node(pod))
         # The pod's own nomination does not count against it, so that node's cached result does not apply.
         if own is not None:
             self._cached = {row: run for row, run in self._cached.items() if row != own.row}
             self._may_cache = False
+
+    def _signatures(self) -> tuple[Hashable, ...] | None:
+        """Return what the Filter plugins read of the pod besides its spec; None if one of them does not say."""
+        signatures: list[Hashable] = []
+        for plugin in self._framework.filter_plugins:
+            if plugin.name in self._state.skip_filter:
+                continue
+            if (sign_pod := getattr(plugin, "sign_pod", None)) is not None:
+                signatures.append(sign_pod(self._pod))
+            elif not hasattr(plugin, "columns") or hasattr(plugin, "column_key"):
+                return None
+        return tuple(signatures)
 
     def _none_found(self, potential: list[int], statuses: list[Status]) -> tuple[PostFilterResult | None, Status]:
         failure = dict.fromkeys(status.message for status in statuses if not status.rejected)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from datetime import timedelta
 from typing import Any
 
 from attrs import evolve
@@ -11,19 +12,24 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime import run_pod
+from gangsched_framework.runtime.stateless import is_stateless
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status
-from gangsched_framework.testing.fakes import FakeHandle, make_snapshot
+from gangsched_framework.testing.fakes import FakeClock, FakeHandle, make_snapshot
 
 Answers = dict[tuple[str, str], object]
 """What a plugin answers for one pod, by method and node name. None is success."""
+
+_CLOCK_STEPS = (timedelta(seconds=1), timedelta(minutes=7), timedelta(hours=13), timedelta(days=400))
 
 
 def check_declarations(
     plugin_class: type[Any], nodes: Iterable[Node], pods: Iterable[Pod], args: Mapping[str, Any] | None = None
 ) -> None:
-    """Raise AssertionError if the examples disprove ``locality``, ``sign_pod``, ``applies_to`` or ``reserves_always``.
+    """Raise AssertionError if the examples disprove one of the plugin's declarations.
+
+    It covers ``stateless``, ``locality``, ``sign_pod``, ``applies_to`` and ``reserves_always``.
 
     Pods with a node name run on that node; the others are tried on every node. The check finds only what the examples
     show, so give pods that differ in all the plugin might read. It takes (pods x nodes)^2 calls.
@@ -35,7 +41,9 @@ def check_declarations(
         raise ValueError("check_declarations needs at least two nodes and two pods without a node")
     name, registry = getattr(plugin_class, "name", plugin_class.__name__), Registry()
     registry.supply(plugin_class)
-    check = _Check(registry.build(name, args or {}, FakeHandle(snapshot)), snapshot)
+    handle = FakeHandle(snapshot)
+    check = _Check(registry.build(name, args or {}, handle), snapshot)
+    check.statelessness(waiting, handle.clock)
     check.signatures(waiting)
     for pod in waiting:
         check.idleness(pod)
@@ -47,6 +55,7 @@ class _Check:
         self._plugin = plugin
         self._snapshot = snapshot
         self._local = getattr(plugin, "locality", "") == "node"
+        self._stateless = is_stateless(plugin)
 
     def _fail(self, text: str) -> None:
         raise AssertionError(f"plugin {self._plugin.name}: {text}")
@@ -79,10 +88,29 @@ class _Check:
             if key[1] != ignored and one.get(key) != other.get(key):
                 self._fail(f"{claim}: {key[0]} on {key[1]} gave {one.get(key)!r}, then {other.get(key)!r}")
 
+    def statelessness(self, pods: Sequence[Pod], clock: FakeClock) -> None:
+        """Check that no answer depends on earlier calls, on the pod's name or UID, or on the time."""
+        if getattr(self._plugin, "stateless", None) is True and not self._stateless:
+            self._fail(f"stateless has no effect beside locality = {self._plugin.locality!r}")
+        if not self._stateless:
+            return
+        first = {pod: self._answers(pod) for pod in pods}
+        for pod in (*reversed(pods), *pods):
+            self._same(first[pod], self._answers(pod), f"stateless is True, but a later call for {pod.key} differs")
+        for pod in pods:
+            for other in (*pods, evolve(pod, name="renamed", uid="renamed")):
+                claim = f"stateless is True, but {pod.key} gets another answer with the name and UID of {other.key}"
+                self._same(first[pod], self._answers(evolve(pod, name=other.name, uid=other.uid)), claim)
+        for step in _CLOCK_STEPS:
+            clock.advance(step)
+            for pod in pods:
+                claim = f"stateless is True, but the time changes the answer for {pod.key}"
+                self._same(first[pod], self._answers(pod), claim)
+
     def signatures(self, pods: Sequence[Pod]) -> None:
         if not self._at("sign_pod"):
             return
-        if not self._local:
+        if not self._local and not self._stateless:
             self._fail('sign_pod has no effect without locality = "node"')
         first: dict[Hashable, Pod] = {}
         for pod in pods:
@@ -90,11 +118,12 @@ class _Check:
             self._same(self._answers(like), self._answers(pod), f"sign_pod is equal for {like.key} and {pod.key}")
 
     def locality(self, pod: Pod, others: Sequence[Pod]) -> None:
-        if not self._local:
+        if not self._local and not self._stateless:
             return
+        declared = "stateless is True" if self._stateless else 'locality is "node"'
         snapshot, before = self._snapshot, self._answers(pod)
         for node in snapshot.nodes:
-            claim = f'locality is "node", but a pod on {node.name} changes the answer for {pod.key}'
+            claim = f"{declared}, but a pod on {node.name} changes the answer for {pod.key}"
             mark = snapshot.mark()
             for running in list(node.pods.values()):
                 snapshot.remove(running, node.name)

@@ -19,6 +19,7 @@ from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
 from gangsched.gc_tuning import calm_collector
+from gangsched.host.sources import flat
 from gangsched.manifests import Decoder, read_files
 from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.objects import ClusterObject, Pod
@@ -124,13 +125,17 @@ def _workload(name: str) -> Workload:
 
 
 def _phases_of_sources(sources: Sequence[Source], decoder: Decoder) -> list[Phase]:
+    sources = flat(sources)
     files = [os.fspath(source) for source in sources if isinstance(source, str | os.PathLike)]
     objects: list[ClusterObject] = list(read_files(files, decoder=decoder).objects) if files else []
     for source in sources:
         if isinstance(source, Mapping):
             objects += decoder.decode(source)
-        elif not isinstance(source, str | os.PathLike):
+        elif isinstance(source, ClusterObject):
             objects.append(source)
+        elif not isinstance(source, str | os.PathLike):
+            allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
+            raise GangschedError(f"gangsched_benchmark: found a {type(source).__name__}, but expected {allowed}")
     cluster: list[ClusterObject] = []
     pending: list[ClusterObject] = []
     for obj in objects:

@@ -10,6 +10,7 @@ from gangsched_framework.framework import Framework
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.stateless import is_cacheable, is_stateless, only_ranks_nodes, prepares_state
 
 _EFFECTS = {
     "keeps_to_placements": "every placement is simulated for every group",
@@ -43,11 +44,13 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
     for each in capabilities.node_plugins:
         if each.columnar is None:
             name = each.plugin.name
-            if each.sign_pod is None:
-                cause = 'lacks sign_pod or locality = "node"'
+            if not is_cacheable(each):
+                cause = 'lacks stateless = True, or sign_pod with locality = "node"'
                 yield SlowPath(profile, name, cause, "it is called per node for every pod")
             effect = "no bulk placement; a failure in which it is called is not cached"
-            if each.sign_pod is not None and not any(hasattr(each.plugin, m) for m in ("pre_filter", "pre_score")):
+            if only_ranks_nodes(each):
+                effect = "no bulk placement"
+            elif is_cacheable(each) and not prepares_state(each):
                 effect = f"if it reads a node's pods: {effect}"
             yield SlowPath(profile, name, "has no columns", effect)
     for flag, effect in _EFFECTS.items():
@@ -66,8 +69,10 @@ def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
     declared = [each.plugin.name for each in framework.capabilities.node_plugins if each.columnar or each.sign_pod]
 
     def repeats(name: str, point: str) -> bool:
-        if point in ("preFilter", "filter", "preScore", "score"):
+        if point in ("preFilter", "preScore"):  # ``stateless`` promises nothing about these
             return name in declared
+        if point in ("filter", "score"):
+            return name in declared or is_stateless(framework.plugins[name])
         if point in _REPEATABLE_IF:
             return bool(getattr(framework.plugins[name], _REPEATABLE_IF[point], False))
         return point in ("queueSort", "postBind")

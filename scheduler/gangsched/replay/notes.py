@@ -17,6 +17,7 @@ from gangsched.manifests.objects.limit_range import limit_violations
 from gangsched.notes import Note, Tell, as_advice, as_warning
 from gangsched.why.input_notes import coscheduling_preemption, dropped_for_plugins, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodGroup, Queue, ResourceQuota
+from gangsched_framework.runtime.stateless import may_declare_stateless
 
 _MANY_ATTEMPTS = 100
 _MOST_CHECKED = 20_000
@@ -38,6 +39,8 @@ class Notes(Observer):
         engine = self._engine
         profiles = Inspector(engine.core).profiles.values()
         names = {name for each in profiles for name in unrepeatable(each, engine.registry)}
+        node_plugins = (plugin for each in profiles for plugin in each.capabilities.node_plugins)
+        undeclared = names & {each.plugin.name for each in node_plugins if may_declare_stateless(each)}
 
         attempts_run: Counter[EntityKey] = Counter()  # ``report.attempt`` counts the skipped ones too
 
@@ -48,6 +51,8 @@ class Notes(Observer):
             elif names and attempts_run[report.entity] >= _MANY_ATTEMPTS:
                 tell(as_advice(f"some backoff retries run one by one because of {', '.join(sorted(names))}"))
                 tell("  A plugin may keep state, so a retry that may call it is never skipped.")
+                for name in sorted(undeclared):
+                    tell(f"  Add stateless = True to the class {name} if it reads only the pod, the node and its pods.")
                 tell('  If that is slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.')
                 names.clear()
 

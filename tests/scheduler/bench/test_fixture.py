@@ -1,5 +1,6 @@
 """The pytest fixture that users benchmark their plugins and manifests with."""
 
+import json
 import os
 import runpy
 import subprocess
@@ -14,6 +15,7 @@ from gangsched.bench.outcome import Outcome
 from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.testing import make_node, make_pod, make_pods
 from tests.docs.pages import follow
+from tests.scheduler.host.test_custom_kinds import Bans, ban
 
 
 @pytest.fixture(autouse=True)
@@ -33,6 +35,7 @@ def test_the_examples_of_the_docs(name, gangsched_benchmark, benchmark, monkeypa
     names[name](gangsched_benchmark)
     assert benchmark.extra_info["complete"]
     assert benchmark.extra_info["us_per_pod"] > 0
+    assert bool(benchmark.extra_info.pop("plugins", None)) == (name == "test_a_built_in_case")
 
 
 def test_the_plugin_takes_part_in_the_decisions(gangsched_benchmark):
@@ -48,12 +51,25 @@ def test_the_plugin_takes_part_in_the_decisions(gangsched_benchmark):
     assert gangsched_benchmark(*nodes, make_pod("p").obj(), plugins=[Last]).bindings == {"default/p": "b"}
 
 
+@pytest.mark.parametrize("as_file", [False, True])
+def test_objects_of_a_plugins_own_kind_reach_it(gangsched_benchmark, tmp_path, as_file):
+    (tmp_path / "ban.json").write_text(json.dumps(ban("a")))
+    nodes = [make_node(name).capacity(cpu=4, pods=9).obj() for name in "ab"]
+
+    result = gangsched_benchmark(
+        nodes, tmp_path / "ban.json" if as_file else ban("a"), make_pod("p").obj(), plugins=[Bans]
+    )
+
+    assert result.bindings == {"default/p": "b"}
+
+
 @pytest.mark.parametrize(
     "sources, case, says",
     [
         ((), None, "either manifests or case"),
         ((), "CPG*", "one scheduling case"),
         ([make_node("n").obj()], None, "no pod"),
+        ([make_node("n")], None, "found a NodeBuilder"),
     ],
 )
 def test_nothing_to_measure_is_an_error(gangsched_benchmark, sources, case, says):

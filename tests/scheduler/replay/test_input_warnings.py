@@ -206,8 +206,28 @@ def test_a_plugin_that_keeps_retries_from_being_skipped_is_named_once(tmp_path, 
     assert found == advises * [
         "note: some backoff retries run one by one because of Counts",
         "  A plugin may keep state, so a retry that may call it is never skipped.",
+        "  Add stateless = True to the class Counts if it reads only the pod, the node and its pods.",
         '  If that is slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.',
     ]
+
+
+class Stateless:
+    stateless = True
+
+    def filter(self, state, pod, node): ...
+
+
+class StatelessWithPreFilter(Stateless):
+    def pre_filter(self, state, pod, nodes):
+        return None, None
+
+
+@pytest.mark.parametrize(("plugin", "is_named"), [(Stateless, False), (StatelessWithPreFilter, True)])
+def test_a_stateless_plugin_is_never_told_to_declare_that(tmp_path, monkeypatch, plugin, is_named):
+    monkeypatch.setattr(notes, "_MANY_ATTEMPTS", 1)
+    events = [add(0, node("n1", "1")), add(0, pod("p", "2")), add(11, node("n2", "2"))]
+    found = "\n".join(replayed(tmp_path, events, plugins=[plugin]).notes)
+    assert (plugin.__name__ in found, "Add stateless" in found) == (is_named, False)
 
 
 # --- --queues ---------------------------------------------------------------------------------------------------------

@@ -16,6 +16,7 @@ from gangsched.engine.model.report import CycleReport, Refused
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.runtime.stateless import only_ranks_nodes
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.stores.backoff import backoff_duration
 from gangsched_queue.stores.entity_heap import SortKey
@@ -60,7 +61,7 @@ class EqualPods:
         if self._memo.nominations.any():  # a nominated pod's affinity may tell the pods apart
             return None
         column = columns.of(framework, pod)
-        if column is None or column.particular or column.per_node:
+        if column is None or column.particular or not all(map(only_ranks_nodes, column.per_node)):
             return None
         return pod.scheduler_name, column.number, columns.versions(framework), pod.priority, pod.preemption_policy
 

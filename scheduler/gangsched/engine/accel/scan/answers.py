@@ -1,18 +1,19 @@
 """Calls a plugin node by node if it cannot judge all nodes at once, and caches its answers where it may.
 
-The plugin allows that by declaring ``locality = "node"`` and ``sign_pod``. The answers of DynamicResources are cached
-too, by what the claims ask for.
+The plugin allows that by declaring ``stateless``, or ``locality = "node"`` and ``sign_pod``. The answers of
+DynamicResources are cached too, by what the claims ask for.
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from collections import OrderedDict, defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gangsched.engine.accel.scan.pod_reads import PodReads
 from gangsched.engine.cluster.world import World
 from gangsched_framework.claims.allocating import AllocatesDevices
 from gangsched_framework.claims.devices import ResourceClaim
@@ -22,6 +23,7 @@ from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
 from gangsched_framework.runtime.capabilities import NodePlugin
 from gangsched_framework.runtime.guards import call_for_nodes
+from gangsched_framework.runtime.stateless import is_cacheable, prepares_state
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Code, Rows, Status
@@ -55,11 +57,14 @@ class Answers:
         infos = self._table.infos
         return [infos[row] for row in rows.tolist()]
 
+    def _ask(self, method: Any, state: CycleState, pod: Pod, rows: Rows) -> list[Any]:
+        return call_for_nodes(method, state, pod, self._nodes(rows))
+
     def passing(self, state: CycleState, pod: Pod, rows: Mask) -> Mask:
         """The ``rows`` that pass the plugin's Filter."""
         asked = (rows & (self._verdicts == _UNKNOWN)).nonzero()[0]
         if len(asked):
-            statuses = call_for_nodes(self._plugin.filter, state, pod, self._nodes(asked))
+            statuses = self._ask(self._plugin.filter, state, pod, asked)
             numbers = {status: self._number(status) for status in dict.fromkeys(statuses)}
             self._verdicts[asked] = np.fromiter(map(numbers.get, statuses), np.int32, len(asked))
         passing: Mask = rows & (self._verdicts == _PASSES)
@@ -82,7 +87,7 @@ class Answers:
         """The plugin's scores of ``rows``, before NormalizeScore."""
         unknown = rows[self._unscored[rows]]
         if len(unknown):
-            self._scores[unknown] = as_scores(call_for_nodes(self._plugin.score, state, pod, self._nodes(unknown)))
+            self._scores[unknown] = as_scores(self._ask(self._plugin.score, state, pod, unknown))
             self._unscored[unknown] = False
         return self._scores[rows]
 
@@ -121,10 +126,11 @@ class _WatchedNode:
 
 
 class _CachedAnswers(Answers):
-    """Answers that stay until their node, or a pod on it, changes."""
+    """Answers that stay until their node, or a pod on it, changes. ``pod_reads`` is None if the plugin signs pods."""
 
-    def __init__(self, plugin: Any, table: NodeTable, readers: set[str]) -> None:
+    def __init__(self, plugin: Any, table: NodeTable, readers: set[str], pod_reads: PodReads | None) -> None:
         super().__init__(plugin, table)
+        self._pod_reads = pod_reads
         self._readers = readers
         self._rows, self._moves = table.row_cursor(), table.move_cursor()
 
@@ -141,6 +147,11 @@ class _CachedAnswers(Answers):
     def _nodes(self, rows: Rows) -> Sequence[Any]:
         name, infos = self._plugin.name, super()._nodes(rows)
         return infos if name in self._readers else [_WatchedNode(info, name, self._readers) for info in infos]
+
+    def _ask(self, method: Any, state: CycleState, pod: Pod, rows: Rows) -> list[Any]:
+        if self._pod_reads is not None:
+            state, pod = self._pod_reads.watched(state, pod)
+        return super()._ask(method, state, pod, rows)
 
 
 class _DeviceAnswers(Answers):
@@ -177,14 +188,18 @@ class AnswerCache:
         self._version: object = None
         self._kept: OrderedDict[tuple[int, Hashable], _CachedAnswers | _DeviceAnswers] = OrderedDict()
         self._readers: set[str] = set()
+        self._pod_reads: defaultdict[str, PodReads] = defaultdict(PodReads)
 
     def of(self, each: NodePlugin, pod: Pod) -> Answers:
         """The current answers for this pod; empty ones if the plugin allows no cache."""
         world, table = self._world, self._world.table
         plugin: Any = each.plugin
-        if each.sign_pod is not None:
-            signature = each.sign_pod(pod)
-        elif not hasattr(plugin, "sign_claims") or (signature := plugin.sign_claims(pod)) is None:
+        cacheable = is_cacheable(each)
+        if cacheable:
+            signature = self._sign(each, pod)
+        else:
+            signature = plugin.sign_claims(pod) if hasattr(plugin, "sign_claims") else None
+        if signature is None:
             return Answers(plugin, table)
         if self._version != (table.classes, world.listed):
             self._version = (table.classes, world.listed)
@@ -192,13 +207,26 @@ class AnswerCache:
         key = (id(plugin), signature)
         answers = self._kept.get(key)
         if answers is None:
-            answers = _CachedAnswers(plugin, table, self._readers) if each.sign_pod else _DeviceAnswers(plugin, world)
+            reads = self._pod_reads[plugin.name] if each.sign_pod is None else None
+            answers = (
+                _CachedAnswers(plugin, table, self._readers, reads) if cacheable else _DeviceAnswers(plugin, world)
+            )
             self._kept[key] = answers
             if len(self._kept) > MAX_SIGNATURES:
                 self._kept.popitem(last=False)
         self._kept.move_to_end(key)
         answers.follow()
         return answers
+
+    def _sign(self, each: NodePlugin, pod: Pod) -> Hashable:
+        """Return what a cacheable plugin reads of the pod; None if its answers must not be cached after all."""
+        if each.sign_pod is not None:
+            return (each.sign_pod(pod),)  # the plugin's own signature may be None
+        return self._pod_reads[each.plugin.name].signature(pod)
+
+    def reads_status(self, each: NodePlugin) -> bool:
+        """Return whether a stateless plugin has read a pod's status."""
+        return "status" in self._pod_reads[each.plugin.name].fields
 
     def signature(self, plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
         """A cache key for what the plugins' answers depend on besides the Node object; None if that is unknown.
@@ -208,8 +236,7 @@ class AnswerCache:
         """
         parts: list[Hashable] = [self._world.listed]
         for each in plugins:
-            prepares = hasattr(each.plugin, "pre_filter") or hasattr(each.plugin, "pre_score")
-            if each.sign_pod is None or prepares or each.plugin.name in self._readers:
+            if not is_cacheable(each) or prepares_state(each) or each.plugin.name in self._readers:
                 return None
-            parts.append(each.sign_pod(pod))
-        return tuple(parts)
+            parts.append(self._sign(each, pod))
+        return None if None in parts else tuple(parts)

@@ -1,0 +1,46 @@
+"""Reads the declaration ``stateless``, and tells what it allows together with ``sign_pod``."""
+
+from __future__ import annotations
+
+from gangsched_framework.runtime.capabilities import NodePlugin
+
+_CALLED_IN_EVERY_ATTEMPT = ("pre_enqueue", "sort_key", "pre_filter", "reserve")
+
+
+def is_stateless(plugin: object) -> bool:
+    """Return whether the plugin declares ``stateless = True``, and no ``locality`` that contradicts it.
+
+    Only True itself counts, because a plugin may use an attribute of this name for something else.
+    """
+    return getattr(plugin, "stateless", None) is True and getattr(plugin, "locality", "node") == "node"
+
+
+def is_cacheable(each: NodePlugin) -> bool:
+    """Return whether the engine may cache the answers of the plugin's ``filter`` and ``score``."""
+    return each.sign_pod is not None or is_stateless(each.plugin)
+
+
+def may_declare_stateless(each: NodePlugin) -> bool:
+    """Return whether adding ``stateless = True`` would let the engine cache the plugin's answers."""
+    judges_nodes = each.filters or each.weight > 0
+    is_slow = each.columnar is None and not is_cacheable(each)
+    return judges_nodes and is_slow and getattr(each.plugin, "locality", "node") == "node"
+
+
+def prepares_state(each: NodePlugin) -> bool:
+    """Return whether the plugin has a PreFilter or a PreScore, which may read any node."""
+    return hasattr(each.plugin, "pre_filter") or hasattr(each.plugin, "pre_score")
+
+
+def hears_every_attempt(each: NodePlugin) -> bool:
+    """Return whether an attempt may call the plugin even if no node reaches its Filter or Score."""
+    return any(hasattr(each.plugin, method) for method in _CALLED_IN_EVERY_ATTEMPT)
+
+
+def only_ranks_nodes(each: NodePlugin) -> bool:
+    """Return whether a failing attempt calls the plugin for nothing but scores that may be cached.
+
+    Such a plugin can change which node a pod gets, but not whether it gets one. It keeps no state, so it cannot tell
+    that an attempt was skipped.
+    """
+    return not each.filters and is_cacheable(each) and not prepares_state(each) and not hears_every_attempt(each)

@@ -1,0 +1,71 @@
+"""Works out the part of a failure's cache key that stands for the plugins without columns."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import NamedTuple
+
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.scan.answers import AnswerCache
+from gangsched_framework.objects import Pod
+from gangsched_framework.runtime.capabilities import NodePlugin
+from gangsched_framework.runtime.stateless import hears_every_attempt, only_ranks_nodes
+
+
+class PluginKey(NamedTuple):
+    """The fields ``signed`` and ``undeclared`` of a ``MemoKey``."""
+
+    signed: tuple[Hashable, ...] = ()
+    undeclared: bool = False
+
+
+def plugin_key(
+    answers: AnswerCache,
+    pods: Sequence[Pod],
+    columns: Sequence[SignatureColumn],
+    *,
+    is_plain_gang: bool,
+    may_preempt: bool,
+    nominated: bool,
+) -> PluginKey | None:
+    """Return the key for a tree's ``pods``, each with its column; None if every attempt has to run.
+
+    ``is_plain_gang`` says that the tree is one group without a constraint, and that every node is searched for it.
+    """
+
+    def signature(plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
+        # A signature does not cover the nominated pods, which a plugin may read unnoticed. Likewise, preemption calls
+        # a stateless plugin without recording what it reads of the pod.
+        if nominated or (may_preempt and any(each.sign_pod is None for each in plugins)):
+            return None
+        if any(map(answers.reads_status, plugins)):  # a failure changes the status, so its retry may end differently
+            return None
+        return answers.signature(plugins, pod)
+
+    if is_plain_gang and not may_preempt and are_interchangeable(pods, columns):
+        # Such pods fill every slot before one is rejected, whatever the scores. That holds beside a Filter too, if it
+        # passes the same nodes for all of them.
+        deciding = [each for each in columns[0].per_node if not only_ranks_nodes(each) or answers.reads_status(each)]
+        if not deciding:
+            return PluginKey()
+        shared = {signature(deciding, pod) for pod in pods}
+        if len(shared) == 1 and None not in shared:
+            return PluginKey(tuple(shared))
+    signed: list[Hashable] = []
+    undeclared = False
+    for pod, column in zip(pods, columns, strict=True):
+        if not column.per_node:
+            continue
+        if (found := signature(column.per_node, pod)) is not None:
+            signed.append(found)
+        elif any(map(hears_every_attempt, column.per_node)):  # ``AnswerCache`` does not count those calls
+            return None
+        else:
+            undeclared = True
+    return PluginKey(tuple(signed), undeclared)
+
+
+def are_interchangeable(pods: Sequence[Pod], columns: Sequence[SignatureColumn]) -> bool:
+    """Return whether the pods fit on the same nodes, and each takes a slot only from the node that it gets."""
+    first, priority = columns[0], pods[0].priority
+    return first.local and all(each is first for each in columns) and all(pod.priority == priority for pod in pods)

@@ -1,0 +1,392 @@
+"""A plugin that declares ``stateless`` is called less, and every decision stays that of the plain algorithm."""
+
+from datetime import timedelta
+from random import Random
+from zlib import crc32
+
+import pytest
+from attrs import evolve, fields_dict
+
+from gangsched import Engine, Settings, replay_trace
+from gangsched_framework.api import GPU, CustomKind, Pod, unresolvable, unschedulable, wait
+from gangsched_framework.objects import PodStatus
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from tests.budget import seeds
+
+
+def draw(*inputs):
+    """A number from 0 to 100 that depends on all inputs, and on nothing else."""
+    return crc32(repr(inputs).encode()) % 101
+
+
+def engine_with(*plugins, nodes=4, oracle=False, idle=False):
+    engine = Engine(plugins=plugins)
+    engine._build(engine.config, Settings(oracle=oracle, idle=idle), engine.registry)
+    engine.apply(make_node(f"n{at}").label("rack", f"r{at % 2}").capacity(gpu=8, pods=110).obj() for at in range(nodes))
+    return engine
+
+
+def gang(name, size, gpus=1):
+    return [make_pod_group(name).min_count(size).obj(), *make_pods(size, name).requests(gpu=gpus).in_group(name).obj()]
+
+
+# --- cached answers ---------------------------------------------------------------------------------------------------
+
+
+class Counted:
+    stateless = True
+
+    def __init__(self):
+        self.asked = []
+
+    def score(self, state, pod, node):
+        assert isinstance(pod, Pod)
+        self.asked.append(pod.name)
+        return node.free(GPU) - pod.incoming.requested.get(GPU)
+
+
+def calls_for_five_jobs(plugin):
+    engine, template = engine_with(plugin, nodes=20), make_pod("p").requests(gpu=1)
+    engine.apply(evolve(template.label("job", f"{at}").obj(), name=f"p{at}", uid=f"u{at}") for at in range(5))
+    engine.run()
+    return len(plugin.asked)
+
+
+def test_pods_share_answers_although_they_differ_in_a_field_that_the_plugin_never_reads():
+    # The first pod shows what the plugin reads, and the second fills the cache. Then only the changed node is scored.
+    assert calls_for_five_jobs(Counted()) == 20 + 20 + 3
+
+
+@pytest.mark.parametrize(
+    "declared", [{"stateless": 1}, {"stateless": "yes"}, {"stateless": len}, {"locality": "global"}]
+)
+def test_only_true_counts_and_only_if_the_locality_agrees(declared):
+    assert calls_for_five_jobs(type("Other", (Counted,), declared)()) == 5 * 20
+
+
+OTHER_VALUES = {
+    "namespace": "other",
+    "spec": make_pod("p").image("other").obj().spec,
+    "labels": {"a": "b"},
+    "annotations": {"a": "b"},
+    "creation_timestamp": -5,
+    "generation": 2,
+    "priority": -1,
+    "preemption_policy": "Never",
+    "owner": ("Job", "other"),
+    "status": PodStatus(start_time=3),
+    "priority_class_name": "other",
+    "workload": ("Job", "other"),
+}
+
+
+@pytest.mark.parametrize("name", OTHER_VALUES)
+def test_pods_that_differ_in_a_field_that_the_plugin_reads_get_their_own_answers(name):
+    class Reads:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            if (getattr(pod, name) == OTHER_VALUES[name]) != (node.name == "n3"):
+                return unresolvable("not here")
+
+    engine, usual = engine_with(Reads), make_pods(6).obj()
+    unusual = evolve(usual.pop(), **{name: OTHER_VALUES[name]})
+    for pod in (*usual[:4], unusual, usual[4]):
+        engine.apply(pod)
+        engine.run()
+
+    assert len(engine.bindings) == 6
+    assert [key for key, node in engine.bindings.items() if node == "n3"] == [unusual.key]
+
+
+def test_the_plugin_sees_every_field_of_the_real_pod():
+    seen = []
+
+    class Copies:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            seen.append((evolve(pod), hasattr(pod, "unknown")))
+
+    engine = engine_with(Copies, nodes=1)
+    engine.apply(make_pod("p").label("a", "b").obj())
+    real = engine.core.pod("default/p")
+    engine.run()
+
+    ((copy, has_unknown),) = seen
+    assert all(getattr(copy, name) == getattr(real, name) for name in fields_dict(Pod))
+    assert not has_unknown
+
+
+def test_a_filter_that_writes_the_cycle_state_is_called_for_every_pod():
+    class Remembers:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            state.write(f"Remembers/{node.name}", True)
+
+        def reserve(self, state, pod, node_name):
+            return None if state.read(f"Remembers/{node_name}") else unresolvable("never filtered")
+
+        def unreserve(self, state, pod, node_name): ...
+
+    engine = engine_with(Remembers)
+    engine.apply(make_pods(4).obj())
+    engine.run_ready()
+
+    assert len(engine.bindings) == 4
+
+
+def test_a_change_of_a_custom_object_drops_the_answers():
+    kind = CustomKind("example.com/v1", "Favourite", namespaced=False)
+
+    class Favours:
+        stateless = True
+        custom_kinds = (kind,)
+
+        def __init__(self, args, handle):
+            self.favourites = handle.lister(kind)
+
+        def score(self, state, pod, node):
+            return 100 if self.favourites.get(node.name) else 0
+
+    engine, pods = engine_with(Favours), make_pods(3).obj()
+    engine.apply(pods[:2])
+    engine.run()
+    engine.apply({"apiVersion": "example.com/v1", "kind": "Favourite", "metadata": {"name": "n3"}}, pods[2])
+    engine.run()
+
+    assert engine.bindings[pods[2].key] == "n3"
+
+
+def test_a_change_of_a_running_pods_status_drops_the_answer_for_its_node():
+    class JoinsRunningPods:
+        stateless = True
+
+        def score(self, state, pod, node):
+            return 100 * any(other.status.phase == "Running" for other in node.pods.values())
+
+    engine, pods, placed = engine_with(JoinsRunningPods), make_pods(3).obj(), make_pod("placed").node("n3")
+    engine.apply(placed.obj(), pods[:2])
+    engine.run()
+    engine.apply(evolve(engine.core.pod("default/placed"), status=PodStatus("Running")), pods[2])
+    engine.run()
+
+    assert engine.bindings[pods[2].key] == "n3"
+
+
+@pytest.mark.parametrize(
+    "declared",
+    [
+        {"stateless": True},
+        {"stateless": True, "locality": "node"},
+        {"locality": "node", "sign_pod": lambda self, pod: pod.labels["wants"]},
+    ],
+)
+def test_preemptors_that_differ_only_in_a_label_get_their_own_dry_runs(declared):
+    def only_its_node(self, state, pod, node):
+        return None if node.name == pod.labels["wants"] else unschedulable("not here")
+
+    engine = engine_with(type("Wants", (), {"filter": only_its_node, **declared}))
+    engine.apply(make_pod(f"low-{at}").requests(gpu=8).node(f"n{at}").obj() for at in range(4))
+    for pod, node in zip(make_pods(3, "high").requests(gpu=8).priority(9).obj(), ("n0", "n2", "n3"), strict=True):
+        engine.apply(evolve(pod, labels={"wants": node}))
+        engine.run()
+
+        assert engine.bindings.get(pod.key) == node
+
+
+# --- replays ----------------------------------------------------------------------------------------------------------
+
+
+class Packs:
+    stateless = True
+
+    def score(self, state, pod, node):
+        return 100 // (1 + max(node.free(GPU) - pod.incoming.requested.get(GPU), 0))
+
+
+class ScoresByEverything:
+    stateless = True
+
+    def score(self, state, pod, node):
+        return draw(pod.group_name, pod.priority, pod.creation_timestamp, node.name, node.pod_count)
+
+
+class Normalizes(Packs):
+    def normalize_score(self, state, pod, nodes, scores):
+        scores[:] = [100 * (score == min(scores)) for score in scores]
+
+
+class FiltersByNode:
+    stateless = True
+
+    def filter(self, state, pod, node):
+        if draw(node.name, pod.incoming.requested.get(GPU)) < 20:
+            return unresolvable("not here")
+
+
+class FiltersByJob:
+    stateless = True
+
+    def filter(self, state, pod, node):
+        if draw(node.name, pod.group_name) < 20:
+            return unschedulable("not here")
+
+
+class FiltersByStatus:
+    stateless = True
+
+    def filter(self, state, pod, node):
+        if draw(node.name, [each.message for each in pod.status.conditions]) < 30:
+            return unschedulable("not here")
+
+
+class ScoresByStatus:
+    stateless = True
+
+    def score(self, state, pod, node):
+        return draw(node.name, [each.message for each in pod.status.conditions])
+
+
+class FiltersByPods(Packs):
+    def filter(self, state, pod, node):
+        if node.requested(GPU) == 3:
+            return unschedulable("busy")
+
+
+class ReadsPreparedState:
+    stateless = True
+
+    def pre_filter(self, state, pod, nodes):
+        state.write("job", pod.group_name)
+        return None, None
+
+    def filter(self, state, pod, node):
+        if draw(node.name, state.read("job")) < 20:
+            return unschedulable("not here")
+
+
+class PreFiltersByTime(Packs):
+    """The declaration does not cover PreFilter."""
+
+    def __init__(self, args, handle):
+        self.clock = handle.clock
+
+    def pre_filter(self, state, pod, nodes):
+        return None, unschedulable("not now") if self.clock.time // 10**9 % 60 < 25 else None
+
+
+class ScoresAfterPreScore:
+    stateless = True
+
+    def pre_score(self, state, pod, nodes):
+        state.write("job", pod.group_name)
+
+    def score(self, state, pod, node):
+        return draw(state.read("job"), node.name)
+
+
+class WaitsAtPermit(Packs):
+    def __init__(self, args, handle):
+        self.clock = handle.clock
+
+    def permit(self, state, pod, node_name):
+        return wait(timedelta(seconds=7)) if self.clock.time // 10**9 % 60 < 15 else None
+
+
+def jobs(seed, count=12):
+    """An overloaded cluster. Every third seed has priorities, and so preemption and nominated pods."""
+    pick, time, rows = Random(seed).choice, 0, []
+    for _ in range(count):
+        time += pick((0, 0, 1, 7, 20))
+        row = {"submit": time, "duration": pick((15, 40, 90)), "gpus": pick((1, 3, 4, 8, 8, 12, 16, 24, 24))}
+        priority = pick((0, 0, 5)) if seed % 3 == 0 else 0
+        rows.append(row | {"priority": priority, "minimum": pick((1, None, None, None))})
+    return rows
+
+
+def play(rows, plugins, settings, nodes=5, **options):
+    """The decisions and cycles of a replay, and how many cycles really ran."""
+    reports = []
+
+    def prepare(engine):
+        engine._build(engine.config, settings, engine.registry)
+        engine.core.skip_below_minimum()
+        engine.on_report.append(reports.append)
+
+    summary = replay_trace(
+        rows, f"{nodes}x8gpu", plugins=plugins, quiet=True, until="20m", on_start=prepare, **options
+    ).summary
+    return (summary["decisions_hash"], summary["cycles"]), len(reports)
+
+
+@pytest.mark.parametrize("seed", seeds(1, 12))
+@pytest.mark.parametrize(
+    "plugins",
+    [
+        [Packs],
+        [ScoresByEverything],
+        [Normalizes],
+        [FiltersByNode, Packs],
+        [FiltersByJob, ScoresByEverything],
+        [FiltersByStatus],
+        [ScoresByStatus],
+        [FiltersByPods],
+        [ReadsPreparedState],
+        [PreFiltersByTime],
+        [ScoresAfterPreScore],
+        [WaitsAtPermit],
+    ],
+    ids=lambda plugins: "+".join(each.__name__ for each in plugins),
+)
+def test_a_replay_decides_as_the_plain_algorithm(plugins, seed):
+    no_groups = dict.fromkeys(("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup"), False)
+    rows, options = jobs(seed), {"feature_gates": no_groups} if seed % 4 == 3 else {}
+
+    found, _ = play(rows, plugins, Settings(idle=True), **options)
+    expected, _ = play(rows, plugins, Settings(oracle=True), **options)
+
+    assert found == expected
+
+
+@pytest.mark.parametrize("plugin", [Packs, Normalizes])
+def test_a_score_costs_no_retry_of_a_gang_that_partly_fits(plugin):
+    """Small jobs change the cluster while the gang waits. Its skipped retries must not depend on that."""
+    rows = [{"submit": 0, "duration": 500, "gpus": 1}, {"submit": 1, "duration": 10, "gpus": 160}]
+    rows += [{"submit": 100 * at, "duration": 50, "gpus": 8} for at in range(1, 5)]
+    undeclared = type("Undeclared", (plugin,), {"stateless": False})
+
+    def cycles_run(*plugins):
+        return play(rows, plugins, Settings(idle=True), nodes=20)[1]
+
+    assert cycles_run(plugin) == cycles_run() < cycles_run(undeclared) / 2
+
+
+@pytest.mark.parametrize("seed", seeds(4, 40))
+def test_gangs_whose_fit_depends_on_the_scores_fail_as_in_the_plain_algorithm(seed):
+    """Pods of mixed sizes, pods that a Filter tells apart, and gangs that must stay in a rack."""
+
+    class FiltersByLabel:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            if draw(node.name, pod.labels) < 40:
+                return unresolvable("not here")
+
+    def story(**settings):
+        pick, log = Random(seed).choice, []
+        engine = engine_with(ScoresByEverything, *[FiltersByLabel][: seed % 2], **settings)
+        for number in range(10):
+            name = f"g{number}"
+            group = make_pod_group(name).min_count(4)
+            sizes = pick(((8, 8, 8, 8), (4, 4, 8, 8), (4, 4, 4, 4)))
+            pods = [make_pod(f"{name}-{at}").in_group(name).requests(gpu=size) for at, size in enumerate(sizes)]
+            pods = [pod.label("role", pick("ab")).obj() for pod in pods]
+            engine.apply(evolve(group.obj(), topology_key=pick(("", "", "rack"))), pods)
+            engine.run_until(engine.now + 30 * 10**9)
+            log.append(dict(engine.bindings))
+            engine.delete([engine.core.pod(key) for key in engine.bindings if pick((True, False))])
+        return log
+
+    assert story(idle=True) == story(oracle=True)
