@@ -213,7 +213,7 @@ class NodeTable:
         if not self.pods[row] and self._rows.add_sums(row, sums):
             self.pods[row] = pods
             if sums.with_affinity:
-                self.affinity_pods[row] = dict(sums.with_affinity)
+                self.affinity_pods[row] = {pod.key: pod for pod in sums.with_affinity}
             for priority, count in sums.priorities.items():
                 self.priorities[priority] += count
             self.row_log.entries.append(row)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Mapping
+from itertools import groupby
+from operator import attrgetter
 
 from attrs import frozen
 
@@ -20,27 +21,24 @@ class PodSums:
     nonzero_memory: int
     any_large: bool
     priorities: Mapping[int, int]
-    with_affinity: Mapping[str, Pod]
+    with_affinity: tuple[Pod, ...]
 
     @classmethod
     def of(cls, pods: Collection[Pod]) -> PodSums:
-        usages = [pod.usage for pod in pods]
-        requests = [usage.requested for usage in usages]
-        used = {
-            PODS: len(pods),
-            CPU: sum([amounts.milli_cpu for amounts in requests]),
-            MEMORY: sum([amounts.memory for amounts in requests]),
-            EPHEMERAL_STORAGE: sum([amounts.ephemeral_storage for amounts in requests]),
-        }
-        for amounts in requests:
-            if amounts.scalars:
-                for resource, amount in amounts.scalars.items():
-                    used[resource] = used.get(resource, 0) + amount
-        return cls(
-            used,
-            nonzero_cpu=sum([usage.nonzero_milli_cpu for usage in usages]),
-            nonzero_memory=sum([usage.nonzero_memory for usage in usages]),
-            any_large=any(usage.large for usage in usages),
-            priorities=Counter([pod.priority for pod in pods]),
-            with_affinity={pod.key: pod for pod in pods if pod.spec.has_affinity},
-        )
+        used = {PODS: len(pods), CPU: 0, MEMORY: 0, EPHEMERAL_STORAGE: 0}
+        nonzero_cpu = nonzero_memory = 0
+        any_large = False
+        priorities: dict[int, int] = {}
+        for (usage, priority), alike in groupby(pods, attrgetter("usage", "priority")):
+            count, amounts = len(list(alike)), usage.requested
+            used[CPU] += count * amounts.milli_cpu
+            used[MEMORY] += count * amounts.memory
+            used[EPHEMERAL_STORAGE] += count * amounts.ephemeral_storage
+            for resource, amount in amounts.scalars.items():
+                used[resource] = used.get(resource, 0) + count * amount
+            nonzero_cpu += count * usage.nonzero_milli_cpu
+            nonzero_memory += count * usage.nonzero_memory
+            any_large |= usage.large
+            priorities[priority] = priorities.get(priority, 0) + count
+        with_affinity = tuple([pod for pod in pods if pod.spec.has_affinity])
+        return cls(used, nonzero_cpu, nonzero_memory, any_large, priorities, with_affinity)
