@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import cache
+from typing import Any
 
 from attrs import evolve
 
@@ -28,7 +29,7 @@ from gangsched.traces.tables.roles import roles_of
 from gangsched.traces.tables.rows import Row, Table
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.workloads import PodSet, Workload, WorkloadReader, is_variant
-from gangsched.traces.timeline import SHORTEST_RUN, Assumptions
+from gangsched.traces.timeline import SHORTEST_RUN, Assumptions, Recorded
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU
@@ -200,23 +201,27 @@ class WorkloadList(TableTrace):
     def objects(self, job: Job) -> Iterator[Pod | Group]:
         workload = self.workload_of(job)
         topologies = {role: self._rows[row.row][1].topology for role, row in roles_of(job).items()}
-        line = workload.status.timeline
+        names_class = workload.priority_class in self.judged_classes and not self._has_own_priorities
+        # Only Kueue knows a WorkloadPriorityClass, so the scheduler must not evict anybody for it.
+        may_preempt = workload.pods_preempt or not workload.priority
+        for obj in super().objects(job):
+            changes: dict[str, Any] = {} if may_preempt else {"preemption_policy": "Never"}
+            if isinstance(obj, Pod):
+                if topology := topologies[obj.annotations.get(TASK_NAME, "")]:
+                    changes["annotations"] = {**obj.annotations, **topology}
+                if names_class:
+                    changes["labels"] = {**obj.labels, KUEUE_PRIORITY_CLASS: workload.priority_class}
+            yield evolve(obj, **changes) if changes else obj
+
+    def _namespace_of(self, job: Job) -> str:
+        return self.workload_of(job).namespace
+
+    def _annotations_of(self, job: Job, row: Job) -> dict[str, str]:
+        line = self.workload_of(job).status.timeline
         recorded = line.recorded(is_estimated=line.ended is None and job.duration is not None)
         # The table has passed on the wait. Recorded times belong to the unchanged trace.
-        marks = recorded._replace(
-            wait=None, queued=None if self.variation.changes_jobs else recorded.queued
-        ).annotations()
-        names_class = workload.priority_class in self.judged_classes and not self._has_own_priorities
-        for obj in super().objects(job):
-            if marks:
-                obj = evolve(obj, annotations={**obj.annotations, **marks})
-            if isinstance(obj, Pod) and (topology := topologies[obj.annotations.get(TASK_NAME, "")]):
-                obj = evolve(obj, annotations={**obj.annotations, **topology})
-            if names_class and isinstance(obj, Pod):
-                obj = evolve(obj, labels={**obj.labels, KUEUE_PRIORITY_CLASS: workload.priority_class})
-            obj = evolve(obj, namespace=workload.namespace, uid=obj.uid.replace("default/", f"{workload.namespace}/"))
-            # Only Kueue knows a WorkloadPriorityClass, so the scheduler must not evict anybody for it.
-            yield obj if workload.pods_preempt or not workload.priority else evolve(obj, preemption_policy="Never")
+        marks = Recorded(None, None if self.variation.changes_jobs else recorded.queued, recorded.is_estimated)
+        return super()._annotations_of(job, row) | marks.annotations()
 
 
 def _why_left_out(workload: Workload) -> str:

@@ -253,7 +253,7 @@ class TableTrace:
         """The job's groups, each followed by its pods."""
         name, rows = f"job-{job.number:06d}", roles_of(job)
         gangs = {role: self.gang_of(row.size) for role, row in rows.items()}
-        annotations = {role: _annotations(job, row, self.extra_columns) for role, row in rows.items()}
+        annotations = {role: self._annotations_of(job, row) for role, row in rows.items()}
         of_job = next(iter(annotations.values()))
         if self.scheduler == VOLCANO and self.decoder.groups:
             for each in annotations.values():
@@ -275,6 +275,9 @@ class TableTrace:
             of_pods = annotations[role] | {TASK_NAME: role} if role else annotations[role]
             of_pods = of_pods | for_kueue if for_kueue else of_pods
             yield from self._pods(job, gang, prefix, prefix if is_tree else name, of_pods)
+
+    def _annotations_of(self, job: Job, row: Job) -> dict[str, str]:
+        return _annotations(job, row, self.extra_columns)
 
     def _label_of_group(self, job: Job) -> str:
         return self.topology.label_of(job) if self.kueue_requests is None else ""

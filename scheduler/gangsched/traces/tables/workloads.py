@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from sys import intern
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from gangsched.documents.errors import found, missing, printable
 from gangsched.manifests import Decoder
@@ -91,10 +91,10 @@ class WorkloadReader:
             raise
 
     def _workload(self, manifest: Raw, namespace: str, name: str) -> Workload:
-        status, pod_sets = read_status(manifest), self._pod_sets(manifest)
-        raw_sets = items_at(manifest, "spec", "podSets")
-        status.doubts.extend(_not_modelled(manifest))
-        if _uses_other_quota(manifest, pod_sets):
+        raw_sets, assignments = items_at(manifest, "spec", "podSets"), _assignments(manifest)
+        status, pod_sets = read_status(manifest), self._pod_sets(manifest, raw_sets, assignments)
+        status.doubts.extend(_not_modelled(manifest, raw_sets))
+        if _uses_other_quota(assignments, pod_sets):
             status.doubts.append(_OTHER_USAGE)
         owner = next(iter(items_at(manifest, "metadata", "ownerReferences")), None)
         return Workload(
@@ -112,9 +112,9 @@ class WorkloadReader:
             status=status,
         )
 
-    def _pod_sets(self, manifest: Raw) -> tuple[PodSet, ...]:
+    def _pod_sets(self, manifest: Raw, raw_sets: list[Raw], assignments: Mapping[str, Raw]) -> tuple[PodSet, ...]:
         """Those that have pods. A Ray worker group, for one, may have none."""
-        raw_sets, assignments, pod_sets = items_at(manifest, "spec", "podSets"), _assignments(manifest), []
+        pod_sets = []
         for index, (raw, count) in enumerate(zip(raw_sets, pod_counts(manifest), strict=True)):
             name = intern(text_at(raw, "name") or "main")
             try:
@@ -129,10 +129,10 @@ class WorkloadReader:
                 pod_sets.append(PodSet(name, count, minimum, admitted, spec, _topology(raw), flavors))
         return tuple(pod_sets)
 
-    def _spec(self, raw: object) -> PodSpec:
+    def _spec(self, raw: Any) -> PodSpec:
         if not items_at(raw, "containers"):
             raise missing("containers", "a list of containers").under("template", "spec")
-        kept = {name: dig(raw, name) for name in _OF_POD if dig(raw, name)}
+        kept = {name: raw[name] for name in _OF_POD if raw.get(name)}
         if affinity := dig(raw, "affinity", "nodeAffinity"):
             kept["affinity"] = {"nodeAffinity": affinity}
         for field in ("containers", "initContainers"):
@@ -154,9 +154,10 @@ class WorkloadReader:
 
 def _topology(pod_set: Raw) -> Mapping[str, str]:
     """Kueue derives ``topologyRequest`` from these annotations. A prebuilt Workload may have only the request."""
-    written = {key: text_at(pod_set, "template", "metadata", "annotations", key) for key in ANNOTATIONS}
-    if not any(written.values()):
-        written = {key: text_at(pod_set, "topologyRequest", mode) for mode, key in MODE_KEYS.items()}
+    annotations, request = dig(pod_set, "template", "metadata", "annotations"), pod_set.get("topologyRequest")
+    written = {key: text_at(annotations, key) for key in ANNOTATIONS} if annotations else {}
+    if request and not any(written.values()):
+        written = {key: text_at(request, mode) for mode, key in MODE_KEYS.items()}
     return {key: text for key, text in written.items() if text}
 
 
@@ -170,8 +171,7 @@ def _flavors(assignment: Raw | None) -> tuple[str, ...]:
     return tuple(sorted({intern(name) for name in names if isinstance(name, str)}))
 
 
-def _uses_other_quota(manifest: Raw, pod_sets: tuple[PodSet, ...]) -> bool:
-    assignments = _assignments(manifest)
+def _uses_other_quota(assignments: Mapping[str, Raw], pod_sets: tuple[PodSet, ...]) -> bool:
     for pod_set in pod_sets:
         usage, requested = dig(assignments.get(pod_set.name), "resourceUsage"), pod_set.spec.requests.requested
         for resource, quantity in usage.items() if isinstance(usage, Mapping) else ():
@@ -184,9 +184,8 @@ def _uses_other_quota(manifest: Raw, pod_sets: tuple[PodSet, ...]) -> bool:
     return False
 
 
-def _not_modelled(manifest: Raw) -> Iterator[str]:
+def _not_modelled(manifest: Raw, raw_sets: list[Raw]) -> Iterator[str]:
     """A warning for each thing that the Workload asks for, and that a table cannot say."""
-    raw_sets = items_at(manifest, "spec", "podSets")
     fields = [name for name in ("admissionChecks", "clusterName") if dig(manifest, "status", name)]
     for raw in raw_sets:
         spec = dig(raw, "template", "spec")
