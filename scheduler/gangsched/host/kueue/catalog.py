@@ -54,6 +54,7 @@ class Catalog:
         """By namespace and name."""
         self._namespaces_of: dict[str, set[str]] = {}  # by the name of a LocalQueue
         self._without_namespace: set[str] = set()  # the names of such LocalQueues, which are held under `default`
+        self._named: dict[tuple[str, str], GateQueue] = {}  # the results of `queue_named`
         self.priorities: dict[str, int] = {}
         self.topologies: dict[str, Topology] = {}
         self._topology_exists: dict[str, bool] = {}  # by flavor: whether a dump suggests that the cluster has it
@@ -102,6 +103,7 @@ class Catalog:
         return any(flavor.levels for flavor in self.flavors.values())
 
     def _add_local_queue(self, namespace: str, name: str, queue: LocalQueue) -> None:
+        self._named.clear()
         if not namespace:
             self._without_namespace.add(name)
         self.local_queues[namespace or "default", name] = queue
@@ -150,6 +152,11 @@ class Catalog:
 
     def queue_named(self, namespace: str, name: str) -> GateQueue:
         """The LocalQueue that a job of this namespace means by ``name``. It need not exist."""
+        if (queue := self._named.get((namespace, name))) is None:
+            queue = self._named[namespace, name] = self._find_queue(namespace, name)
+        return queue
+
+    def _find_queue(self, namespace: str, name: str) -> GateQueue:
         # A list of Workloads writes NAMESPACE/NAME if several namespaces use the name. The job keeps that label under
         # any queues, so that a comparison can match its rows.
         is_qualified = name.startswith(f"{namespace}/") and name not in self._namespaces_of

@@ -121,21 +121,21 @@ class Members:
     def _workload_of(self, pod: Pod) -> Workload | None:
         if belongs_to_node(pod):
             return None
-        recorded_job = pod.annotations.get(JOB)
-        if (queued := self._queued_owner(pod)) is not None:
+        recorded_job, owners = pod.annotations.get(JOB), self._owners(pod)
+        if (queued := self._queued_owner(pod, owners)) is not None:
             owner, marks = queued
             key, priority = (
                 recorded_job if recorded_job and not owner else workload_key_of(self._context.kinds, pod, owner),
                 pod.priority,
             )
         elif self._manages_every_job and not self._is_spared(pod):
-            owner, marks = next(each for each in self._owners(pod) if not each[1].exemption)
+            owner, marks = next(each for each in owners if not each[1].exemption)
             key = (
                 recorded_job or self._jobs.root_of(pod) or workload_key_of(self._context.kinds, pod, workload_key(pod))
             )
             priority = pod.priority
             if key not in self.workloads:
-                marks = evolve(marks, local_queue=self._jobs.scheduler_queue_of(pod))
+                marks = marks._replace(local_queue=self._jobs.scheduler_queue_of(pod))
                 priority = self._jobs.priority_of(pod)
         else:
             return None
@@ -207,16 +207,16 @@ class Members:
         owners = [(key, marks) for key in reversed(owner_keys(pod)) if (marks := self._marks_of(key)) is not None]
         return [*owners, ("", marks_of_pod(pod))]
 
-    def _queued_owner(self, pod: Pod) -> tuple[str, Marks] | None:
+    def _queued_owner(self, pod: Pod, owners: Iterable[tuple[str, Marks]]) -> tuple[str, Marks] | None:
         """The topmost owner that is in a queue (FindAncestorJobManagedByKueue)."""
         default_queue = KUEUE_DEFAULT_QUEUE if self._gets_default_queue(pod) else ""
         warning = ""
-        for owner, marks in self._owners(pod):
+        for owner, marks in owners:
             if not (marks.local_queue or default_queue):
                 continue
             exemption = self._exemption(owner, marks, pod.namespace)
             if not exemption or marks.is_suspended:  # if suspended, an exempt job waits for ever; see ``never_resumed``
-                return owner, marks if marks.local_queue else evolve(marks, local_queue=default_queue)
+                return owner, marks if marks.local_queue else marks._replace(local_queue=default_queue)
             if marks.local_queue:
                 warning = f"{KUEUE_QUEUE} has no effect, and the pods use no quota: {exemption}"
         if warning and not (self._manages_every_job or has_server_uid(pod)):

@@ -6,9 +6,9 @@ Each ``WorkloadKind`` supplies the rules of its integration (pkg/controller/jobs
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
-
-from attrs import frozen
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+from typing import NamedTuple
 
 from gangsched.host.kueue.workload import PodSet, Workload, placement_of
 from gangsched.manifests.dumps.facts import dig, text_at
@@ -32,8 +32,7 @@ _MIN_PARALLELISM = "kueue.x-k8s.io/job-min-parallelism"
 _COMPLETIONS_FOLLOW = "kueue.x-k8s.io/job-completions-equal-parallelism"
 
 
-@frozen
-class Marks:
+class Marks(NamedTuple):
     """The labels, annotations and fields that Kueue reads from a job's manifest or from a pod."""
 
     local_queue: str = ""
@@ -138,7 +137,8 @@ def _are_alike(workload: Workload, pod_set: PodSet, spec: PodSpec) -> bool:
     return pod_set.requests == requests_of(spec)
 
 
-def requests_of(spec: PodSpec) -> dict[str, int]:
+@lru_cache(maxsize=1024)  # the jobs of a history share a few specs
+def requests_of(spec: PodSpec) -> Mapping[str, int]:
     """The requests of one pod. An explicit request of 0 is included, because it also gets a flavor."""
     requested = spec.requests.requested
     written = {name for container in spec.containers for name in container.requests}
