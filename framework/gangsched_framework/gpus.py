@@ -22,5 +22,8 @@ UNNAMED_GPU: Final = "gpu"
 
 def milli_gpus_in(requests: Mapping[str, int]) -> int:
     """The thousandths of a GPU, of any vendor, among the amounts of some extended resources."""
-    whole = sum([amount for name, amount in requests.items() if name.endswith("/gpu")])
-    return whole * WHOLE_GPU + requests.get(GPU_MILLI, 0)
+    milli_gpus = requests.get(GPU_MILLI, 0)
+    for name, amount in requests.items():
+        if name.endswith("/gpu"):
+            milli_gpus += amount * WHOLE_GPU
+    return milli_gpus

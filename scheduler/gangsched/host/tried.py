@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator
 from itertools import chain
 
@@ -29,7 +28,7 @@ class Tried:
     def __init__(self, waits: int) -> None:
         self._most_waits = waits
         self._refused: dict[EntityKey, None] = {}
-        self._waits: Counter[str] = Counter()
+        self._waits: dict[str, int] = {}
         self.out_of_waits: dict[EntityKey, None] = {}
 
     def __contains__(self, key: object) -> bool:
@@ -56,7 +55,8 @@ class Tried:
 
     def count_present_waits(self, waiting: WaitingPods) -> None:
         """Count the waits that began before this run."""
-        self._waits.update(each.pod.key for each in waiting)
+        for each in waiting:
+            self._waits[each.pod.key] = self._waits.get(each.pod.key, 0) + 1
 
     def note_waits(self, report: CycleReport, waiting: WaitingPods) -> None:
         """Count the waits that the cycle began or ended. Call it after ``add`` or ``clear`` for that cycle."""
@@ -67,13 +67,14 @@ class Tried:
         for key, verdict in report.pods.items():
             if verdict.status is None:
                 continue
+            waits = self._waits.get(key, 0)
             if verdict.status.code is Code.WAIT:
-                self._waits[key] += 1
+                self._waits[key] = waits = waits + 1
             elif not report.ends_waits:
                 continue
-            elif self._waits[key] >= self._most_waits:
+            elif waits >= self._most_waits:
                 self.out_of_waits[report.entity] = None
-            if self._waits[key] <= self._most_waits:
+            if waits <= self._most_waits:
                 self.clear()
             else:
                 self.out_of_waits[wait_of(key)] = None

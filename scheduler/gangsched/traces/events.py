@@ -28,7 +28,7 @@ class Identity(NamedTuple):
 
     @classmethod
     def of(cls, obj: ClusterObject) -> Identity:
-        return cls(*identity_of(obj))
+        return tuple.__new__(cls, identity_of(obj))
 
     def __str__(self) -> str:
         return f"{self.kind}/{self.namespace}/{self.name}" if self.namespace else f"{self.kind}/{self.name}"

@@ -152,8 +152,9 @@ class Transaction:
     def close_reserved(self, world: World, pod: Pod) -> bool:
         """Like ``close``, for a pod without a group. It keeps its Reserve, which was no trial."""
         self._reserved.clear()
-        if not world.held:
-            return self.close(world)
+        if world.held is None or world.release_if_unchanged():
+            self.snapshot.commit()
+            return True
         writes = world.store.assumed(pod.uid)
         self.close(world)
         world.store.assume(pod.uid, writes)  # the revert has dropped what Reserve assumed for the pod's claims

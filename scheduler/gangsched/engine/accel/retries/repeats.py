@@ -83,6 +83,9 @@ class RepeatedFailures:
 
     def next_expiry(self, earliest: int) -> int | None:
         """The first time at or after ``earliest`` at which a skipped retry is due."""
+        if not self._queue.waiting.backoff.error_heap and self._queue.waiting.parked.oldest() is None:
+            self.check_version()
+            return None
         now = self._queue.clock.time
         times = (t.due if t.due >= earliest else t.after_retries(now, earliest)[3] for _, t in self._timers())
         return min(times, default=None)
