@@ -53,6 +53,7 @@ SECRET_ANNOTATIONS = {
     "provreq.kueue.x-k8s.io/callback": f"https://example.com/{SECRET}",
     "secrets.example.com/db": SECRET,
     **{f"example.com/{name}": SECRET for name in ("password", "apiKey", "DB_PASS", "auth", "access-key", "hfToken")},
+    **{f"example.com/{name}": SECRET for name in ("PGPASS", "privatekey", "licensekey")},
 }
 
 
@@ -124,6 +125,18 @@ def test_labels_stay_whatever_their_keys_are():
         (f"cannot fetch https://ann:{SECRET}@git.example.com/a", "cannot fetch https://"),
         (f'Get "https://blobs.example.com/a?X-Amz-Signature={SECRET}": EOF', 'Get "https://blobs.example.com/a'),
         (f"cannot mount with username=ann,password={SECRET}", "cannot mount with username=ann"),
+        (f"mount -o user=ann,pass={SECRET},vers=3", "mount -o user=ann"),
+        (f'cannot log in with password="a {SECRET}"', "cannot log in"),
+        (f"AccountName=a;AccountKey={SECRET};", "AccountName=a"),
+        (f"juicefs format --secret-key {SECRET}", "juicefs format"),
+        (f"bad options map[bucket:a secretKey:{SECRET}]", "bad options map[bucket:a"),
+        (f'bad options {{"accountKey": "{SECRET}"}}', "bad options"),
+        (json.dumps(json.dumps({"user": "ann", "password": SECRET})), '"{'),
+        (f"refused: Authorization: Basic {SECRET}", "refused"),
+        (f"cannot dial ann:{SECRET}@tcp(db:3306)/x", "cannot dial"),
+        (f'spec.template: Invalid value: core.PodTemplateSpec{{Env:{{Value:"{SECRET}"}}}}', "spec.template: Invalid"),
+        (f'spec.template: Invalid value: {{"env":[{{"value":"{SECRET}"}}]}}', "spec.template: Invalid"),
+        (f'invalid environment variable "DB={SECRET}"', "invalid environment variable"),
     ],
 )
 def test_a_message_loses_its_log_and_the_credentials_that_it_quotes(message, start):
@@ -136,6 +149,10 @@ def test_a_message_loses_its_log_and_the_credentials_that_it_quotes(message, sta
     [
         'MountVolume.SetUp failed for volume "logs" : secret "token" not found',
         'Back-off pulling image "example.com/logs:v1"',
+        'Back-off pulling image "example.com/external-secrets:v1@sha256:a1"',
+        "failed to fetch token: failed to sync secret cache: timed out",
+        "1 node(s) had untolerated taint {example.com/token: a}",
+        'spec.containers[0].resources.requests: Invalid value: "2": must be equal to nvidia.com/gpu limit',
         "GET https://example.com/token?scope=repository&service=example.com: 403 Forbidden",
         'admission webhook "policy.example.com" denied the request: \n\nrequire-team: the label team is missing',
     ],
@@ -231,6 +248,13 @@ def test_a_dump_keeps_only_the_events_that_bear_on_scheduling(serve):
     names = [each["metadata"]["name"] for each in items if each["kind"] == "Event"]
     assert names == [each["metadata"]["name"] for each in kept]
     assert items[0]["spec"]["counts"]["Event"] == len(kept)
+
+
+def test_a_dump_has_the_order_of_kubectls_list_because_answers_name_the_first_pods(serve):
+    ages = {"a": "2026-03-01T11:00:00Z", "b": "2026-03-01T10:00:00Z"}
+    serve(*live.nodes(1), *(with_meta(live.pod(name), creationTimestamp=time) for name, time in ages.items()))
+    items = json.loads(gangsched(*DUMP).stdout)["items"]
+    assert [each["metadata"]["name"] for each in items if each["kind"] == "Pod"] == ["a", "b"]
 
 
 # --- a user's plugin meets such a file --------------------------------------------------------------------------------

@@ -39,14 +39,16 @@ class Reflector:
 
         Raises ApiError.
         """
-        items = sorted(self._items(), key=lambda item: item["metadata"].get("creationTimestamp") or "")
+        items = sorted(self.items(), key=lambda item: item["metadata"].get("creationTimestamp") or "")
         listed = [Change(Ref.of(item), item) for item in items]
         old, self._known = self._known, {ref.key: ref for ref, _ in listed}
         uids = {ref.uid for ref, _ in listed}
         gone = [Change(ref, None) for ref in old.values() if ref.uid not in uids]
         return gone + [change for change in listed if old.get(change.ref.key) != change.ref]
 
-    def _items(self) -> list[Manifest]:
+    def items(self) -> list[Manifest]:
+        """List the objects in the server's order, which is that of ``kubectl get``. Raises ApiError."""
+
         def keep(api_version: str, item: Manifest) -> Manifest:  # the items of a list have no kind
             return redacted({"apiVersion": api_version, "kind": self.resource.kind, **item})
 

@@ -5,7 +5,10 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-_SECRET_STEMS = "passw|passphrase|pwd|secret|token(?!iz)|credential|apikey|accesskey|bearer|cookie|webhook"
+_SECRET_STEMS = (
+    "passw|passphrase|(?:db|pg)pass|pwd|secret|token(?!iz)|credential|bearer|cookie|webhook"
+    "|(?:api|access|account|auth|licen[cs]e|private|ssh)[_-]?key"
+)
 _SECRET_KEY = re.compile(
     rf"{_SECRET_STEMS}|\b(pass|pw|pin|pat|sas|jwt|dsn|salt|creds?|o?auth|authorization|signature|(?<!topology )keys?)\b"
 )
@@ -38,10 +41,17 @@ _START_OF_LOG = re.compile(
 )
 """A log begins where this ends. Ray, Spark and the kubelet introduce one in these ways."""
 _REFUSAL_BY_WEBHOOK = "denied the request"
+_SECRET_NAME = rf"(?:{_SECRET_STEMS}|\bpass\b)"
 _CREDENTIALS_IN_TEXT = (
     re.compile(r"(://)[^\s/]+(?=@)"),  # the user and password of a URL
     re.compile(r"([?&][\w-]*(?:sig|signature|key|code|auth)=)[^\s&\"]+", re.IGNORECASE),  # a signed URL
-    re.compile(rf"((?:{_SECRET_STEMS}|api[_-]key|access[_-]key)\w*=|\bBearer )[^\s,&\"]+", re.IGNORECASE),
+    re.compile(r"(\s)[^\s:]+:\S+(?=@tcp\()"),  # the user and password of a MySQL address
+    re.compile(rf"""({_SECRET_NAME}\w*=|\bBearer |Authorization: Basic )(?:\\?".*?"|'.*?'|[^\s,&"]+)""", re.IGNORECASE),
+    re.compile(rf"(\s--[\w-]*{_SECRET_NAME}[\w-]* )\S+", re.IGNORECASE),  # an option of a command
+    re.compile(rf'({_SECRET_NAME}[\w-]*\\?": ?\\?")(?:\\[^"]|[^"\\])+', re.IGNORECASE),  # a field of JSON
+    re.compile(rf"([\[{{ ]\w*{_SECRET_NAME}\w*:)[^\s\]}}]+", re.IGNORECASE),  # a field as Go prints it
+    re.compile(r"(Invalid value: )[\w.*&\[\]]*\{.*"),  # the API server quotes a whole spec, with its environment
+    re.compile(r'(invalid environment variable \\?"\w*=).*'),
     re.compile(r'(\bexec: \\?")[^"\s]*\s[^"]*'),  # a whole command line, which the runtime took for a program's name
 )
 

@@ -11,7 +11,7 @@ from attrs import frozen
 from gangsched.live.client.api import ApiError, Client, Manifest
 from gangsched.live.client.redact import redacted
 from gangsched.live.client.reflector import Reflector, UnknownVersion
-from gangsched.live.client.resources import AUTOSCALER_STATUS, Key, Resource, snapshot_resources
+from gangsched.live.client.resources import AUTOSCALER_STATUS, Key, Ref, Resource, snapshot_resources
 from gangsched.live.recording.events import is_about_scheduling, without_unrelated_events
 from gangsched.live.recording.file_filter import FileFilter
 from gangsched.manifests.dumps.autoscalers import OF_CLUSTER_AUTOSCALER, STATUS_NAME
@@ -110,7 +110,7 @@ def _list(client: Client, resource: Resource, namespace: str, unread: dict[Unrea
     failure = None
     for scope in ("", namespace) if resource.namespaced else ("",):
         try:
-            changes = Reflector(client, resource, scope).relist()
+            items = Reflector(client, resource, scope).items()
         except ApiError as error:
             if error.code in (0, 401) or (resource.required and error.code != 403):
                 raise
@@ -123,7 +123,7 @@ def _list(client: Client, resource: Resource, namespace: str, unread: dict[Unrea
         else:
             if failure is not None:
                 unread[Unread(resource.kind, str(resource), scope, is_forbidden=True)] = failure
-            return {ref.key: manifest for ref, manifest in changes if manifest is not None}
+            return {Ref.of(item).key: item for item in items}
     assert failure is not None
     unread[Unread(resource.kind, str(resource), is_forbidden=failure.code == 403)] = failure
     return {}
