@@ -176,6 +176,21 @@ def test_a_rollout_under_kueue_scales_away_the_pending_pods_that_hold_its_quota(
     assert found.shell_lines()[1:] == ["kubectl scale replicaset/old --namespace=default --replicas=0"]
 
 
+def test_no_patch_removes_a_selector_that_the_flavor_would_add_again():
+    owner = dumped(app("Deployment", "j", {"labels": IN_QUEUE}), replicas=1)
+    owner["spec"]["template"]["spec"]["nodeSelector"] = {"pool": "a"}
+    meta = {"labels": {"app": "a", "kueue.x-k8s.io/managed": "true", **IN_QUEUE}}
+    waiting = pending("p", cpu=0, meta=meta | owned_by("apps/v1", "Deployment", "j"), nodeSelector={"pool": "a"})
+    assignment = {"name": "main", "count": 1, "flavors": {GPU: "a"}, "resourceUsage": {GPU: "8"}}
+    workload = obj(kueue.API, "Workload", "pod-p", owned_by("v1", "Pod", "p"))
+    workload["spec"] = {"queueName": "x", "podSets": [{"name": "main", "template": {"spec": waiting["spec"]}}]}
+    admission = {"clusterQueue": "x", "podSetAssignments": [assignment]}
+    admitted = dumped(workload, admission=admission, conditions=[dump.condition("Admitted")])
+    tainted = node("a", labels={"pool": "a"}, taints=[{"key": "team", "effect": "NoSchedule"}])
+    engine = loaded(tainted, node("b"), node("c"), kueue.flavor(), *kueue.queue("x", 8), owner, waiting, admitted)
+    assert kinds(engine.why("deploy/j")) == ["add-toleration"]
+
+
 def test_a_daemon_set_that_updates_on_delete_needs_its_pending_pod_deleted():
     _, owner, waiting = service("DaemonSet", updateStrategy={"type": "OnDelete"})
     for spec in (owner["spec"]["template"]["spec"], waiting["spec"]):
@@ -221,6 +236,9 @@ def test_the_quota_of_a_manifest_is_tested_as_kueue_stores_it(written, tested):
 # --- quotas that the nodes cannot serve -------------------------------------------------------------------------------
 
 
+UNREACHABLE = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
+
+
 def pool(most):
     spec = {"max": most, "template": {key: kueue.node(gpus=8)[key] for key in ("metadata", "status")}}
     return obj("gangsched.dev/v1alpha1", "Pool", "p", spec=spec)
@@ -240,6 +258,8 @@ def pool(most):
         ([*kueue.queue("idle", 5), pool(1)], False),
         ([*kueue.queue("idle", 5), pool(2)], True),
         ([*kueue.queue("idle", 5), with_meta(kueue.node("m", 1), labels={"pool": "a"})], True),
+        ([*kueue.queue("idle", 5), node("m", labels={"pool": "a"}, unschedulable=True)], False),
+        ([*kueue.queue("idle", 5), node("m", labels={"pool": "a"}, taints=[UNREACHABLE])], False),
         (
             [
                 *kueue.queue("idle", 9),
@@ -250,7 +270,7 @@ def pool(most):
     ],
     ids=[
         *("all quotas fit", "another queue", "a cohort", "nodes of another flavor", "quota of another flavor"),
-        *("a full pool", "a pool that can grow", "one more node", "Karpenter"),
+        *("a full pool", "a pool that can grow", "one more node", "a cordoned node", "a lost node", "Karpenter"),
     ],
 )
 def test_a_quota_is_raised_only_if_the_nodes_can_serve_all_quotas_of_its_flavor(others, is_offered):

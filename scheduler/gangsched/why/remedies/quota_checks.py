@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from gangsched.manifests.dumps.facts import dig
+from gangsched.manifests.objects.nodes import is_down
 from gangsched.why.evidence.autoscaler_claims import POOL_LABEL
 from gangsched.why.evidence.autoscaler_groups import NodeGroups
 from gangsched.why.model import Change, Simulator
@@ -96,17 +97,20 @@ def _holders(kueue: Kueue) -> dict[tuple[str, str], QuotaNode]:
 
 
 def _supply(cluster: Cluster, labels: Mapping[str, str], resource: str) -> float:
-    """How much of the resource the nodes with these labels have once their pools are full."""
+    """How much of the resource the nodes with these labels have once their pools are full.
+
+    A node that is cordoned or down does not count, because it takes no pods.
+    """
 
     def amount(node: Node) -> int:
         return node.allocatable.get(resource) if labels.items() <= node.labels.items() else 0
 
     nodes = [node for node in cluster.view.nodes.values() if amount(node)]
-    if any(POOL_LABEL in node.labels for node in nodes):  # the input does not hold Karpenter's limits
+    if any(POOL_LABEL in node.labels for node in nodes):  # Karpenter's limits are not modelled
         return float("inf")
     groups = NodeGroups(cluster)
     models = {group: node for node in nodes if (group := groups.of_node(node))}
-    total = sum(map(amount, nodes))
+    total = sum(amount(node) for node in nodes if not (node.unschedulable or is_down(node)))
     total += sum(max(group.max - group.target + group.coming, 0) * amount(node) for group, node in models.items())
     for pool in cluster.view.pools.values():
         members = sum(pool.template.labels.items() <= node.labels.items() for node in cluster.view.nodes.values())
