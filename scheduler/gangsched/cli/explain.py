@@ -16,6 +16,7 @@ from gangsched.cli.views.explain_text import explain_document, explain_text
 from gangsched.cli.views.tree_text import minimum_text, view_tree
 from gangsched.engine.inspection import Inspector
 from gangsched.why.evidence.observed import without_unread_volumes
+from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
@@ -57,6 +58,8 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     if (given_cluster := Cluster(engine)).lacks_volumes:
         warn(given_cluster.caveats.of_volumes(list(given_cluster.pods.values())))
         without_unread_volumes(engine)
+    own_pods = (pod for pod in given_cluster.pods.values() if not given_cluster.facts.was_routed(pod))
+    warn(coscheduling_preemption([*given_cluster.view.forest.groups(), *own_pods]))
     reports = [] if no_run else engine.run()
     warn(engine.surprises)
     if subject.kind != POD:

@@ -113,7 +113,9 @@ def test_an_answer_about_a_group_of_coscheduling_says_that_its_preemption_is_not
     assert not says(engine.why("pod/lone").not_modelled, POD_BY_POD)
 
 
-@pytest.mark.parametrize("command", ["why podgroup/g -f in.json", "run -f in.json", "replay trace.jsonl"])
+@pytest.mark.parametrize(
+    "command", ["why podgroup/g -f in.json", "explain podgroup/g -f in.json", "run -f in.json", "replay trace.jsonl"]
+)
 def test_commands_say_so_without_a_configuration(command):
     Path("in.json").write_text(as_list(coscheduled("default-scheduler")))
     write_trace(coscheduled("default-scheduler"))
