@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine
 from tests.dump_manifests import admitted_job, at, condition, dumped, pending_job, pod
 from tests.kueue_manifests import (
     GPU,
@@ -382,11 +383,34 @@ def test_a_dumped_pod_is_charged_and_freed_in_the_flavor_that_its_selector_shows
     assert free(engine) == 10
 
 
-def test_dumped_workloads_of_equal_age_keep_the_order_of_the_input():
-    engine = cluster(queue("x", 4), holding(), pending_job("b", 4), pending_job("a", 3))
-    engine.apply(pending_job("b", 4)[0])
+def with_uid(dumped_job, uid):
+    dumped_job[1]["metadata"]["uid"] = uid
+    return dumped_job
+
+
+@pytest.mark.parametrize(("uids", "admitted"), [("12", {"b": 4}), ("21", {"a": 3})])
+def test_of_dumped_workloads_of_equal_age_the_one_with_the_lower_uid_is_admitted_first(tmp_path, uids, admitted):
+    jobs = map(with_uid, (pending_job("b", 4), pending_job("a", 3)), uids)
+    cluster(queue("x", 4), holding(), *jobs).save(tmp_path / "saved.json")
+    engine = Engine.load(tmp_path / "saved.json")
     engine.delete("workload/w")
-    assert after(engine) == {"b": 4}
+    assert after(engine) == admitted
+
+
+@pytest.mark.parametrize(("uids", "kept"), [("12", "b"), ("21", "a")])
+def test_of_dumped_workloads_that_got_their_quota_together_the_one_with_the_lower_uid_is_evicted_first(uids, kept):
+    jobs = map(with_uid, (admitted_job("a", 1), admitted_job("b", 1)), uids)
+    engine = cluster(queue("x", 2, **PREEMPTS), priority_class(9), *jobs)
+    assert after(engine, job("high", "x", priority=9)) == {kept: 1, "high": 1}
+
+
+@pytest.mark.parametrize(("created", "runs"), [(0, "admitted"), (1, "pending")])
+def test_a_dumped_workload_of_the_same_second_is_not_newer(created, runs):
+    admitted = with_uid(admitted_job("admitted", 1), "2")
+    admitted[1]["metadata"]["creationTimestamp"] = at(created)
+    preempts = {"withinClusterQueue": "LowerOrNewerEqualPriority"}
+    engine = cluster(queue("x", 1), admitted, with_uid(pending_job("pending", 1), "1"))
+    assert after(engine, queue("x", 1, preemption=preempts)) == {runs: 1}
 
 
 def test_of_the_jobs_without_a_workload_the_youngest_is_evicted_first_but_after_a_new_one():

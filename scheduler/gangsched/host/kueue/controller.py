@@ -123,7 +123,7 @@ class Kueue(Gate):
             self._remove(workload)
             return
         self.queues.dequeue(workload)
-        workload.timestamp, workload.is_dumped = self._core.now, False
+        workload.timestamp, workload.is_dumped, workload.uid = self._core.now, False, ""
         workload.is_active, workload.timer, workload.timeouts = True, None, 0
         self.members.changed[workload] = None
         if workload.admitted_by:

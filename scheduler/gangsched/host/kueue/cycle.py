@@ -9,7 +9,7 @@ from attrs import define, field
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.preemption import Victim, restore, without
 from gangsched.host.kueue.quota import Queue, QuotaNode, Share
-from gangsched.host.kueue.workload import Usage, Workload
+from gangsched.host.kueue.workload import Rank, Usage, Workload
 from gangsched.manifests.kueue.objects import ANY
 
 
@@ -135,6 +135,6 @@ def _winner(node: QuotaNode, entries: Mapping[QuotaNode, Assignment]) -> Assignm
     return min(winners, key=lambda pair: _standing(*pair))[1] if winners else None
 
 
-def _standing(node: QuotaNode, entry: Assignment) -> tuple[bool, Share, tuple[int, int, int]]:
+def _standing(node: QuotaNode, entry: Assignment) -> tuple[bool, Share, Rank]:
     with entry.queue.charged(entry.usage):
         return node.borrows(entry.usage), node.share(), entry.workload.rank

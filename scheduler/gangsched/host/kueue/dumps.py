@@ -38,6 +38,7 @@ def read_workload(context: Context, key: str, manifest: Raw, serial: int) -> Wor
         return None
     created = _time(context, text_at(manifest, "metadata", "creationTimestamp"))
     workload = Workload(key, key.split("/")[1], created, serial, is_dumped=True)
+    workload.uid = text_at(manifest, "metadata", "uid")
     workload.local_queue = text_at(manifest, "spec", "queueName")
     workload.priority = workload.pod_priority = _whole(dig(manifest, "spec", "priority"), 0)
     workload.is_active = dig(manifest, "spec", "active") is not False

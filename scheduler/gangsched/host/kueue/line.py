@@ -7,7 +7,7 @@ from collections.abc import Hashable, Iterator
 from heapq import heapify, heappop, heappush
 from operator import attrgetter
 
-from gangsched.host.kueue.workload import Workload
+from gangsched.host.kueue.workload import Rank, Workload
 
 _rank = attrgetter("rank")
 
@@ -37,7 +37,7 @@ class Line:
         self._by_shape: dict[Hashable, _Alike] = {}
         self._alike_of: dict[Workload, _Alike] = {}
         # The first Workload of each shape that is not parked. Outdated entries are dropped when they come to the top.
-        self._firsts: list[tuple[tuple[int, int, int], int, Workload]] = []
+        self._firsts: list[tuple[Rank, int, Workload]] = []
         self._pushes = 0
 
     def __len__(self) -> int:

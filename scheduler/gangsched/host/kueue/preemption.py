@@ -81,10 +81,10 @@ class Preemptor:
                 found |= dict.fromkeys(users, Protection.NOT_BORROWING)
         return found
 
-    def order(self, victim: Victim) -> tuple[bool, bool, int, int]:
-        """Victim order: already evicted first, then other queues, then lower priority, then later admission."""
-        workload = victim.workload
-        return not workload.is_evicted, victim.queue is self.queue, workload.priority, -workload.admission
+    def order(self, victim: Victim) -> tuple[bool, bool, int, int, str]:
+        """Victim order: already evicted first, then other queues, lower priority, later admission and lower UID."""
+        workload, is_own = victim.workload, victim.queue is self.queue
+        return not workload.is_evicted, is_own, workload.priority, -workload.admission, workload.uid
 
     def fits(self, *, may_borrow: bool) -> bool:
         has_quota = (may_borrow or self.queue.holds(self.usage)) and self.queue.fits(self.usage)
@@ -107,6 +107,8 @@ class Preemptor:
 
 def may_evict(policy: str, preemptor: Workload, other: Workload) -> bool:
     if policy == LOWER_OR_NEWER:
+        if preemptor.uid and other.uid:  # of two dumped Workloads with one timestamp, neither is the newer
+            return (-preemptor.priority, preemptor.timestamp) < (-other.priority, other.timestamp)
         return preemptor.rank < other.rank
     return policy == ANY or (policy != NEVER and preemptor.priority > other.priority)
 
@@ -148,7 +150,7 @@ def classic_victims(preemptor: Preemptor) -> list[Victim]:
     if not own and not others:
         return []
 
-    def order(candidate: _Candidate) -> tuple[bool, bool, tuple[int, ...]]:
+    def order(candidate: _Candidate) -> tuple[bool, bool, tuple[object, ...]]:
         return not candidate.victim.workload.is_evicted, not candidate.is_outside, preemptor.order(candidate.victim)
 
     candidates = sorted((*others, *own), key=order)

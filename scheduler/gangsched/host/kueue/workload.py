@@ -15,6 +15,8 @@ Usage = dict[FlavorResource, int]
 Leaf = tuple[tuple[str, str], ...]
 """A lowest domain of a Topology, as the node labels that select it: the hostname alone, or else all levels."""
 
+Rank = tuple[int, int, bool, str, int]
+
 Together = tuple[int, ...]
 """The indexes of the pod sets that get their flavors and their place together: one, or a leader and its workers."""
 
@@ -75,7 +77,7 @@ class Workload:
     timestamp: int
     """The time that orders it in its queue; earlier comes first."""
     serial: int
-    """The order of arrival, which breaks ties."""
+    """The order of arrival, which breaks the ties that no ``uid`` breaks."""
     owner: str = ""
     """The key of the manifest that carries Kueue's labels."""
     local_queue: str = ""
@@ -118,6 +120,8 @@ class Workload:
     """
     is_evicted: bool = False
     """True if the real cluster has evicted it, but has not released its quota yet."""
+    uid: str = ""
+    """The UID of a dumped Workload, or ''. Kueue breaks ties by it, and its times are only whole seconds."""
 
     @property
     def name(self) -> str:
@@ -125,9 +129,9 @@ class Workload:
         return self.key.lower()
 
     @property
-    def rank(self) -> tuple[int, int, int]:
-        """The sort key within its ClusterQueue. The lowest comes first."""
-        return -self.priority, self.timestamp, self.serial
+    def rank(self) -> Rank:
+        """The sort key within its ClusterQueue. The lowest comes first, and a dumped Workload wins a tie."""
+        return -self.priority, self.timestamp, not self.uid, self.uid, self.serial
 
     @property
     def count(self) -> int:
