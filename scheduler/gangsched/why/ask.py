@@ -19,7 +19,7 @@ from gangsched.why.causes.kueue import owners_of_workload
 from gangsched.why.causes.members import shortfall
 from gangsched.why.evidence.labelled_gangs import fellows
 from gangsched.why.happened.recent import failed_keys, is_recent
-from gangsched.why.model import Answer, Simulator
+from gangsched.why.model import Answer, OpenStep, Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
 from gangsched_framework.errors import GangschedError
@@ -186,13 +186,19 @@ def _every_job(question: Question) -> list[Answer]:
     given = question.as_read
     with_pods = (each for each in map(answer_to, _stuck_jobs(question)) if each and each.state != "finished")
     ended = (key for key in given.facts.ended if question.namespace in (None, name_of_key(key).namespace))
-    answers = (*with_pods, *waiting_without_pods(given, question.namespace))
-    # Several pods or gangs may be stalled by one object, which gets one line.
-    lines: dict[object, Answer] = {}
-    for each in (*answers, *filter(None, (_outlives_its_pods(question, key) for key in ended))):
-        line = (each.job.split("/")[1], each.steps[0]) if each.steps and each.steps[0].blocks else id(each)
-        lines.setdefault(line, each)
-    return sorted(lines.values(), key=lambda each: each.job)
+    outliving = filter(None, (_outlives_its_pods(question, key) for key in ended))
+    answers = (*with_pods, *waiting_without_pods(given, question.namespace), *outliving)
+    return sorted(_without_repeats(answers), key=lambda each: each.job)
+
+
+def _without_repeats(answers: Iterable[Answer]) -> Iterator[Answer]:
+    """Leave out a stalled pod or gang if the step that blocks it already has a line."""
+    told: set[tuple[str, OpenStep]] = set()
+    for answer in sorted(answers, key=lambda each: each.cause == "stalled"):
+        first = {(answer.job.split("/")[1], step) for step in [each for each in answer.steps if each.blocks][:1]}
+        if answer.cause != "stalled" or told.isdisjoint(first):
+            yield answer
+        told |= first
 
 
 def recent_failures(engine: Simulator, namespace: str | None) -> list[Answer]:

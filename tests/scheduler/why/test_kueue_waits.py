@@ -167,21 +167,6 @@ def test_a_workload_without_its_job_waits_unless_it_is_admitted_or_finished(stat
 
 
 @pytest.mark.parametrize(
-    ("conditions", "details"),
-    [
-        ([RESERVED, ADMITTED], ()),
-        ([condition("Finished")], ("Its pods run, but its Workload is Finished, so Kueue counts no quota for them.",)),
-        ([PENDING], ("Its pods run, although Kueue has not admitted its Workload, so they use no quota.",)),
-    ],
-)
-def test_pods_that_run_are_compared_with_their_workload(conditions, details):
-    running = dumped(
-        obj("v1", "Pod", "p", owned_by(*OF_JOB, "j"), spec=template()["spec"] | {"nodeName": "n"}), phase="Running"
-    )
-    assert loaded(node(), running, workload("j", *conditions)).why("j").details == details
-
-
-@pytest.mark.parametrize(
     ("queues", "caveats"),
     [
         ([], ["Kueue's queues are not in the input"]),

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.scheduler.why.loss_records import at, cluster, condition, ended, event, failed, member
-from tests.scheduler.why.manifests import dumped, loaded, node, obj, pod, with_meta
+from tests.scheduler.why.manifests import dumped, loaded, node, obj, owned_by, pod, with_meta
+from tests.scheduler.why.readings import pod_group
 from tests.scheduler.why.whole_jobs import WholeJob, event_on, running_pod
 
 pytestmark = pytest.mark.filterwarnings("ignore::gangsched_framework.errors.GangschedWarning")
@@ -179,3 +180,45 @@ def test_the_event_dates_the_refusal_of_a_pod_that_had_run():
     refused = member(phase="Failed", reason="OutOfcpu", startTime=at("07:00:00"))
     happened = cluster(failed(), refused, event("OutOfcpu", "no", type="Warning")).why("train").happened
     assert (happened.cause, happened.losses[0].time) == ("kubelet", at("10:50:00"))
+
+
+def test_a_job_that_waits_for_quota_is_not_late_with_replacing_its_failed_pod():
+    job = WholeJob("Job")
+    job.pods = [running_pod(job.top, "j-x7k2p")]
+    job.top["spec"]["suspend"], job.pods[0]["status"]["phase"], job.queued["status"] = True, "Failed", {}
+    assert steps(job) == [("workload/w", "waiting", "Kueue")]
+
+
+@pytest.mark.parametrize(("has_pods", "states"), [(False, ["waiting"]), (True, ["waiting", "stuck"])])
+def test_a_child_that_kueue_holds_blocks_a_job_only_if_the_rest_of_it_runs(has_pods, states):
+    job = WholeJob("JobSet")
+    child = job.add_job("late", conditions=[condition("Suspended", "")])
+    child["spec"]["suspend"] = True
+    job.queued = with_meta(job.queued, **owned_by("batch/v1", "Job", "late")) | {"status": {"conditions": [PENDING]}}
+    if not has_pods:
+        job.pods, job.workloads = [], [job.top]
+    assert [(state, turn) for _, state, turn in steps(job)] == [(state, "Kueue") for state in states]
+
+
+def test_a_job_that_restarts_for_hours_is_stuck_in_that_status():
+    job = WholeJob("VolcanoJob")
+    job.pods, job.queued = [], dumped(pod("other", 0, nodeName="n"), phase="Running")
+    job.top["status"] = {"state": {"phase": "Restarting", "lastTransitionTime": at("08:00:00")}}
+    (step,) = job.engine().why(job.name).steps
+    assert (step.text, step.state) == ("has no active pod, and has the status Restarting", "stuck")
+
+
+def test_a_workload_that_kueue_does_not_see_as_ready_is_quoted():
+    job = WholeJob("Job")
+    job.queued["status"]["conditions"].append(condition("PodsReady", "WaitForStart", status="False"))
+    assert job.engine().why(job.name).summary.startswith("workload/w reports PodsReady=False (WaitForStart).")
+
+
+def test_gangs_that_one_object_blocks_share_a_line_of_the_list():
+    job = WholeJob("JobSet")
+    job.pods = [running_pod(job.workloads[-1], "a"), running_pod(job.add_job("second"), "b")]
+    for each in job.pods:
+        each["spec"]["schedulingGroup"] = {"podGroupName": each["metadata"]["name"]}
+        job.others.append(dumped(pod_group(each["metadata"]["name"], 1)))
+    job.add_job("third", conditions=[condition("Failed", "")])
+    assert [each.steps[0].subject for each in job.engine().why()] == ["job/third"]

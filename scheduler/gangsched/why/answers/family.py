@@ -40,7 +40,7 @@ class Families:
 
     def of(self, keys: Iterable[str], pods: Sequence[Pod]) -> Family:
         """Return the family to which these workloads and pods belong."""
-        given, owners = self._given, [*keys, *(key for pod in _one_of_each_owner(pods) for key in owner_chain(pod))]
+        given, owners = self._given, [*keys, *(key for pod in one_of_each_owner(pods) for key in owner_chain(pod))]
         owners = [*dict.fromkeys(each for key in filter(None, owners) for each in (*self.traces.above(key), key))]
         # An owner that the input lacks, such as a CronJob, may have unrelated children. So the descent starts below it.
         workloads: dict[str, Raw] = {}
@@ -81,5 +81,5 @@ class Families:
         return found
 
 
-def _one_of_each_owner(pods: Iterable[Pod]) -> Iterable[Pod]:
+def one_of_each_owner(pods: Iterable[Pod]) -> Iterable[Pod]:
     return {pod.owner: pod for pod in pods}.values()

@@ -13,8 +13,9 @@ from gangsched.manifests.dumps.progress import open_states, quoted, times_of_cha
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
 from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
-from gangsched.why.answers.family import Family
+from gangsched.why.answers.family import Family, one_of_each_owner
 from gangsched.why.causes.not_started import PATIENCE, bound_at, stuck_pods
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.times import age, of_engine, parsed, written
@@ -55,18 +56,20 @@ class Walk:
         workloads = self._family.workloads
         if workloads and (top := next(iter(workloads))) not in self._active:
             return [*self._deletion(), *self._after_end(top), *self._termination()]
-        steps = [*self._admission(), *self._suspension(), *self._failures()]
-        for stage in (self._creation, self._scheduling):
+        steps = [*self._admission(), *self._suspension(), *self._failed_children()]
+        for stage in (self._failed_pods, self._creation, self._scheduling):
             if not any(step.state == "waiting" or step.blocks for step in steps):
                 steps += islice(stage(), 1)
         steps += (*self._running(), *self._deletion(), *self._termination())
-        return steps or [*self._statuses(), *self._warnings()]  # these only follow from any other step
+        if steps or not self._runs:  # a status or a warning then only follows from what the pods wait for
+            return steps
+        return [*self._statuses(), *self._warnings()]
 
     def faults(self) -> list[str]:
         """Return what else has gone wrong in a job that has failed: its failed parts and its Warning events."""
         own = failure_of(next(iter(self._family.workloads.values()), {}))
         warnings = ((key, text) for key, _, text in self._warning_events() if not (own and own.reason in text))
-        failed = [f"{step.subject} {step.text}" for step in self._failures()]
+        failed = [f"{step.subject} {step.text}" for step in (*self._failed_children(), *self._failed_pods())]
         return [*failed, *(f"{_short(key)} reports {text}" for key, text in warnings)]
 
     def recent_warnings(self) -> tuple[str, ...]:
@@ -93,6 +96,12 @@ class Walk:
         return of_engine(self._given, engine_time) if engine_time and engine_time != UNSET else None
 
     @cached_property
+    def _with_pods(self) -> set[str]:
+        """The keys of the workloads that have pods, themselves or through their children."""
+        owners = {key for pod in one_of_each_owner(self._existing) for key in owner_chain(pod)}
+        return owners.union(*map(self._traces.above, owners))
+
+    @cached_property
     def _last_change(self) -> int | None:
         """When any object of the job last changed. A step that has no time of its own has been open since then."""
         family = self._family
@@ -107,13 +116,14 @@ class Walk:
     # --- the workloads ------------------------------------------------------------------------------------------------
 
     def _admission(self) -> Iterator[OpenStep]:
-        for workload in self._family.queued.values():
-            if found := self._lack_of_admission(workload):
+        for key, workload in self._family.queued.items():
+            runs = self._runs and (key in self._with_pods or key.startswith("Pod/"))
+            if found := self._lack_of_admission(workload, runs=runs):
                 text, turn, time, urgency = found
                 since = parsed(time or text_at(workload, "metadata", "creationTimestamp"))
-                yield self._step(f"Workload//{text_at(workload, 'metadata', 'name')}", text, turn, since, urgency)
+                yield self._step(_key_of_queued(workload), text, turn, since, urgency)
 
-    def _lack_of_admission(self, workload: Raw) -> tuple[str, str, str, Urgency] | None:
+    def _lack_of_admission(self, workload: Raw, *, runs: bool) -> tuple[str, str, str, Urgency] | None:
         """Return the text, the turn, the time and the urgency of the step that a Workload of Kueue waits for."""
         holds = _true_conditions(workload)
         times = {
@@ -121,10 +131,10 @@ class Walk:
         }
         if "Finished" in holds:
             text = "is Finished, so Kueue counts no quota for the pods that still run"
-            return (text, "the job's controller", times["Finished"], "due") if self._runs else None
-        if "Evicted" in holds and (self._runs or "QuotaReserved" in holds):
+            return (text, "the job's controller", times["Finished"], "due") if runs else None
+        if "Evicted" in holds and (runs or "QuotaReserved" in holds):
             text = f"reports {quoted(holds['Evicted'])}, but Kueue has not finished stopping the job"
-            return text, "Kueue and the job's controller", times["Evicted"], "fault" if self._runs else "due"
+            return text, "Kueue and the job's controller", times["Evicted"], "fault" if runs else "due"
         if "Admitted" in holds:
             if (lack := "WaitingForReplacementPods") not in holds:
                 return None
@@ -136,7 +146,7 @@ class Walk:
             turn = f"the controller of the admission check {names}" if names else "Kueue"
             return "has its quota, but is not admitted", turn, times["QuotaReserved"], "due"
         since = times.get("QuotaReserved", "")
-        if self._runs:
+        if runs:
             return ("is not admitted, so the pods that run use no quota", "Kueue", since, "fault") if times else None
         if dig(workload, "spec", "active") is False:
             return "is deactivated", "its owner", times.get("Evicted", since), "wait"
@@ -153,19 +163,22 @@ class Walk:
                 continue
             since = parsed(dig(_true_conditions(manifest).get("Suspended"), "lastTransitionTime"))
             queued = self._family.queued.get(key)
-            if admitted := _true_conditions(queued).get("Admitted"):
+            holds = _true_conditions(queued)
+            if (admitted := holds.get("Admitted")) and "Evicted" not in holds:
                 since = max(filter(None, (since, parsed(admitted.get("lastTransitionTime")))), default=None)
                 yield self._step(key, "is still suspended, although it is admitted", "Kueue", since, "due")
-            elif owner in self._active:
+            elif owner in self._active and (self._runs or not queued):
                 text = f"is suspended (suspend: true), although its owner {_short(owner)} is not"
                 yield self._step(key, text, "Kueue" if queued else "whoever suspended it", since, "fault")
             elif self._runs:
                 yield self._step(key, "is suspended, but still has pods", _controller(key), since, "fault")
+            elif not queued and dig(manifest, "metadata", "labels", KUEUE_QUEUE):
+                yield self._step(key, "is suspended, and the input holds no Workload of it", "Kueue", since, "wait")
             elif not queued:
                 yield self._step(key, "is suspended", "whoever suspended it", since, "wait")
 
-    def _failures(self) -> Iterator[OpenStep]:
-        """Yield a step for each failed child and each failed pod that nothing has replaced."""
+    def _failed_children(self) -> Iterator[OpenStep]:
+        """Yield a step for each failed child, unless its owner has created another child since."""
         workloads = self._family.workloads
         for key, manifest in workloads.items():
             if (failure := failure_of(manifest)) and (owner := self._traces.owner_of(key)) in workloads:
@@ -174,7 +187,9 @@ class Walk:
                 if not (ended and any((_created(each) or 0) >= ended > (_created(manifest) or 0) for each in siblings)):
                     text = f"has failed ({failure.message or failure.reason or failure.word})"
                     yield self._step(key, text, _controller(owner), ended, "fault")
-        for key, trace in self._family.failed:
+
+    def _failed_pods(self) -> Iterator[OpenStep]:
+        for key, trace in self._family.failed if self._if_unexplained == "due" else ():
             if not (trace.is_deleted or self._is_replaced(key, trace)):
                 said = trace.record["message"] or trace.record["reason"]
                 text = f"has failed{f' ({said})' if said else ''}, and no pod has replaced it"
@@ -203,27 +218,26 @@ class Walk:
             if group.phase == "Pending" and not self._runs:
                 since = self._time(group.creation_timestamp)
                 yield self._step(f"PodGroup//{group.name}", "is not admitted", "Volcano's scheduler", since, "wait")
-        with_pods = {
-            key for pod in {each.owner: each for each in self._existing}.values() for key in self._traces.owners(pod)
-        }
-        with_pods.update(*map(self._traces.above, list(with_pods)))
         lacking = {key for pod in self._uncreated[:1] for key in owner_chain(pod)}
         for key, manifest in reversed(self._active.items()):
-            if (
-                given.kinds.is_suspended(manifest)
-                or runs_elsewhere(manifest)
-                or dig(manifest, "spec", "parallelism") == 0
-            ):
-                continue
-            if key in lacking or not (key in with_pods or reports_pods(manifest) or given.kinds.of_key(key).is_service):
-                text = "lacks some of its pods" if key in with_pods else "has no active pod"
+            if key in lacking or (key not in self._with_pods and self._is_due_to_have_pods(manifest)):
+                text = "lacks some of its pods" if key in self._with_pods else "has no active pod"
+                if state := next(open_states(manifest), None):
+                    text += f", and {state.text}"
                 yield self._step(key, text, _controller(key), self._last_change, self._if_unexplained)
 
+    def _is_due_to_have_pods(self, manifest: Raw) -> bool:
+        """Return False if the workload may well have no pods, or if its status counts pods that the input lacks."""
+        kind = self._given.kinds.of_manifest(manifest)
+        is_idle = kind.is_suspended(manifest) or dig(manifest, "spec", "parallelism") == 0
+        return kind.is_expanded and not (is_idle or runs_elsewhere(manifest) or reports_pods(manifest))
+
     def _statuses(self) -> Iterator[OpenStep]:
-        for key, manifest in reversed(self._active.items()):
+        queued = {_key_of_queued(each): each for each in self._family.queued.values()}
+        for key, manifest in (*reversed(self._active.items()), *queued.items()):
             for state in open_states(manifest):
-                since = parsed(state.time) or self._last_change
-                yield self._step(key, state.text, _controller(key), since, "fault" if state.is_fault else "due")
+                since, turn = parsed(state.time) or self._last_change, "Kueue" if key in queued else _controller(key)
+                yield self._step(key, state.text, turn, since, "fault" if state.is_fault else "due")
 
     def _warnings(self) -> Iterator[OpenStep]:
         """Yield a step for each recent Warning event of a workload, if nothing of the job has changed since."""
@@ -296,6 +310,10 @@ class Walk:
 def _short(key: str) -> str:
     name = name_of_key(key)
     return f"{name.kind}/{name.name}"
+
+
+def _key_of_queued(workload: Raw) -> str:
+    return f"Workload//{text_at(workload, 'metadata', 'name')}"
 
 
 def _controller(key: str) -> str:
