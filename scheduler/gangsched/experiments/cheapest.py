@@ -17,10 +17,10 @@ _NO_FIGURES = Figures(Measured({}), {})
 
 @frozen(kw_only=True, eq=False)
 class Candidate:
-    """One setting with its replays. The figures of a replay that failed are None.
+    """One setting of a sweep, with the figures of its replays. Those of a replay that failed are None.
 
-    ``labels`` name the setting. Its cluster is ``base`` and the shapes in ``added``. ``queue_check`` has
-    what its queues introduce, compared with those of the first setting.
+    ``labels`` name the setting. Its cluster is ``base`` plus the node shapes in ``added``. ``queue_check`` has the
+    problems that its queues have and those of the first setting do not.
     """
 
     labels: Row
@@ -32,7 +32,10 @@ class Candidate:
 
     @property
     def demand(self) -> tuple[str, float]:
-        """Only settings with the same trace and load compete, as a lighter load is always cheaper to serve."""
+        """The setting's trace and load.
+
+        Only settings with the same demand are compared, because a lighter load is always cheaper to serve.
+        """
         return self.labels["trace"], self.labels["load"]
 
     def metric(self, name: str) -> float | None:
@@ -41,7 +44,10 @@ class Candidate:
 
 @frozen(eq=False)
 class Judged:
-    """``verdicts`` are those on the unchanged trace. ``met_in`` counts the resamples that meet all goals at once."""
+    """One setting of a sweep, with its verdict on each goal.
+
+    ``verdicts`` are those on the unchanged trace. ``met_in`` counts the resamples that meet all goals at once.
+    """
 
     candidate: Candidate
     verdicts: Sequence[Verdict]
@@ -66,7 +72,10 @@ class Judged:
 
 @frozen(slots=False)
 class Choice:
-    """The settings of a sweep, in the order of its grid. ``by`` is the column whose every value must meet the goals."""
+    """Chooses among the settings of a sweep, which it holds in the order of the grid.
+
+    If ``by`` names a column, such as the queue, the jobs of each of its values must meet the goals.
+    """
 
     candidates: Sequence[Candidate] = ()
     goals: Sequence[Goal] = ()
@@ -84,7 +93,7 @@ class Choice:
 
     @cached_property
     def judged(self) -> list[Judged]:
-        """A relative goal refers to the first setting with the same trace and load."""
+        """Each setting with its verdicts. A relative goal refers to the first setting with the same trace and load."""
         firsts: dict[object, Candidate] = {}
         return [self._judge(each, firsts.setdefault(each.demand, each)) for each in self.candidates]
 
@@ -106,12 +115,15 @@ class Choice:
             yield from goal.verdicts(ours, theirs, by_rows=self.by is not None)
 
     def by_cost(self, judged: Sequence[Judged]) -> list[Judged]:
-        """Among equals, the one that meets the goals in more resamples comes first, and then the earlier one."""
+        """Sort the settings by cost, the cheapest first.
+
+        At equal cost, the one that meets the goals in more resamples comes first, and then the earlier one.
+        """
         return sorted(judged, key=lambda each: (round(self.cost_of(each), 6), -each.met_in))
 
     @cached_property
     def rivals(self) -> list[list[Judged]]:
-        """The settings of each trace and load, cheapest first."""
+        """The settings that compete with each other: one list for each trace and load, sorted by cost."""
         groups: dict[object, list[Judged]] = {}
         for each in self.judged:
             groups.setdefault(each.candidate.demand, []).append(each)
@@ -119,7 +131,10 @@ class Choice:
 
     @cached_property
     def cheapest(self) -> Judged | None:
-        """Its cluster and policy meet the goals for every trace and load. It is their setting that costs most."""
+        """The cheapest cluster and policy that meet the goals for every trace and load, or None.
+
+        Of that cluster's settings, this is the one that costs most.
+        """
         by_cluster: dict[object, list[Judged]] = {}
         for each in self.judged:
             by_cluster.setdefault((each.candidate.labels["policy"], each.candidate.labels["nodes"]), []).append(each)
@@ -131,6 +146,6 @@ class Choice:
         return next(iter(self.by_cost(dearest)), None)
 
     def ties_with(self, best: Judged, rivals: Sequence[Judged]) -> list[Judged]:
-        """The other settings that meet the goals at the same cost."""
+        """Return the other settings that meet the goals at the same cost as ``best``."""
         cost = round(self.cost_of(best), 6)
         return [each for each in rivals if each is not best and each.is_met and round(self.cost_of(each), 6) == cost]

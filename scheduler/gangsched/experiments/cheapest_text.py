@@ -19,7 +19,7 @@ _MODEL = re.compile(r"(?:^|,)model=([^,]+)")
 
 
 class Names:
-    """Short names for the settings. They leave out what all settings share."""
+    """Gives each setting of a sweep a short name, which leaves out what all settings have in common."""
 
     def __init__(self, candidates: Sequence[Candidate]) -> None:
         parts = [self._parts(each) for each in candidates]
@@ -37,7 +37,7 @@ class Names:
         return {"trace": labels["trace"], "policy": labels["policy"], **own}
 
     def counts(self, candidate: Candidate) -> dict[str, int]:
-        """The number of added nodes under each name."""
+        """Return how many nodes the setting adds, by the short name of their shape."""
         counts = dict.fromkeys(self.shapes.values(), 0)
         for count, _, shape in (each.partition("x") for each in candidate.added):
             counts[self.shapes[shape]] += int(count)
@@ -56,7 +56,7 @@ class Names:
         return " at ".join(text for axis, text in named.items() if axis in self.axes)
 
     def of(self, candidate: Candidate) -> str:
-        """Such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
+        """Return the setting's name for a sentence, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
         parts = self._parts(candidate)
         counts = {name: count for name, count in self.counts(candidate).items() if count}
         words = [candidate.base] if candidate.base and "nodes" in self.axes else []
@@ -69,7 +69,10 @@ class Names:
 
 
 def sentences(choice: Choice) -> list[str]:
-    """A verdict for each trace and load, and one for all. That of one whose goals no setting meets is ``Missed``."""
+    """Return the sweep's verdict: a line for each trace and load, and one for all of them if there are several.
+
+    A line is of the type ``Missed`` if no setting meets the goals.
+    """
     names = Names(choice.candidates)
     lines = []
     for rivals in choice.rivals:
@@ -115,7 +118,7 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
 
 
 def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:
-    """Name the cheapest setting that each failure of the queue check rules out."""
+    """Yield a sentence for each failure of the queue check, which names the cheapest setting that it rules out."""
     by_failures = {each.candidate.queue_check.failures: each.candidate for each in reversed(rivals)}
     for failures, candidate in by_failures.items():
         if failures:
@@ -155,7 +158,7 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
 
 
 def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
-    """Beside the same setting without added nodes, if the sweep has that."""
+    """Return the setting's cost as text, compared with the same setting without added nodes if the sweep has that."""
 
     def rest_of(each: Judged) -> tuple[object, ...]:
         return each.candidate.base, each.candidate.labels["policy"]
@@ -172,7 +175,10 @@ def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
 
 
 def _distance(judged: Judged) -> tuple[int, int, float]:
-    """How far a setting is from the goals: its unserved jobs, its missed rows, and then its largest gap."""
+    """Return a key that sorts settings by how far they are from the goals.
+
+    It compares the unserved jobs first, then the number of missed verdicts, and then the largest relative gap.
+    """
     missed = [each for each in judged.verdicts if not each["met"]]
     gaps = (abs((each["measured"] or 0) - (each["limit"] or 0)) / abs(each["limit"] or 1) for each in missed)
     return max(each["never_placed"] + each["stopped"] for each in missed), len(missed), max(gaps)
@@ -188,7 +194,7 @@ def _why_missed(judged: Judged, choice: Choice) -> str:
 
 
 def measured(judged: Judged, goal: Goal) -> float | None:
-    """The goal's metric on the unchanged trace. With ``by``, that of the worst row."""
+    """Return the value of the goal's metric on the unchanged trace. With ``--by``, return the worst row's value."""
     values = [each["measured"] for each in judged.verdicts if each["goal"] == goal.text]
     return (max if goal.is_upper_bound else min)((each for each in values if each is not None), default=None)
 
@@ -202,7 +208,10 @@ def title_of(goal: Goal, choice: Choice) -> str:
 
 
 def table(choice: Choice, most: int | None = None) -> Cells:
-    """A row for each setting, cheapest first. With ``most``, only so many, around the first that meets the goals."""
+    """Return a table with a row for each setting, the cheapest first.
+
+    ``most`` limits it to that many rows around the first setting that meets the goals.
+    """
     names, cost = Names(choice.candidates), METRICS[choice.cost_metric]
     goals = list(
         {(goal.metric, goal.is_upper_bound): goal for goal in choice.goals if goal.metric != cost.name}.values()

@@ -1,4 +1,4 @@
-"""The chart of a sweep: each setting's cost against the metric of its first goal."""
+"""Draws the chart of a sweep, which plots each setting's cost against the metric of the first goal."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _STYLES: dict[str, Any] = {
 
 
 def cost_against_goal(choice: Choice) -> Chart:
-    """A panel for each trace and load."""
+    """Draw each setting's cost against the first goal's metric, in one panel for each trace and load."""
     groups, names = choice.rivals[:_MOST_PANELS], Names(choice.candidates)
     figure = Chart((9, 0.4 + 3.4 * len(groups)), layout="constrained")
     if len(groups) < len(choice.rivals):
@@ -60,13 +60,16 @@ def _heights(rivals: Sequence[Judged], goal: Goal | None) -> dict[Judged, float]
 
 
 def _limit(rivals: Sequence[Judged], goal: Goal | None) -> float | None:
-    """None unless all rows have the same, which they may not under a relative goal."""
+    """Return the goal's limit, or None if it differs between rows, as it may for a relative goal."""
     limits = {each["limit"] for own in rivals for each in own.verdicts if goal and each["goal"] == goal.text}
     return limits.pop() if len(limits) == 1 else None
 
 
 def _mark(axes: Any, points: Mapping[Judged, tuple[float, float]], choice: Choice, names: Names) -> None:
-    """The points are sorted by cost. Name the cheapest that meets the goals, or else all if they are few."""
+    """Plot the points, and label the cheapest setting that meets the goals.
+
+    If none does, label all the points, unless there are too many. ``points`` must be sorted by cost.
+    """
     for label, style in _STYLES.items():
         if own := [point for each, point in points.items() if _state(each, choice) == label]:
             axes.scatter(*zip(*own, strict=True), label=label, zorder=3, clip_on=False, **style)

@@ -1,4 +1,4 @@
-"""The days of arrival, by which an interval judges whether an effect would hold on other days."""
+"""Assigns each job to the day of its arrival. The confidence interval of an effect is computed from those days."""
 
 from __future__ import annotations
 
@@ -12,14 +12,19 @@ _ROUNDING = SECOND // 1000
 
 
 class Days(NamedTuple):
-    """``whole`` counts the whole days from the first arrival. ``of_jobs`` has the day of each job, from 0."""
+    """The day on which each job arrived.
+
+    ``whole`` is the number of whole days since the first arrival. ``of_jobs`` has each job's day, counted from 0.
+    """
 
     whole: int
     of_jobs: Sequence[int]
 
     @classmethod
     def of(cls, arrivals: Sequence[int], load: float = 1, cut: int | None = None) -> Days:
-        """A partial day joins the last whole one. ``cut`` is the end of a replay that left later arrivals out.
+        """Split the arrival times into days. A partial day at the end joins the last whole one.
+
+        ``cut`` is the time at which the replay ended, if it left later arrivals out.
 
         The days are those of the trace, before ``load`` divided its times. So each has the same jobs in every run.
         """

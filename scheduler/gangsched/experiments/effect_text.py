@@ -1,4 +1,4 @@
-"""The words for an effect."""
+"""Describes an effect, which is the difference of one metric between two runs, in words."""
 
 from __future__ import annotations
 
@@ -12,21 +12,27 @@ _YEAR = 365
 
 
 def change_text(effect: Effect) -> str:
-    """``21% less`` or ``5m more``, on the unchanged trace; or ``no clear difference``."""
+    """Return the effect on the unchanged trace, such as ``21% less``, ``5m more`` or ``no clear difference``."""
     if effect["direction"] is None or effect["on_trace"] is None:
         return "no clear difference"
     return " ".join(_amount(effect, effect["on_trace"]))
 
 
 def percent_text(before: float, after: float) -> str:
-    """``59% less`` for two times. Empty if one is 0, or if they differ by no more than a scheduler's timers."""
+    """Return the change between two times as text, such as ``59% less``.
+
+    Return '' if either time is 0, or if they differ by only the few seconds that a scheduler's timers can cause.
+    """
     if not before or not after or abs(after - before) <= NEGLIGIBLE_SECONDS:
         return ""
     return " ".join(_percent(after / before - 1))
 
 
 def evidence_text(effect: Effect) -> str:
-    """``95%: 9% to 32% less; less in 8 of 8 resamples``. Without an interval, the range of the resamples."""
+    """Return the evidence for an effect, such as ``95%: 9% to 32% less; less in 8 of 8 resamples``.
+
+    If the effect has no confidence interval, give the range of its resamples instead.
+    """
     if _is_always_equal(effect):
         return f"equal in {_every_resample(effect)}"
     if (interval := _interval(effect)) is None:
@@ -35,7 +41,7 @@ def evidence_text(effect: Effect) -> str:
 
 
 def other_days_text(effect: Effect) -> str:
-    """A clause that says whether other days would agree with the history, and what would settle it if not."""
+    """Return a clause that says whether the effect would hold on other days, and if unclear, what would settle it."""
     if _is_always_equal(effect):
         return f"the mean time queued is equal in {_every_resample(effect)}"
     if (interval := _interval(effect)) is None:
@@ -49,7 +55,7 @@ def other_days_text(effect: Effect) -> str:
 
 
 def advice(effects: Iterable[Effect]) -> Iterator[str]:
-    """Sentences on what would make the unclear ones of these effects clear, and on the size of the others."""
+    """Yield sentences that say what would settle the unclear effects, and that warn if the history is short."""
     effects = list(effects)
     if remedy := _what_would_settle(effects):
         yield f"{remedy[0].upper()}{remedy[1:]}."
@@ -58,7 +64,7 @@ def advice(effects: Iterable[Effect]) -> Iterator[str]:
 
 
 def size_warning(effects: Iterable[Effect]) -> str:
-    """A sentence that warns about the size of an effect whose interval rests on less than two weeks, or ''."""
+    """Return a warning about an effect's size if its confidence interval rests on less than two weeks, or else ''."""
     sized = (each for each in effects if each["ci_low"] is not None and (each["direction"] or each["needs"]))
     days = min((each["days"] for each in sized), default=DAYS_FOR_A_SIZE)
     if days >= DAYS_FOR_A_SIZE:
@@ -67,7 +73,7 @@ def size_warning(effects: Iterable[Effect]) -> str:
 
 
 def _what_would_settle(effects: Sequence[Effect]) -> str:
-    """A clause on what would make the unclear ones of these effects clear, or '' if none is unclear."""
+    """Return a clause that says whether more days or more seeds would settle the unclear effects, or ''."""
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
         days = min(short) or "at most 1"  # without its only day, a run has no value, so that day is not counted
@@ -124,7 +130,7 @@ def _neutral(effect: Effect) -> int:
 
 
 def _amount(effect: Effect, value: float) -> tuple[str, str]:
-    """The size of a change, and ``less`` or ``more``."""
+    """Return the size of a change as text, and its direction as ``less`` or ``more``."""
     change = value - _neutral(effect)
     if effect["kind"] == "ratio":
         return _percent(change)

@@ -1,4 +1,7 @@
-"""Finds the rows whose time queued grows and falls most. A mean over all jobs can hide one team's loss."""
+"""Finds the rows of a comparison, such as queues, whose time queued grows and falls most.
+
+A mean over all jobs can hide one team's loss.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,10 @@ _MOST_TESTED = 200
 
 
 class RowChange(NamedTuple):
-    """One row in the first run and in the run at the index ``run``. ``times`` has both values of each statistic."""
+    """How the time queued of one row, such as a queue, differs between the first run and a later one.
+
+    ``run`` is the later run's index. ``times`` has each statistic's value in both runs.
+    """
 
     run: int
     value: Value
@@ -31,30 +37,33 @@ class RowChange(NamedTuple):
 
     @property
     def loss(self) -> float:
-        """The most seconds by which any of the statistics grows."""
+        """The largest growth among the mean, the p90 and the maximum time queued, in seconds."""
         return max(after - before for before, after in self.times.values())
 
     @property
     def gain(self) -> float:
-        """The seconds by which the mean falls."""
+        """How many seconds the mean time queued falls."""
         before, after = self.times.get(HEADLINE, (0, 0))
         return before - after
 
     def moved(self, direction: str) -> list[str]:
-        """The metrics that are noticeably ``more`` or ``less`` than in the first run."""
+        """Return the metrics that are noticeably ``more`` or ``less`` than in the first run, as ``direction`` says."""
         sign = 1 if direction == "more" else -1
         return [name for name, (before, after) in self.times.items() if sign * (after - before) > NEGLIGIBLE_SECONDS]
 
 
 @frozen(slots=False)
 class RowChanges:
-    """Who loses and who gains in time queued, as sentences. Each sentence is '' if there is nobody to name."""
+    """Writes the sentences that name who loses and who gains in time queued. A sentence is '' if nobody does."""
 
     _outcome: Outcome
 
     @cached_property
     def _changes(self) -> list[RowChange]:
-        """The rows whose times can be compared. They say nothing in a run that leaves further jobs of it unserved."""
+        """The change of each row in each later run.
+
+        A row is left out if that run leaves more of its jobs unserved, because its times cannot be compared then.
+        """
         changes = []
         for index in self._outcome.changed_runs:
             for value in self._outcome.named_values:
@@ -67,12 +76,12 @@ class RowChanges:
 
     @cached_property
     def losers(self) -> Sequence[RowChange]:
-        """The rows that lose in any statistic. The one that is hit hardest comes first."""
+        """The rows whose mean, p90 or maximum time queued grows. The one with the largest growth comes first."""
         return sorted((each for each in self._changes if each.moved("more")), key=lambda each: -each.loss)
 
     @cached_property
     def sure_losers(self) -> Sequence[RowChange]:
-        """The losers, without those whose loss the seeds leave unclear."""
+        """The rows whose loss is statistically clear. Without seeds, these are all the rows that lose."""
         if not self._outcome.seed_count:
             return self.losers
         return [each for each in self.losers[:_MOST_TESTED] if any(self._clear_metrics(each, "more"))]
@@ -110,7 +119,10 @@ class RowChanges:
         return f"Time queued also {'clearly ' * has_seeds}grows for {self._outcome.column} {names}."
 
     def _is_hurt(self, change: RowChange) -> bool:
-        """Whether a time or the lost work grows. In a run folder that has only its total, any row may have lost it."""
+        """Whether the row's time queued or its lost work grows.
+
+        An older run folder has only the total of lost work, so any of its rows may be the one that lost it.
+        """
         is_recorded = None not in self._outcome.pair(change.run, change.value).values(LOST_WORK)
         lost = more_lost(self._outcome, change.run, change.value if is_recorded else None)
         return bool(change.moved("more")) or lost > 0

@@ -17,7 +17,10 @@ from gangsched.traces.times import SECOND
 
 
 def whole_job(row: Row, queued: str, lost: str, *, has_failed: bool = False, is_stopped: bool = False) -> WholeJob:
-    """What the metrics read of one of ``whole_job_rows``. ``queued`` and ``lost`` name those two columns of it."""
+    """Convert one job's row of the result table to the record that the metrics read.
+
+    ``queued`` and ``lost`` name the row's columns for the time queued and the lost GPU time.
+    """
     times = (row[column] for column in ("wait", queued, "completion", "duration"))
     wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)
     created = round(row["created"] * SECOND)
@@ -26,7 +29,7 @@ def whole_job(row: Row, queued: str, lost: str, *, has_failed: bool = False, is_
 
 
 def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -> Row:
-    """The metrics that any set of jobs has, or those of them that are in ``metrics``."""
+    """Compute the metrics that any set of jobs has, such as the mean wait. ``metrics`` limits them to those."""
     metrics = METRICS.values() if metrics is None else metrics
 
     @cache
@@ -37,7 +40,7 @@ def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -
 
 
 def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dict[int, float | None]]:
-    """By metric and day: the value for the jobs of all other days. ``days`` has the day of each job."""
+    """Compute each metric once for each day, from the jobs of all other days. ``days`` has the day of each job."""
 
     @cache
     def samples(value_of: Any) -> dict[int, Sample]:
@@ -52,7 +55,7 @@ def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dic
 
 
 def of_run(summary: Summary, jobs: Sequence[WholeJob]) -> Row:
-    """Each column that applies to the run. Its value is None if there is nothing to measure."""
+    """Compute every metric that applies to the run. A value is None if there is nothing to measure."""
     columns = [metric for metric in COLUMNS if metric.applies(summary)]
     values = {metric.name: metric.of_run and metric.of_run(summary, jobs) for metric in columns}
     values |= of_jobs(jobs, [metric for metric in columns if values[metric.name] is None])
@@ -60,9 +63,10 @@ def of_run(summary: Summary, jobs: Sequence[WholeJob]) -> Row:
 
 
 def with_sizes(values: Row, jobs: Sequence[Row], every_run: Sequence[Sequence[Row]] = ()) -> tuple[Row, Row, Row]:
-    """A run's row in three parts: its first metrics, its size classes, and the rest. ``values`` is from ``of_run``.
+    """Split a run's metrics into three parts, in the order of the output: the main ones, those by size, and the rest.
 
-    ``jobs`` are the run's rows. All of ``every_run`` together decide what a size is measured in.
+    ``values`` comes from ``of_run``, and ``jobs`` are the run's rows. The jobs of ``every_run`` together decide whether
+    sizes are in GPUs, CPUs or pods.
     """
     runs = every_run or [jobs]
     first = {name: value for name, value in values.items() if name in METRICS and METRICS[name].place == Place.FIRST}
@@ -75,7 +79,7 @@ def with_sizes(values: Row, jobs: Sequence[Row], every_run: Sequence[Sequence[Ro
 
 
 def as_recorded(jobs: Sequence[Row]) -> list[Row]:
-    """The jobs whose start the trace records, with their recorded times in place of the simulated ones."""
+    """Return the jobs whose real start the trace records, with their recorded times in place of the simulated ones."""
 
     def completion(job: Row, wait: float) -> float | None:
         is_estimated = str(job.get("estimated")) == "True"  # a run folder has it as text
@@ -92,7 +96,7 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
 
 
 def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
-    """The metrics that can be computed from recorded times. ``rows`` comes from ``as_recorded``."""
+    """Compute the metrics of the times that the trace recorded. ``rows`` comes from ``as_recorded``."""
     queued = queued_column_in(rows[0])
     jobs = [whole_job(row, queued, lost_column_in(rows[0])) for row in rows]
     known = ("jobs", "wait_", "completion_", "slowdown_")
@@ -103,6 +107,6 @@ def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
 
 
 def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:
-    """The metrics of ``measure_recorded`` that can be computed from a summary's ``recorded.waiting_seconds`` alone."""
+    """Return the metrics of the recorded waits, from a summary's ``recorded.waiting_seconds`` alone."""
     metrics = {f"wait_{name}": value for name, value in waits.items() if f"wait_{name}" in METRICS}
     return {"waiting_seconds": dict(waits), "jobs": waits["count"], **metrics}

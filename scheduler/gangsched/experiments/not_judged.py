@@ -1,4 +1,7 @@
-"""What a verdict leaves out, estimates or does not model. It fails no check, but it stands under the verdict."""
+"""Lists what a verdict leaves out, estimates or does not model.
+
+The list is printed below the verdict, and does not make a check fail.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ def _of_trace(run: Run) -> Iterator[str]:
 
 
 def of_all_runs(labels: Sequence[str], of_each: Sequence[Sequence[str]]) -> list[str]:
-    """Each sentence once. One that holds for only some runs names them."""
+    """Merge the sentences of all runs, each once. A sentence that holds for only some runs names them."""
     users: dict[str, list[str]] = {}
     for label, texts in zip(labels, of_each, strict=True):
         for text in texts:

@@ -25,7 +25,7 @@ from gangsched_framework.errors import GangschedError
 
 
 class _Keys(NamedTuple):
-    """The objects of one file, as ``Kind/namespace/name``."""
+    """The keys of Kueue's objects in one file of queues, each as ``Kind/namespace/name``."""
 
     local_queues: frozenset[str]
     """Only those with a namespace."""
@@ -34,7 +34,10 @@ class _Keys(NamedTuple):
 
 
 def with_removed_objects(runs: Sequence[ReplayOptions]) -> list[ReplayOptions]:
-    """Set ``removed_objects`` of each run under Kueue. It is an option, so a sweep's cache key covers it."""
+    """Return the runs, each with ``removed_objects`` set to Kueue's objects that its queues lack and others have.
+
+    They are passed as an option, so that the key of a sweep's cache covers them.
+    """
     files = {identity_of(run.queues): run.queues for run in runs if _takes_kueues_objects(run)}
     if len(files) < 2:
         return list(runs)
@@ -54,7 +57,7 @@ def _takes_kueues_objects(run: ReplayOptions) -> bool:
 
 
 def identity_of(queues: object) -> object:
-    """Equal for two runs that were given the same file or the same objects."""
+    """Return a value that is equal for two runs if they were given the same file or the same objects as queues."""
     return os.fspath(queues) if isinstance(queues, str | os.PathLike) else id(queues)
 
 
@@ -70,7 +73,11 @@ def _keys_in(queues: Any) -> _Keys:
 
 
 def _removed(own: _Keys, earlier: Sequence[_Keys], every: Sequence[_Keys]) -> list[str]:
-    """A later file that adds an object does not take it from an earlier one, unless that has no LocalQueue at all."""
+    """Return the objects that this file has removed, compared with the earlier files.
+
+    An object that only a later file has is not missing from this one. LocalQueues are the exception if this file has
+    none at all.
+    """
     removed = {key for other in earlier for key in other.cluster_wide - own.cluster_wide}
     if own.local_queues:
         removed.update(key for other in earlier for key in other.local_queues - own.local_queues)

@@ -1,4 +1,4 @@
-"""Statistics of the jobs' values, for all jobs and without those of one day."""
+"""Computes statistics of the jobs' values, both for all jobs and with one day's jobs left out."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gangsched.replay.results.spread import nearest_rank
 
 @frozen
 class Sample:
-    """Values in rising order, without those at the positions ``left_out``.
+    """A sorted list of values, from which those at the positions ``left_out`` are hidden.
 
     Leaving out a day copies nothing, so that a trace of many days costs no more than one sort.
     """
@@ -38,7 +38,7 @@ class Sample:
 
 
 def without_each_day(values: Iterable[tuple[float, int]]) -> dict[int, Sample]:
-    """For each day that has a value, the values of all other days. Each of ``values`` comes with its day."""
+    """Return, for each day, a sample of the values of all other days. ``values`` are pairs of a value and its day."""
     pairs = sorted(values)
     ordered = [value for value, _ in pairs]
     positions: dict[int, list[int]] = {}
@@ -63,7 +63,7 @@ def percentile(percent: int) -> Statistic:
 
 
 def total(sample: Sample) -> float | None:
-    """Without one day, the sum of the others is scaled up to stand for all days."""
+    """Return the sum of the sample. If a day is left out, scale the sum up so that it stands for all days."""
     if not sample.left_out:
         return sample.total
     return sample.total * sample.days / (sample.days - 1) if sample.days > 1 else None

@@ -1,4 +1,4 @@
-"""Classes of gang sizes, and the waits of each."""
+"""Groups jobs into classes by their size, and computes the waits of each class."""
 
 from __future__ import annotations
 
@@ -14,19 +14,22 @@ _OF_SIZE = re.compile(rf"(wait_mean|never_placed)_((?:[0-9]{{1,18}}-)?([0-9]{{1,
 
 
 def without_size(name: str) -> str:
-    """``wait_mean`` for ``wait_mean_5-8_gpus``. Any other name stays."""
+    """Strip the size class from a metric's name: ``wait_mean_5-8_gpus`` becomes ``wait_mean``."""
     of_size = _OF_SIZE.fullmatch(name)
     return of_size[1] if of_size else name
 
 
 def with_real_size(name: str) -> str:
-    """``name``, but with the class that holds its upper size: ``wait_mean_8_gpus`` gives ``wait_mean_5-8_gpus``."""
+    """Replace the size in a metric's name by its class: ``wait_mean_8_gpus`` becomes ``wait_mean_5-8_gpus``."""
     of_size = _OF_SIZE.fullmatch(name)
     return name.replace(of_size[2], _size_label(_size_class(int(of_size[3])))) if of_size else name
 
 
 def size_unit(runs: Sequence[Sequence[Row]]) -> str:
-    """The column that measures gang size. It is ``cpus`` if over ten times as many jobs request CPUs as GPUs."""
+    """Return the column that measures a job's size.
+
+    That is ``cpus`` if over ten times as many jobs request CPUs as GPUs, and otherwise ``gpus`` or ``pods``.
+    """
 
     def asking(jobs: Sequence[Row], unit: str) -> int:
         return sum(bool(job.get(unit)) for job in jobs)
@@ -35,12 +38,12 @@ def size_unit(runs: Sequence[Sequence[Row]]) -> str:
 
 
 def gpus_or_pods(runs: Sequence[Sequence[Row]]) -> str:
-    """The unit of the size classes that every run reports."""
+    """Return ``gpus`` as the unit of the size classes if every run has a job with GPUs, and otherwise ``pods``."""
     return "gpus" if all(any(job["gpus"] for job in jobs) for jobs in runs) else "pods"
 
 
 def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
-    """One row for each class of sizes that has jobs: 0, 1, 2, 3-4, 5-8 and so on."""
+    """Return the mean wait of each size class that has jobs. The classes are 0, 1, 2, 3-4, 5-8 and so on."""
     classes: dict[int, list[float | None]] = {}
     for job in whole_job_rows(jobs):
         size = int(-(-(job[unit] or 0) // 1))
@@ -55,7 +58,7 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
 
 
 def _size_class(size: int) -> int:
-    """The largest size in the same class, which is 0 or a power of two."""
+    """Return the upper bound of this size's class, which is 0 or a power of two."""
     return 1 << (size - 1).bit_length() if size else 0
 
 
@@ -64,5 +67,5 @@ def _size_label(most: int) -> str:
 
 
 def size_columns(sizes: Iterable[Row]) -> dict[str, float | None]:
-    """The rows of ``waits_by_size`` as flat metrics, such as ``wait_mean_5-8_gpus``."""
+    """Flatten the rows of ``waits_by_size`` into metrics with names such as ``wait_mean_5-8_gpus``."""
     return {f"{name}_{row['size']}_{row['unit']}": row[name] for row in sizes for name in ("wait_mean", "never_placed")}

@@ -1,4 +1,4 @@
-"""``Sweep``: the runs of a sweep, their means and effects, and the cheapest setting that meets the goals."""
+"""Defines ``Sweep``, which holds the runs of a sweep, their means and effects, and the cheapest setting."""
 
 from __future__ import annotations
 
@@ -84,7 +84,9 @@ class Sweep(ShownAsText):
 
     @cached_property
     def cheapest(self) -> Row | None:
-        """Of the ``settings`` that meet the goals, that of least cost, or without prices of fewest node hours.
+        """The cheapest of the ``settings`` that meet the goals, or None.
+
+        Without prices, fewer node hours count as cheaper.
 
         With several traces or loads, its cluster and policy meet the goals for all of them.
         """
@@ -92,7 +94,7 @@ class Sweep(ShownAsText):
 
     @property
     def goals_met(self) -> bool:
-        """False if there are goals and no ``cheapest``, which gives the command the exit code 1."""
+        """Whether some setting meets the goals, or there are no goals. If not, the command exits with 1."""
         return not self._choice.goals or self.cheapest is not None
 
     @cached_property
@@ -117,9 +119,12 @@ class Sweep(ShownAsText):
 
     @cached_property
     def effects(self) -> list[Row]:
-        """How each setting differs from the one that it is ``against``, seed by seed, as in ``Comparison.effects``.
+        """How each setting differs from its baseline, as in ``Comparison.effects``.
 
-        That is the first policy on the same trace, cluster and load. With one policy, it is the trace's first setting.
+        The key ``against`` names the baseline.
+
+        The baseline is the first policy on the same trace, cluster and load. If there is only one policy, it is the
+        trace's first setting.
         """
         by_seed: dict[Setting, dict[int, Row]] = {}
         for run in self.runs:
@@ -140,21 +145,24 @@ class Sweep(ShownAsText):
         return on_trace._replace(resamples=[row.get(metric) for row in resamples])
 
     def document(self) -> dict[str, Any]:
-        """What ``gangsched sweep -o json`` prints."""
+        """Return the document that ``gangsched sweep -o json`` prints."""
         tables = {"table": self.table, "runs": self.runs, "effects": self.effects}
         judged = {"settings": self.settings, "cheapest": self.cheapest, "verdict": self.verdict}
         rest = {"not_judged": self.not_judged, "reused": self.reused, "warnings": self.warnings}
         return tables | (judged if self._choice.goals else {}) | rest
 
     def chart(self) -> Figure:
-        """A matplotlib figure of each setting's cost against the first goal's metric, or the p90 time queued."""
+        """Return a matplotlib figure of each setting's cost against the first goal's metric.
+
+        Without a goal, the figure uses the p90 time queued.
+        """
         require_charts("chart")
         from gangsched.experiments import charts, cost_chart
 
         return charts.as_figure(cost_chart.cost_against_goal, self._choice)
 
     def write_report(self, path: File, command: str = "") -> None:
-        """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
+        """Write the report as one self-contained HTML file, which shows ``command`` as the way to reproduce it."""
         check_report(path)
         cells = cheapest_text.table(self._choice) if self._choice.goals else self._means()
         page = sweep_page(self._choice, self.verdict, cells, self.not_judged, command)
@@ -165,7 +173,7 @@ class Sweep(ShownAsText):
         return self.text()
 
     def text(self, width: int | None = None) -> str:
-        """The means and the effects, for people. With goals, each setting's cost and verdict take their place.
+        """Return the table of means and effects as text. With goals, return each setting's cost and verdict instead.
 
         Columns that do not fit in ``width`` continue in another block.
         """
@@ -180,7 +188,7 @@ class Sweep(ShownAsText):
         return "\n\n".join(filter(None, [*parts, not_judged_text(self.not_judged, width)]))
 
     def markdown(self) -> str:
-        """A comment for a pull request: the verdict or the effects, a table, and what was not judged."""
+        """Return a comment for a pull request, with the verdict or the effects, a table, and what was not judged."""
         if self._choice.goals:
             cells = cheapest_text.table(self._choice, _MOST_ROWS_OF_COMMENT)
             hidden = len(self._choice.candidates) - len(cells[1:])
@@ -232,7 +240,7 @@ class Sweep(ShownAsText):
 
 
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:
-    """The setting that each other one is compared with."""
+    """Map each setting to the baseline that it is compared with. The baselines themselves are left out."""
     first_policy = settings[0][1] if settings else None
     has_one_policy = all(policy == first_policy for _, policy, _, _ in settings)
     known = set(settings)
@@ -254,7 +262,7 @@ def setting_of(row: Row) -> Setting:
 
 
 def _label(value: object) -> str:
-    """``nodes`` is None for the trace's own cluster."""
+    """Return a setting's value as a table cell. None, which means the trace's own cluster, becomes ``-``."""
     return "-" if value is None else str(value)
 
 

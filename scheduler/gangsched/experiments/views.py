@@ -1,4 +1,4 @@
-"""A comparison for people: as text for a terminal, and as Markdown for a pull request."""
+"""Formats a comparison as text for a terminal, and as Markdown for a pull request."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ _LONGEST_GAP = 1000
 
 @frozen(kw_only=True)
 class Shown:
-    """``causes`` has an item for each run, which is None if it has not recorded them."""
+    """Everything that the text and the Markdown of a comparison show.
+
+    ``causes`` has an item for each run, which is None if that run has not recorded them.
+    """
 
     outcome: Outcome
     finding: Sequence[str]
@@ -79,7 +82,10 @@ def _first(texts: Sequence[str]) -> list[str]:
 
 
 def as_markdown(shown: Shown) -> str:
-    """The finding comes first, with its verdict in bold. The rows follow, because they show who is hurt."""
+    """Format the comparison as Markdown.
+
+    The finding comes first, with its verdict in bold. The table by queue follows, because it shows who is hurt.
+    """
     outcome = shown.outcome
     parts = [*map(markdown.bold, shown.finding[:1]), markdown.bullets(shown.finding[1:])]
     if outcome.by is not None and outcome.values:
@@ -101,7 +107,7 @@ def _sentence(text: str) -> str:
 
 
 def markdown_table(cells: Cells, names: int = 1) -> str:
-    """All columns but the first ``names`` hold figures."""
+    """Format a table as Markdown. The first ``names`` columns are aligned left, and the figures after them right."""
     return markdown.table(cells, right=range(names, len(cells[0])))
 
 

@@ -1,4 +1,4 @@
-"""The nodes of ``--add-nodes``."""
+"""Creates the nodes that ``--add-nodes`` asks for."""
 
 from __future__ import annotations
 
@@ -22,9 +22,10 @@ _ALIKE = 0.1
 
 
 def added_nodes(shapes: Iterable[object], *, limit_pods: bool = True) -> tuple[list[Node], list[Node]]:
-    """The nodes of each ``COUNTxSHAPE``, and an example of each shape, also if its count is 0. Raises InputError.
+    """Return the nodes of each ``COUNTxSHAPE``, and one example node of each shape, even if its count is 0.
 
-    They have names of their own, so that the other nodes keep theirs, however many are added.
+    The nodes get names of their own, so that the cluster's other nodes keep theirs however many are added. Raises
+    InputError for a bad shape.
     """
     nodes: list[Node] = []
     examples: list[Node] = []
@@ -47,7 +48,7 @@ def added_nodes(shapes: Iterable[object], *, limit_pods: bool = True) -> tuple[l
 
 
 def doubtful_defaults(shape: str, example: Node, cluster: Sequence[Node]) -> str | None:
-    """A warning if the shape leaves its CPUs or memory to a default that no such node of the cluster has."""
+    """Return a warning if the shape omits its CPUs or memory, and their default is unlike the cluster's own nodes."""
     has = example.allocatable
     peers = [node.allocatable for node in cluster if bool(node.allocatable.get(GPU)) == bool(has.get(GPU))]
     defaults = [

@@ -1,4 +1,4 @@
-"""Reads speeds and prices: ``MODEL=NUMBER`` as text or a dict, and a table of speeds."""
+"""Reads the values of ``--speed`` and ``--price``: ``MODEL=NUMBER`` as text or a dict, or a table of speeds."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ _MODEL_COLUMNS = ("model", "gpumodel", "gputype")
 
 
 class SpeedRow(NamedTuple):
-    """``cells`` are the job's columns that must match, each with its text. An empty ``model`` matches every node."""
+    """The speed of some jobs on one GPU model, as the user gave it.
+
+    ``cells`` selects the jobs, by pairs of a column and its text. An empty ``model`` matches every node.
+    """
 
     model: str
     cells: tuple[tuple[str, str], ...]
@@ -38,26 +41,26 @@ class SpeedRow(NamedTuple):
 
 
 def parts_of(given: Any) -> list[Any]:
-    """The value of ``speed`` or ``price`` as a list of texts, dicts, paths and tables."""
+    """Return the value of the option ``speed`` or ``price`` as a list of its texts, dicts, paths and tables."""
     if isinstance(given, list | tuple) and all(isinstance(each, str | os.PathLike) for each in given):
         return list(given)
     return [] if given is None or (isinstance(given, str) and not given) else [given]
 
 
 def is_inline(part: object) -> bool:
-    """Whether a part is ``MODEL=NUMBER,…`` or such a dict, and no table."""
+    """Whether this value gives its numbers directly, as ``MODEL=NUMBER,…`` or as a dict, and not as a table."""
     if isinstance(part, Mapping):
         return all(isinstance(value, str) or not isinstance(value, Iterable) for value in part.values())
     return isinstance(part, str) and "=" in part and not (part.endswith(".csv") or os.path.exists(part))
 
 
 def inline_speeds(given: Any) -> dict[str, Fraction]:
-    """The speeds that are not in a table. Raises InputError."""
+    """Return the speeds that are given as ``MODEL=FACTOR``, by model. Raises InputError for a bad value."""
     return _numbers(list(filter(is_inline, parts_of(given))), "--speed", Fraction(1, MOST_SPEED), MOST_SPEED)
 
 
 def prices(given: Any) -> dict[str, Fraction]:
-    """The price of a node for an hour, by model. Raises InputError."""
+    """Return the price of a node for an hour, by model. Raises InputError for a bad value."""
     for part in parts_of(given):
         if not is_inline(part):
             raise found(describe(part), _EXPECTED["--price"], "--price")
@@ -90,7 +93,7 @@ def _items(parts: Sequence[Any]) -> Iterator[str]:
 
 
 def speed_rows(given: Any) -> list[SpeedRow]:
-    """All speeds, those of tables last. Raises InputError."""
+    """Return all given speeds as rows, with those from tables last. Raises InputError for a bad value."""
     rows = [SpeedRow(model, (), speed) for model, speed in inline_speeds(given).items()]
     for part in parts_of(given):
         rows += () if is_inline(part) else _read_table(part)

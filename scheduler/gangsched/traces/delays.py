@@ -17,9 +17,10 @@ from gangsched_framework.objects import EntityKey, Group, Pod
 
 
 def with_delays(events: Iterable[TraceEvent], seed: int) -> Iterator[TraceEvent]:
-    """The events in order of time. The pods and groups that one job has at one instant get one delay.
+    """Yield the events in order of time, with each job's arrival delayed by a random time of under a second.
 
-    An update or a deletion may be about any earlier arrival, so none is delayed beyond the next of those.
+    All pods and groups of one job get the same delay. No arrival is delayed past the next update or deletion, because
+    that event may refer to it.
     """
     draw = random.Random(f"delays {seed}").random
     parents: dict[EntityKey, EntityKey] = {}
@@ -41,7 +42,7 @@ def with_delays(events: Iterable[TraceEvent], seed: int) -> Iterator[TraceEvent]
 
 
 def _job_of(event: TraceEvent, parents: dict[EntityKey, EntityKey]) -> object:
-    """What the event has in common with the others of its job. None if it submits no work."""
+    """Return a key that all events of one job share, or None if the event submits no work."""
     obj, manifest = event.obj, event.manifest
     if manifest is not None:
         makes_no_pods = manifest.is_class or manifest.has_listed_pods or is_of_kueue(manifest.content)

@@ -24,7 +24,10 @@ _ran = attrgetter("ran")
 
 @define(eq=False)
 class Work:
-    """One job. ``ran`` is how long it has run: all its duration if it ``has_ended``."""
+    """One job whose duration is known or must be estimated.
+
+    ``ran`` is how long it has run so far. That is its whole duration if it ``has_ended``.
+    """
 
     name: str
     queue: Hashable
@@ -36,13 +39,13 @@ class Work:
 
 
 def size_of(gpus: int, milli_cpu: int) -> tuple[int, int]:
-    """Jobs are of one size if they ask for as many GPUs, or without GPUs for as many CPUs."""
+    """Return a key that is equal for jobs that request as many GPUs or, if they request none, as many CPUs."""
     return gpus, 0 if gpus else milli_cpu
 
 
 @define(eq=False)
 class _Peers:
-    """The jobs that one of the same queue or size is compared with, by the time that they ran."""
+    """A group of similar jobs, sorted by how long they ran, from which estimates are drawn."""
 
     position: float
     jobs: list[Work] = field(factory=list)
@@ -53,13 +56,16 @@ class _Peers:
         return bool(self.ended) and self.ended[-1] > ran
 
     def stands_out_of(self, queue: _Peers) -> bool:
-        """A few jobs of one size say less than their whole queue, unless no job of another size lies between them."""
+        """Whether these jobs of one size are a better guide to a duration than all jobs of their queue.
+
+        They are if there are enough of them, or if no job of another size has a duration between theirs.
+        """
         between = bisect_left(queue.ended, self.ended[-1]) - bisect_right(queue.ended, self.ended[0])
         own_between = bisect_left(self.ended, self.ended[-1]) - bisect_right(self.ended, self.ended[0])
         return len(self.ended) >= _ENOUGH_EXAMPLES or between <= max(0, own_between)
 
     def duration_beyond(self, ran: int) -> int:
-        """The duration of one that ran longer than ``ran``.
+        """Return the duration of one of the peers that ran longer than ``ran``.
 
         A peer that still runs counts too, with its own estimate. Those that have ended are the shorter ones, so they
         alone would give too little (Efron's redistribution to the right, which equals Kaplan and Meier's estimate).
@@ -71,7 +77,10 @@ class _Peers:
 
 
 def estimate(jobs: Sequence[Work], length_of_history: int, seed: int | None) -> None:
-    """Set the duration of each job. One that has not ended gets that of a job that has, and that ran longer."""
+    """Set the duration of each job.
+
+    A job that has not ended gets the duration of a similar job that ran longer than it has so far.
+    """
     for job in jobs:
         job.duration = max(SHORTEST_RUN, job.ran)
     # The longest come first, so that a job's peers have their estimates before it needs them.
@@ -94,7 +103,7 @@ def estimate(jobs: Sequence[Work], length_of_history: int, seed: int | None) -> 
 
 
 def _likenesses(job: Work) -> tuple[Hashable, ...]:
-    """What it may have in common with other jobs, from the most to the least."""
+    """Return the keys of the job's groups of peers, from the most similar group to the least."""
     return ("both", job.queue, job.size), ("queue", job.queue), ("size", job.size), "any"
 
 

@@ -1,4 +1,7 @@
-"""Makes one history of joined exports. They list many objects again, and a later one lacks what was deleted."""
+"""Merges several exports of a cluster into one history.
+
+The exports list many objects again, and a later one lacks those that were deleted meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ REPLACED_NODES = "nodes that the last export no longer has are left out: {:,}"
 
 
 class Sighting(NamedTuple):
-    """``first`` and ``last`` are the exports that have a pod, counted from the oldest."""
+    """Says in which exports a pod appears. ``first`` and ``last`` are their numbers, counted from the oldest."""
 
     first: int
     last: int
@@ -26,14 +29,20 @@ class Sighting(NamedTuple):
 
 
 class Joined(NamedTuple):
-    """Each object once, in its latest state. ``sightings`` is by the ``id`` of each pod, and empty for one export."""
+    """The objects of all exports, each once and in its latest state.
+
+    ``sightings`` maps the ``id`` of each pod to the exports that have it. It is empty if there is only one export.
+    """
 
     manifests: list[Raw]
     sightings: dict[int, Sighting]
 
     @classmethod
     def of(cls, text: ListText, last_change: Callable[[Raw], int]) -> Joined:
-        """``last_change`` gives the latest time that a pod shows. Raises InputError."""
+        """Read and merge the exports. Raises InputError for a bad one.
+
+        ``last_change`` must return the latest time that a pod's manifest shows.
+        """
         listed = [(manifest, text.export) for manifest in text.manifests()]
         if len({export for _, export in listed}) < 2:
             return cls([manifest for manifest, _ in listed], {})
@@ -48,7 +57,7 @@ class Joined(NamedTuple):
         return cls([each for each in latest.values() if _node_name(each) not in replaced], sightings)
 
     def replaced_pods(self, pods: Iterable[Raw], gone: Mapping[int, int], place: Callable[[Raw], Hashable]) -> set[int]:
-        """The ``id`` of each pod in ``gone`` for which a later export has a new pod with the same ``place``.
+        """Return the ``id`` of each pod in ``gone`` that a new pod with the same ``place`` replaces in a later export.
 
         Its job was evicted or restarted in between, and both pods together would ask for twice as much.
         """
@@ -89,14 +98,18 @@ def _sightings(
 
 
 def _identity(manifest: Raw) -> Hashable:
-    """Users submit a job's name again. A node or a queue of a known name takes the place of the earlier one."""
+    """Return a key that identifies the object across exports.
+
+    A job's key includes its uid, because users submit a name again. That of a node or a queue does not, so a new one
+    replaces the old.
+    """
     is_work = text_at(manifest, "metadata", "namespace") and manifest.get("kind") != "LocalQueue"
     uid = text_at(manifest, "metadata", "uid") if is_work else ""
     return text_at(manifest, "apiVersion").partition("/")[0], key_of_manifest(manifest), uid
 
 
 def _version(manifest: Raw) -> tuple[int, str]:
-    """A sort key. The API server counts versions up."""
+    """Return a key that sorts objects by their ``resourceVersion``, as a number."""
     text = text_at(manifest, "metadata", "resourceVersion")
     return len(text), text
 
@@ -106,7 +119,7 @@ def _node_name(manifest: Raw) -> str | None:
 
 
 class Exports:
-    """Tells until when the exports show a Workload.
+    """Works out until when each Workload existed, from the exports that list it.
 
     Call ``add`` for each Workload of each export, then ``close``, and then ``last_sight``.
     """
@@ -124,7 +137,7 @@ class Exports:
         self._exports_of[workload] += (export,)
 
     def close(self, dump_times: Mapping[int, int], heartbeats: Mapping[int, int]) -> int:
-        """Returns the end of the history. An export's time is the latest that it shows."""
+        """Date each export by the latest time that it shows, and return the time at which the history ends."""
         for export, time in (*dump_times.items(), *heartbeats.items()):
             self._times[export] = max(self._times[export], time)
         for export, time in sorted(self._times.items(), key=lambda item: item[1]):
@@ -136,7 +149,7 @@ class Exports:
         return self._end
 
     def last_sight(self, workload: Hashable, namespace: str) -> tuple[int, bool]:
-        """Until when the Workload is known to have existed, and whether it was gone after that."""
+        """Return until when the Workload is known to have existed, and whether a later export lacks it."""
         own = max(self._times[export] for export in self._exports_of[workload])
         is_gone = own < max(self._latest_of_all, self._latest_of_namespace.get(namespace, 0))
         return own if is_gone else self._end, is_gone

@@ -1,4 +1,4 @@
-"""What a list shows of its jobs beside their pods: the jobs that have none, and the runs that evictions have ended."""
+"""Reads what a list shows of its jobs apart from their pods: jobs without pods, and runs that ended in evictions."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ _MORE_COMPLETIONS = "Jobs that have not finished lack the completions that they 
 
 
 class Podless(NamedTuple):
-    """A job without pods in the list. ``job`` is set if it waits, and its own manifest says which pods it gets."""
+    """A job that has no pods in the list.
+
+    ``job`` is set if the job still waits, and its own manifest says which pods it will get.
+    """
 
     job: Raw | None
     workload: Raw | None
@@ -49,7 +52,10 @@ class Podless(NamedTuple):
 
 
 class ListedJobs:
-    """The constructor raises InputError."""
+    """Links the jobs and pods of a list to Kueue's Workloads, and finds the jobs that have no pods.
+
+    The constructor raises InputError for a bad manifest.
+    """
 
     def __init__(self, manifests: Sequence[Raw], workloads: ListedWorkloads, kinds: WorkloadKinds) -> None:
         self._workloads, self._kinds = workloads, kinds
@@ -68,7 +74,10 @@ class ListedJobs:
         self.caveats[_MORE_COMPLETIONS] += sum(map(self._lacks_completions, workloads.all()))
 
     def _readable(self, of_kueue: Sequence[Raw]) -> Iterator[tuple[int, Status]]:
-        """The pods are a history without their Workloads too, so a bad Workload does not stop the replay."""
+        """Yield the status of each Workload that can be read, and count the others.
+
+        A bad Workload does not stop the replay, because the pods are a history without it too.
+        """
         for workload in of_kueue:
             try:
                 yield id(workload), read_status(workload)
@@ -76,14 +85,14 @@ class ListedJobs:
                 self.caveats[_BAD_WORKLOADS] += 1
 
     def last_change(self) -> int:
-        """Of any Workload, in nanoseconds since 1970."""
+        """Return the time of the last change of any Workload, in nanoseconds since 1970."""
         return max((each.timeline.seen_until for each in self._statuses.values()), default=0)
 
     def status_of(self, workload: Raw) -> Status:
         return self._statuses[id(workload)]
 
     def workload_of(self, manifest: Raw) -> Raw | None:
-        """The Workload of a pod or a job."""
+        """Return the Workload of Kueue that this pod or job belongs to, or None."""
         for each in self._workloads.with_owners(manifest):
             of_job_set = text_at(each, "metadata", "labels", job_set.UID_LABEL)
             for uid in (text_at(each, "metadata", "uid"), text_at(controller_of(each), "uid"), of_job_set):
@@ -92,19 +101,25 @@ class ListedJobs:
         return self._by_name.get((_namespace(manifest), text_at(manifest, "metadata", "annotations", WORKLOAD)))
 
     def queue_of(self, manifest: Raw) -> str:
-        """The LocalQueue of a pod or a job, or ''."""
+        """Return the name of the LocalQueue of this pod or job, or '' if it has none."""
         labels = (text_at(each, "metadata", "labels", KUEUE_QUEUE) for each in self._workloads.with_owners(manifest))
         return text_at(self.workload_of(manifest), "spec", "queueName") or next(filter(None, labels), "")
 
     def place_of(self, pod: Raw) -> Hashable:
-        """A key that a pod shares with its replacement. Pods under an unknown owner may be steps, and share none."""
+        """Return a key that a pod shares with the pod that replaces it.
+
+        A pod of an unknown owner gets a key of its own, because its successor may be the next step of a pipeline.
+        """
         job = self.workload_of(pod) or self._workloads.owner_of(pod)
         uid = text_at(pod, "metadata", "labels", job_set.UID_LABEL) or text_at(job, "metadata", "uid")
         resources = [each.get("resources") for each in items_at(pod, "spec", "containers")]
         return (uid, text_at(pod, "metadata", "annotations", INDEX), repr(resources)) if uid else id(pod)
 
     def earlier_runs_of(self, manifest: Raw) -> Timeline:
-        """The runs of a pod or a job whose pods were deleted. Only a Workload says how long they were."""
+        """Return the earlier runs of a pod or a job, which ended in evictions.
+
+        Their pods were deleted, so their length is known only if the job has a Workload.
+        """
         if (workload := self.workload_of(manifest)) is not None:
             line = self.status_of(workload).timeline
             if line.evictions:
@@ -139,7 +154,7 @@ class ListedJobs:
                 yield Podless(None, workload)
 
     def _top_job(self, job: Raw) -> Raw:
-        """The topmost owner that ends. Each run of a CronJob is a job by itself."""
+        """Return the job's topmost owner that is itself a job. A CronJob is none, so each of its runs counts alone."""
         return [each for each in self._workloads.with_owners(job) if self._workloads.is_job(each)][-1]
 
     def _of_job(self, job: Raw, workload: Raw | None) -> Iterator[Podless]:
@@ -156,7 +171,7 @@ class ListedJobs:
             yield Podless(job, workload)
 
     def objects_of(self, job: Raw, context: Context) -> list[ClusterObject]:
-        """The groups and pods that the job would get. Empty if they cannot be told."""
+        """Return the groups and pods that the job's controller would create, or [] if they are unknown."""
         try:
             objects = self._workloads.expanded(job, context)
         except InputError:
@@ -177,7 +192,7 @@ class ListedJobs:
 
 
 def _of_submission(pod: Pod, uid: str) -> Pod:
-    """Users submit a name again, so the uid of the job sets its pods apart."""
+    """Mark the pod with its job's uid, which tells it apart from the pods of another job of the same name."""
     return evolve(with_owner_uid(pod, uid), uid=f"{pod.uid}|{uid}")
 
 

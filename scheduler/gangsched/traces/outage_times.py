@@ -1,4 +1,4 @@
-"""The times in a table of outages: spans since the trace began or, if the trace has dates, dates."""
+"""Reads the times in a table of outages. They are durations since the trace began, or dates if the trace has dates."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _SERIAL_OF_1970 = 25_569
 
 
 class Calendar(NamedTuple):
-    """How a trace's time relates to dates. ``origin`` is its time 0, in nanoseconds since 1970."""
+    """Relates a trace's time to dates. ``origin`` is the date of its time 0, in nanoseconds since 1970."""
 
     origin: int
     date_order: str = ""
@@ -29,7 +29,7 @@ class Calendar(NamedTuple):
 
 
 class Window(NamedTuple):
-    """The times of one row, in nanoseconds since the trace began."""
+    """When a node is cordoned, goes down and comes back in one outage, in nanoseconds since the trace began."""
 
     cordon: int | None
     down: int
@@ -66,7 +66,10 @@ class OutageTimes:
         return False
 
     def of(self, row: Mapping[str, str]) -> Window | None:
-        """None if the outage is over when the trace begins. Raises InputError."""
+        """Return the times of the outage in this row, or None if it is over before the trace begins.
+
+        Raises InputError for a bad time.
+        """
         down = self._time(row, "down")
         cordon, up = (None if is_missing(row.get(name, "")) else self._time(row, name) for name in ("cordon", "up"))
         if up is not None and up < down:
@@ -118,7 +121,7 @@ class OutageTimes:
             yield as_warning("the outages are read as seconds; if they are a spreadsheet's dates, save those as text")
 
     def _is_serial_date(self, text: str, calendar: Calendar) -> bool:
-        """Whether the number, as a spreadsheet's date, lies within a year from the trace's first day."""
+        """Whether this number could be a spreadsheet's serial date in the year after the trace's first day."""
         with suppress(ValueError):
             return 0 <= self._notation.number(text) - _SERIAL_OF_1970 - calendar.origin // DAY <= 366
         return False

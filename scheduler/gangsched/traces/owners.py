@@ -39,24 +39,28 @@ CONTROLLER_DELAY = 60 * SECOND
 
 
 def controller_key(pod: Pod) -> str:
-    """A key shared by the pods of one controller within one submission. '' if the pod has no controller."""
+    """Return a key that all pods of one submission of one controller share, or '' if the pod has no controller."""
     if pod.owner is None or belongs_to_node(pod):
         return ""
     return "/".join((pod.namespace, *pod.owner, pod.annotations.get(_SUBMISSION, "")))
 
 
 def submission_of(obj: Pod | PodGroup) -> str:
-    """The uid of the job that the object was created for, or ''. A JobSet's pods give that of the JobSet."""
+    """Return the uid of the job that the object was created for, or ''. For a JobSet's pod, that is the JobSet."""
     return obj.labels.get(job_set.UID_LABEL) or obj.annotations.get(_SUBMISSION, "")
 
 
 def kueues_queue_of(pod: Pod) -> str:
-    """The LocalQueue to which the pod's job was submitted, or '' if Kueue did not manage it."""
+    """Return the LocalQueue to which the pod's job was submitted, or '' if Kueue did not manage it."""
     return pod.labels.get(KUEUE_QUEUE) or pod.annotations.get(KUEUES_QUEUE, "")
 
 
 def with_kueues_job(pod: Pod, workload: Raw | None) -> Pod:
-    """Note whose Workload the pod runs under. The pod may name an owner in between, or one of an unknown kind."""
+    """Annotate the pod with the job that owns its Workload.
+
+    The pod's own ``ownerReferences`` are not enough, because they may name an owner in between, or one of an unknown
+    kind.
+    """
     owner = next(iter(items_at(workload, "metadata", "ownerReferences")), None)
     kind, name, uid = (text_at(owner, key) for key in ("kind", "name", "uid"))
     if kind in ("", "Pod") or is_service(pod):
@@ -65,7 +69,7 @@ def with_kueues_job(pod: Pod, workload: Raw | None) -> Pod:
 
 
 def kueues_job_of(pod: Pod) -> tuple[str, str]:
-    """The key and the uid of the job that owns the pod's Workload. Both are '' if the history does not show it."""
+    """Return the key and the uid of the job that owns the pod's Workload. Both are '' if they are unknown."""
     key, _, uid = pod.annotations.get(_KUEUES_JOB, "").rpartition("/")
     return key, uid
 
@@ -99,7 +103,7 @@ def with_submission(event: TraceEvent, manifest: Raw, kinds: WorkloadKinds) -> T
 
 
 def interruption_of(pod: Raw) -> str:
-    """EVICTED, DELETED or '', from the manifest of a pod that has a node."""
+    """Return EVICTED or DELETED if the manifest of this bound pod shows that it was stopped early, and else ''."""
     for condition in items_at(pod, "status", "conditions"):
         if (condition.get("type"), condition.get("status")) == ("DisruptionTarget", "True"):
             return EVICTED
@@ -108,7 +112,7 @@ def interruption_of(pod: Raw) -> str:
 
 
 def is_service_owner(kinds: WorkloadKinds, kind: str) -> bool:
-    """Whether the pods that this kind owns directly run until somebody deletes them."""
+    """Whether this kind runs a service, whose pods run until somebody deletes them."""
     return kind in SERVICE_OWNERS or any(each.kind == kind and each.is_service for each in kinds.of_users)
 
 

@@ -1,4 +1,4 @@
-"""Gives each pod of a history its timeline, and from that its duration and what its replay is compared with."""
+"""Works out the duration of each pod of a history, and the recorded times that its replay is compared with."""
 
 from __future__ import annotations
 
@@ -23,10 +23,11 @@ _Queues = Mapping[EntityKey | None, str]
 
 @frozen(kw_only=True)
 class Evidence:
-    """What a history shows beside the events of its pods.
+    """What a history shows about its pods, apart from their own events.
 
-    ``timelines`` has, by a pod's uid, what other objects say of it: its earlier runs, and until when it ran.
-    ``awaits_admission`` tells whether the job of a pod that was stopped at some time waits to start again.
+    ``timelines`` maps a pod's uid to what other objects say about it: its earlier runs, and until when it ran.
+    ``awaits_admission`` takes a pod and the time when it was stopped, and tells whether its job now waits to start
+    again.
     """
 
     end: int
@@ -36,7 +37,7 @@ class Evidence:
 
 @define(eq=False)
 class PodWork:
-    """A submitted pod with all its replacements. A ``duration`` of None means for ever."""
+    """One submitted pod together with the pods that replaced it. A ``duration`` of None means that it never ends."""
 
     life: Life
     timeline: Timeline
@@ -45,7 +46,7 @@ class PodWork:
     time_to_stop: int | None = None
 
     def annotations(self, arrival: int) -> dict[str, str]:
-        """For the pod that arrives in the replay at ``arrival``."""
+        """Return the annotations with the duration and the recorded times, for a pod that arrives at ``arrival``."""
         recorded: Recorded = self.timeline.recorded(is_estimated=self.is_estimated)
         texts = recorded.later_by(self.timeline.came - arrival).annotations()
         if self.duration is not None:
@@ -60,7 +61,7 @@ class PodWork:
 def work_of_pods(
     lives: Sequence[Life], groups: Iterable[PodGroup], evidence: Evidence, assumptions: Assumptions
 ) -> dict[Life, PodWork]:
-    """The work of each pod that is no replacement."""
+    """Return the duration and timeline of each submitted pod. A replacement counts with the pod that it replaces."""
     queues: _Queues = {group.key: group.annotations.get(QUEUE_NAME, "") for group in groups}
     works = {life: _work(life, evidence, assumptions) for life in lives if not life.is_replacement}
     jobs = _by_job(works.values())
@@ -70,7 +71,11 @@ def work_of_pods(
 
 
 def _by_job(works: Iterable[PodWork]) -> list[list[PodWork]]:
-    """Without a controller, a group's name tells the job. A pod that comes after all of its pods starts a new one."""
+    """Group the pods by job.
+
+    Pods without a controller are grouped by the name of their PodGroup. If such a pod arrives after all earlier ones
+    have ended, it starts a new job.
+    """
     jobs: list[list[PodWork]] = []
     latest: dict[object, tuple[list[PodWork], float]] = {}  # the job of each key, and until when it has pods
     for work in works:
@@ -107,7 +112,7 @@ def _work(life: Life, evidence: Evidence, assumptions: Assumptions) -> PodWork:
 
 
 def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assumptions: Assumptions) -> None:
-    """The unfinished pods of one job get one duration, since they work together."""
+    """Estimate the durations of unfinished pods. Those of one job get the same one, because they work together."""
     unfinished_of: dict[Work, list[PodWork]] = {}
     for pods in jobs:
         ending = [each for each in pods if each.duration is not None and not is_service(each.life.pod)]
@@ -125,7 +130,7 @@ def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assu
 
 
 def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
-    """The unfinished pods that need another job's duration. A Job's earlier completions tell more about its next."""
+    """Estimate a Job's unfinished pods from its earlier completions, and return the pods that remain."""
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []
     for each in (each for each in pods if each.is_estimated):
@@ -149,7 +154,10 @@ def _job(pods: Sequence[PodWork], queues: _Queues, ran: int, *, has_ended: bool)
 
 
 def _note_times_to_stop(jobs: Sequence[Sequence[PodWork]]) -> None:
-    """A pod takes as long to stop as it did. One that nobody stopped takes as long as those of its job, or of all."""
+    """Set how long each pod takes to stop when it is evicted.
+
+    That is its own recorded time if it has one, or else the median of its job's pods, or else that of all pods.
+    """
 
     def observed(pods: Iterable[PodWork]) -> list[int]:
         return [run.time_to_stop for each in pods for run in each.life.runs() if run.time_to_stop is not None]

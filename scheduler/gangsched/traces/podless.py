@@ -1,4 +1,4 @@
-"""The pods of a job that has none in its history, because Kueue or Volcano had not admitted it."""
+"""Builds the pods of a job that has none in its history, because Kueue or Volcano had not admitted it."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _OF_QUOTAS = ("requests.", "limits.", "count/")
 
 
 def pod_counts(workload: Raw) -> list[int]:
-    """The number of pods in each pod set of Kueue's Workload. Raises InputError."""
+    """Return the number of pods in each pod set of Kueue's Workload. Raises InputError for a bad count."""
     counts = []
     for index, pod_set in enumerate(items_at(workload, "spec", "podSets")):
         try:
@@ -45,7 +45,7 @@ def pod_counts(workload: Raw) -> list[int]:
 
 
 def pods_of_workload(workload: Raw) -> Iterator[Raw]:
-    """The manifests of the pods that the Workload's job would get. Raises InputError."""
+    """Yield the manifests of the pods that the Workload's job would create. Raises InputError for a bad pod set."""
     labels = {KUEUE_QUEUE: queue} if (queue := text_at(workload, "spec", "queueName")) else {}
     annotations = {WORKLOAD: text_at(workload, "metadata", "name")}
     pod_sets = zip(items_at(workload, "spec", "podSets"), pod_counts(workload), strict=True)
@@ -60,7 +60,10 @@ def pods_of_workload(workload: Raw) -> Iterator[Raw]:
 
 
 def pods_of_group(manifest: Raw, group: PodGroup, known: Sequence[Pod]) -> Iterator[Raw]:
-    """Pods that ask for the ``minResources`` of Volcano's PodGroup, together with the ``known`` ones."""
+    """Yield manifests for the pods that Volcano's PodGroup lacks.
+
+    Together with the ``known`` pods, they request the group's ``minResources``.
+    """
     if group.required > MOST_PODS:
         raise found(f"{group.required:,}", f"at most {MOST_PODS:,} pods", "spec", "minMember")
     tasks = _tasks(group)
@@ -85,7 +88,10 @@ def pods_of_group(manifest: Raw, group: PodGroup, known: Sequence[Pod]) -> Itera
 
 
 def _tasks(group: PodGroup) -> list[str]:
-    """The task of each pod, the largest task first. Volcano starts no gang that lacks the minimum of a task."""
+    """Return the task name of each pod that the group needs, with the largest task first.
+
+    The names matter, because Volcano starts no gang that lacks the minimum of one of its tasks.
+    """
     count = max(1, group.required)
     by_size = sorted(group.min_task_member.items(), key=lambda item: -item[1])
     tasks = list(islice((task for task, minimum in by_size for _ in range(minimum)), count))
@@ -93,9 +99,10 @@ def _tasks(group: PodGroup) -> list[str]:
 
 
 def _parts(resource: str, total: int, tasks: Sequence[str]) -> list[str]:
-    """What each pod asks for. The first pods get what does not divide evenly.
+    """Split a resource's ``total`` among the pods, and return each pod's request.
 
-    A pod has 1, 2, 4 or 8 GPUs, as a rule. If only the largest task gives such a number, the others are launchers.
+    The first pods get the remainder. A pod usually has 1, 2, 4 or 8 GPUs. If that is possible only when the largest
+    task gets all GPUs, the other tasks are taken to be launchers, and get none.
     """
     unit, suffix = (UNIT // 1000, "m") if resource == "cpu" else (UNIT, "")
     amount, sharing = total // unit, len(tasks)
@@ -107,7 +114,7 @@ def _parts(resource: str, total: int, tasks: Sequence[str]) -> list[str]:
 
 
 def _pod(of: Raw, suffix: str, labels: Raw, annotations: Raw, spec: Raw) -> Raw:
-    """A pod that belongs to the job that owns ``of``."""
+    """Return the manifest of a pod that has the same namespace and owners as the object ``of``."""
     name = f"{text_at(of, 'metadata', 'name')[:220]}-{suffix}"
     metadata: dict[str, Any] = {
         "name": name,

@@ -35,9 +35,10 @@ def is_node_column(name: str) -> bool:
 def convert_jobs(
     table: TableTrace, speeds: Speeds, tell: Tell, speed_of: SpeedOfJob | None, *, has_other_speeds: bool
 ) -> None:
-    """Change the jobs of a table whose speed is known: from ``speed_of``, or from a column such as sacct's NodeList.
+    """Convert the durations of a table's jobs to speed 1, where the speed at which they ran is known.
 
-    ``has_other_speeds`` says that the cluster without its added nodes has a speed other than 1.
+    That speed comes from ``speed_of``, or from a column of nodes such as sacct's NodeList. ``has_other_speeds`` is True
+    if the cluster, without its added nodes, has a speed other than 1.
     """
     jobs = table.jobs()
     speed_of = speed_of or _by_node_column(table, speeds)
@@ -57,7 +58,7 @@ def first_pod(table: TableTrace, job: Job) -> Pod:
 
 
 def _by_node_column(table: TableTrace, speeds: Speeds) -> SpeedOfJob | None:
-    """A function that gives the speed of a job's slowest node. None if no column of the table names the nodes."""
+    """Return a function that gives the speed of a job's slowest node, or None if no column names the nodes."""
     column = next((at for at, name in enumerate(table.extra_columns) if is_node_column(name)), None)
     if column is None:
         return None
@@ -73,7 +74,7 @@ def _by_node_column(table: TableTrace, speeds: Speeds) -> SpeedOfJob | None:
 
 
 def _nodes_of(job: Job, column: int, nodes: Mapping[str, Node]) -> list[Node]:
-    """Empty unless all of the job's nodes are known."""
+    """Return the nodes that the job's cell in this column names, or [] if any of them is unknown."""
     cells = ",".join(row.extra[column] for row in roles_of(job).values())
     try:
         names = list(host_names(",".join(cells.lower().replace(";", " ").split()), MOST_NODES))
@@ -83,7 +84,7 @@ def _nodes_of(job: Job, column: int, nodes: Mapping[str, Node]) -> list[Node]:
 
 
 def convert_events(events: Sequence[TraceEvent], speeds: Speeds, tell: Tell, *, is_doubtful: bool) -> list[TraceEvent]:
-    """The events, with the duration and the time limit of each pod that names the node on which it ran."""
+    """Return the events, with each pod's duration and time limit converted to speed 1 if it names its real node."""
     nodes = {node.name: node for node in speeds.nodes}
     timed = list(_timed_pods(events))
     slowest: dict[str, Fraction] = {}
@@ -102,7 +103,7 @@ def convert_events(events: Sequence[TraceEvent], speeds: Speeds, tell: Tell, *, 
 
 
 def _timed_pods(events: Sequence[TraceEvent]) -> Iterator[tuple[int, Pod, str]]:
-    """The position of each event of a pod with a duration, the pod, and the uid of its gang or else its own."""
+    """Yield each pod that has a duration, with its event's position and the uid of its gang, or else its own uid."""
     groups: dict[EntityKey | None, Group] = {}
     for event in events:  # a group may arrive after its pods
         if isinstance(event.obj, Group):

@@ -1,4 +1,4 @@
-"""What a history shows of one job or pod, whichever form it has. The replay and the recorded figures read only this."""
+"""Holds the times that a history shows for one job or pod, in the same form for every kind of history."""
 
 from __future__ import annotations
 
@@ -18,16 +18,20 @@ SHORTEST_RUN = SECOND // 2
 
 @frozen
 class Assumptions:
-    """What a history does not say. ``seed`` varies the estimates. With ``resumes``, victims kept their progress."""
+    """What the replay assumes where a history is silent.
+
+    ``seed`` varies the estimated durations. ``resumes`` is True if evicted jobs kept their progress.
+    """
 
     seed: int | None = None
     resumes: bool = False
 
 
 class Recorded(NamedTuple):
-    """What a replay is compared with. A time is in nanoseconds, and None if the history does not show it.
+    """The waits that a job had in the real cluster, which the replay is compared with.
 
-    ``wait`` ends at the first start. ``queued`` is the time in line, and is set only after an eviction.
+    ``wait`` ends at the first start. ``queued`` is the time queued, and is set only if the job was evicted. Both are in
+    nanoseconds, and None if the history does not show them.
     """
 
     wait: int | None = None
@@ -48,7 +52,7 @@ class Recorded(NamedTuple):
         return {key: str(text) for key, text in texts.items() if text is not None}
 
     def later_by(self, time: int) -> Recorded:
-        """The same, for a job that came ``time`` earlier."""
+        """Return a copy whose waits are longer by ``time``, as for a job that arrived that much earlier."""
         wait, queued = (None if each is None else max(0, each + time) for each in (self.wait, self.queued))
         return Recorded(wait, queued, self.is_estimated)
 
@@ -58,7 +62,10 @@ def _time(text: str | None) -> int | None:
 
 
 def recorded_of_job(first_pods: list[Recorded], needed: int, *, is_estimated: bool) -> Recorded:
-    """A job started when ``needed`` of its first pods had. Their times must count from the job's arrival."""
+    """Return a job's recorded waits from those of its first pods. The job started when ``needed`` of them had.
+
+    The pods' times must count from the job's arrival.
+    """
 
     def of_last_needed(times: list[int | None]) -> int | None:
         known = sorted(time for time in times if time is not None)
@@ -73,7 +80,10 @@ def recorded_of_job(first_pods: list[Recorded], needed: int, *, is_estimated: bo
 
 @define(kw_only=True)
 class Timeline:
-    """Times are in nanoseconds, and None if the event has not happened or the history does not show it."""
+    """When a job or pod arrived, started and ended in a history, and how often it was evicted.
+
+    Times are in nanoseconds. They are None if the event has not happened, or if the history does not show it.
+    """
 
     came: int
     admitted: int | None = None
@@ -90,7 +100,10 @@ class Timeline:
     """The start of the first of them."""
 
     def ran(self, *, resumes: bool) -> int:
-        """The work that it has done. If it restarted from the beginning, that is as much as one run has done."""
+        """Return how much work the job has done, as a run time.
+
+        With ``resumes``, all its runs add up. Otherwise only one run counts, because each restart began again.
+        """
         end = self.seen_until if self.ended is None else self.ended
         last, earlier = 0 if self.started is None else max(0, end - self.started), self.earlier_runs or 0
         if resumes:

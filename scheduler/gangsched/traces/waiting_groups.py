@@ -1,4 +1,4 @@
-"""Finds the jobs of a history that wait for Volcano's admission at its end. Their controller has made no pods."""
+"""Finds the jobs that still wait for Volcano's admission when a history ends, and so have no pods in it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def reserves_for_admission(group: Group) -> bool:
 
 
 class WaitingGroups:
-    """The PodGroups of one history that state their resources."""
+    """Tracks the Volcano PodGroups of a history that have ``minResources``, to find those that never got pods."""
 
     def __init__(self, tell: Tell) -> None:
         self._tell = tell
@@ -40,12 +40,12 @@ class WaitingGroups:
         self._existing.pop(identity, None)
 
     def awaits_admission(self, pod: Pod, stopped: int) -> bool:
-        """Whether the pod's job has restarted with a new group since."""
+        """Whether the pod's job has got a new PodGroup since the time ``stopped``, and so waits to start again."""
         added = self._existing.get(_group_of(pod))
         return added is not None and added[0].time >= stopped
 
     def missing_pods(self, events: Sequence[TraceEvent]) -> Iterator[tuple[int, int, Iterator[Raw]]]:
-        """For each group that has yet to get its pods: their time, its line, and those pods."""
+        """Yield the pods that each waiting group lacks, with their arrival time and the group's line number."""
         members: defaultdict[Identity, list[Pod]] = defaultdict(list)
         first_pod: dict[Identity, int] = {}
         for event in events:

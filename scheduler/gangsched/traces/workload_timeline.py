@@ -35,9 +35,10 @@ class _Condition(NamedTuple):
 
 
 class Status(NamedTuple):
-    """``timeline`` has nanoseconds since 1970, and is seen until the Workload's last change.
+    """What a Workload's status says about its job.
 
-    ``doubts`` are its warnings, each with a place for a count.
+    ``timeline`` is in nanoseconds since 1970, and ends at the Workload's last change. ``doubts`` are format strings of
+    warnings, each with a place for the number of Workloads.
     """
 
     timeline: Timeline
@@ -46,13 +47,13 @@ class Status(NamedTuple):
 
     @property
     def never_ran(self) -> bool:
-        """Whether it has finished or is deactivated, and shows no run."""
+        """Whether the Workload has finished or was deactivated without ever running."""
         line = self.timeline
         return line.ended is not None and line.started is None and not line.earlier_runs
 
 
 def read_status(manifest: Raw) -> Status:
-    """Raises InputError."""
+    """Read a Workload's timeline and state from its manifest. Raises InputError for a bad field."""
     conditions, doubts = _conditions(manifest), list[str]()
     line = Timeline(came=_time(manifest, "metadata", "creationTimestamp", earliest=0))
     line.seen_until = max([line.came, *(each.since for each in conditions.values())])
@@ -99,7 +100,7 @@ def _note_admissions(line: Timeline, manifest: Raw, conditions: Mapping[str, _Co
 
 
 def _note_evictions(line: Timeline, manifest: Raw, requeued: _Condition | None, past: int | None) -> None:
-    """``past`` is the length of its earlier runs together."""
+    """Add the Workload's evictions to its timeline. ``past`` is the total length of its earlier runs."""
     counted = items_at(manifest, "status", "schedulingStats", "evictions")
     if counted and all(
         each.get("reason") == _NEVER_READY and each.get("underlyingCause") != "WaitForRecovery" for each in counted
@@ -112,9 +113,10 @@ def _note_evictions(line: Timeline, manifest: Raw, requeued: _Condition | None, 
 
 
 def _start(ready: _Condition | None, admitted: int, ended: int | None) -> tuple[int | None, bool]:
-    """When the last run began, and whether that is sure. Until its pods are ready, a job waits for nodes.
+    """Return when the Workload's last run began, and whether that time is certain.
 
-    Pods that were ready at once have not waited. They held their nodes while they started, so that time is work.
+    A run begins when the pods are ready, because until then the job waits for nodes. If they were ready within seconds,
+    it begins at the admission, because the pods held their nodes while they started.
     """
     if ready is None:
         return admitted, True
@@ -151,7 +153,7 @@ def _time(holder: Raw, *path: str, earliest: float = -inf) -> int:
 
 
 def whole(holder: Raw, *path: str, least: int = 0, most: int = 2**31 - 1) -> int | None:
-    """Raises InputError."""
+    """Return the whole number at ``path``, or None if it is absent. Raises InputError if it is out of range."""
     value = dig(holder, *path)
     if value is not None and (type(value) is not int or not least <= value <= most):
         raise found(describe(value), f"a whole number from {least:,} to {most:,}", *path)

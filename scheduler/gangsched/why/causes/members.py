@@ -1,4 +1,4 @@
-"""A gang of a real cluster whose pods all have nodes, but are fewer than it counts."""
+"""Finds a gang in a real cluster whose pods all have nodes, but that has fewer pods than it asks for."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from gangsched_framework.objects import POD_GROUP, Pod
 
 
 class Shortfall(NamedTuple):
-    """A group that asks for ``size`` pods. ``failed`` names its members that have failed."""
+    """A group that has fewer pods than the ``size`` that it asks for. ``failed`` names its members that have failed."""
 
     group: str
     size: int
@@ -32,7 +32,10 @@ class Shortfall(NamedTuple):
 
 
 def shortfall(given: Cluster, job: Job) -> Shortfall | None:
-    """None if the group has its count, or if its controller may well want no more pods."""
+    """Return the job's group if it lacks pods.
+
+    Return None if it has them all, or if its controller may have reason to want no more.
+    """
     if not job.pods or (counted_group := _counted_group(given, job)) is None:
         return None
     name, size, pods = counted_group

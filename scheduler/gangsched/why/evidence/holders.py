@@ -1,4 +1,4 @@
-"""Other pods that hold what a job waits for, and will not give it up by themselves."""
+"""Finds other jobs that hold the capacity that a job waits for, and that will not release it by themselves."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from gangsched_framework.resources import PODS
 
 
 def stalled_holders(cluster: Cluster, goal: Goal) -> str:
-    """A sentence on the other jobs that have pods on the job's nodes, and can do no work until they get more."""
+    """Return a sentence that names the jobs which hold capacity on this job's nodes while they wait for more pods.
+
+    Return '' if there are none.
+    """
     if not goal.pending:
         return ""
     pod, nodes, jobs = goal.pending[0], cluster.nodes, cluster.jobs

@@ -19,13 +19,16 @@ if TYPE_CHECKING:
 
 
 class StaleUsage:
-    """Valid until the engine changes."""
+    """Finds quota that a ClusterQueue reports as used, although no running job holds it.
+
+    Its answers are valid until the engine changes.
+    """
 
     def __init__(self, kueue: Kueue, facts: Facts) -> None:
         self._kueue, self._facts = kueue, facts
 
     def text(self, queue: Queue, key: FlavorResource, holders: Sequence[Workload]) -> str:
-        """Clauses on the quota that is held for no running job, each after a semicolon. '' if there is none."""
+        """Return clauses about the quota that no running job holds, each after a semicolon, or '' if there is none."""
         text = ""
         for each in queue.root.queues():
             if unseen := self._kueue.elsewhere.get(each.name, {}).get(key):
@@ -44,7 +47,7 @@ class StaleUsage:
 
     @cached_property
     def _finished(self) -> dict[str, list[str]]:
-        """By ClusterQueue, the jobs that it has admitted and whose Workloads have finished."""
+        """The jobs whose Workloads have finished, by the ClusterQueue that admitted them."""
         found: dict[str, list[str]] = {}
         for key in self._facts.keys("Workload"):
             manifest = self._facts.manifest(key)

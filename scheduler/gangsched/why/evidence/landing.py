@@ -1,4 +1,4 @@
-"""Why a running job has its nodes: the scores that would decide for one of its pods on today's cluster."""
+"""Explains why a running job is on its nodes, by scoring one of its pods again on today's cluster."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from gangsched_framework.objects import Pod
 
 
 def landing_lines(cluster: Cluster, pods: Sequence[Pod]) -> list[str]:
-    """[] if no modelled scheduler has chosen a node, or the input lacks the nodes to compare it with."""
+    """Return lines that compare the scores of a running pod's node with those of another node.
+
+    Return [] if no modelled scheduler chose the node, or if the input has no other node to compare it with.
+    """
     view = cluster.view
     scheduled = [pod for pod in pods if _was_scheduled(cluster, pod)]
     if not scheduled or cluster.is_partial or len(view.nodes) < 2:
@@ -51,7 +54,7 @@ def _has_unused_devices(cluster: Cluster, pod: Pod, node: str) -> bool:
 
 
 def _comparison(pod: Pod, own: NodeExplanation, others: Sequence[NodeExplanation]) -> str:
-    """A sentence on the pod's node and the first of the ``others``. '' if the scheduler would not score both."""
+    """Return a sentence that compares the pod's own node with the first of the ``others``, or '' if it cannot."""
     alone = f"Placed alone today, {pod.name}"
     if not own.feasible:
         # A running pod has its volumes and devices, so a refusal may only mean that the input lacks its claims.

@@ -1,4 +1,4 @@
-"""Nodes that have just joined, and whose device plugin has yet to list their devices."""
+"""Finds nodes that have just joined, and whose device plugin has not listed their devices yet."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _INSTANCE_TYPE = "node.kubernetes.io/instance-type"
 
 
 def unlisted_devices(cluster: Cluster, pod: Pod, resource: str) -> str:
-    """A clause on the new nodes that seem to have this device and suit the pod, but list none of it; or ''."""
+    """Return a clause about new nodes that seem to have this device and suit the pod, but list none of it, or ''."""
     now = cluster.dump_time
     if now is None or "/" not in resource:
         return ""
@@ -49,7 +49,7 @@ def _is_meant_for(node: Node, resource: str) -> bool:
 
 
 def _may_hold(cluster: Cluster, node: Node, pod: Pod, resource: str) -> bool:
-    """False if the node is too small for the pod: by what it lists, or by the devices that it can be expected to."""
+    """Whether the node may be large enough for the pod, once it lists the devices that it is expected to have."""
     requests = requests_of(pod.spec)
     for name, value in requests.items():
         listed_now = node.allocatable.get(name)

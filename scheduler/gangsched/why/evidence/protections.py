@@ -1,4 +1,4 @@
-"""Compares an annotation that keeps an autoscaler off a pod with the place where it counts: the pod's own."""
+"""Checks the annotations that stop an autoscaler from evicting a pod. They count only on the pod itself."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _RACE = "{} may have chosen the node before the pod arrived."
 
 
 def misplaced_protections(manifest: Raw | None, pods: Sequence[Pod]) -> Iterator[str]:
-    """A sentence on each protection that the workload names, but in a way that its autoscaler does not heed."""
+    """Yield a sentence for each protection that the autoscaler ignores, because it is misplaced or misspelt."""
     for autoscaler, (key, value) in PROTECTIONS.items():
         is_protected = all(pod.annotations.get(key) == value for pod in pods)  # a webhook may have copied it
         if not is_protected and (sentence := _misplaced(manifest or {}, autoscaler)):
@@ -59,7 +59,10 @@ def _misplaced(manifest: Raw, autoscaler: str) -> str:
 
 
 def vain_protection(manifest: Raw | None, own: Raw | None, autoscaler: str) -> str:
-    """Sentences on a protection that the evicted pod had, or ''. ``own`` are its annotations, unless it is gone."""
+    """Return sentences that explain how a pod was evicted although it had a protection, or '' if it had none.
+
+    ``own`` are the pod's annotations, or None if the pod is gone.
+    """
     holders = list(templates_in(manifest)) if own is None else [{"metadata": {"annotations": own}}]
     protection, whose = PROTECTIONS[autoscaler], "Its pod template has" if own is None else "The pod had"
     race = _RACE.format(autoscaler)
@@ -72,7 +75,7 @@ def vain_protection(manifest: Raw | None, own: Raw | None, autoscaler: str) -> s
 
 
 def how_to_protect(manifest: Raw | None, autoscaler: str) -> str:
-    """Advice for a workload whose unprotected pod the autoscaler has evicted to remove an underused node."""
+    """Return advice on how to stop this autoscaler from evicting the workload's pods to remove an underused node."""
     protection, templates = PROTECTIONS[autoscaler], list(templates_in(manifest))
     if flaw := _misplaced(manifest or {}, autoscaler):
         return flaw

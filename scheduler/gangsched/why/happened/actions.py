@@ -1,4 +1,4 @@
-"""What a workload's controller says that it has done, in its own words."""
+"""Quotes the events in which a workload's controller says what it has done."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _MOST_ACTIONS = 2
 
 
 def actions_on(traces: Traces, key: str, manifest: Raw) -> tuple[str, ...]:
-    """A sentence on each of the latest actions, oldest first. Those on an earlier job of that name are left out."""
+    """Return a sentence for each of the controller's latest actions on this job, the oldest first.
+
+    Events about an earlier job of the same name are left out.
+    """
     uid, created = text_at(manifest, "metadata", "uid"), parsed(text_at(manifest, "metadata", "creationTimestamp")) or 0
     events = [
         event
@@ -33,7 +36,7 @@ def actions_on(traces: Traces, key: str, manifest: Raw) -> tuple[str, ...]:
 
 
 def _triggers(job: Raw, words: list[str]) -> Iterator[str]:
-    """What makes the policies of a Volcano Job take an action that is among the ``words``."""
+    """Yield the events for which a Volcano Job's policies ask for an action that is named among the ``words``."""
     for holder in (dig(job, "spec"), *items_at(job, "spec", "tasks")):
         where = f" in task {name}" if (name := text_at(holder, "name")) else ""
         for policy in items_at(holder, "policies"):

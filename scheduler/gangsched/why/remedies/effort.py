@@ -1,4 +1,4 @@
-"""Bounds the search for remedies by the work that it has done, so that an answer does not depend on the machine."""
+"""Limits the search for remedies by counting its work, not its time, so that every machine gives the same answer."""
 
 from __future__ import annotations
 
@@ -20,12 +20,15 @@ _PER_OBJECT, _PER_CYCLE = 2, 10
 
 
 class OutOfWork(Exception):
-    """Breaks off a trial, which then proves nothing."""
+    """Raised to stop the trial of a remedy that has taken too much work. Such a trial proves nothing."""
 
 
 @define(eq=False)
 class Effort:
-    """What one search has spent on a cluster of ``size`` nodes and pods. The steps of a pair share it."""
+    """Counts the work that one search for remedies has done, on a cluster of ``size`` nodes and pods.
+
+    Both steps of a remedy that combines two changes count here.
+    """
 
     size: int
     trials: int = 0
@@ -45,9 +48,10 @@ class Effort:
         self.work += self.size // 2 + _PER_OBJECT * changed_objects
 
     def run(self, fork: Simulator) -> None:
-        """Run the scheduler until it can place nothing more.
+        """Run the fork's scheduler until it can place nothing more, and count the work.
 
-        Evictions can go on for a hundred sessions. So once there is a remedy, a long run raises OutOfWork.
+        If the search has a remedy already, a long run raises OutOfWork, because evictions can go on for a hundred
+        sessions.
         """
         self.work += self.size // 4
         most = max(self.work + self._budget // 4, self._budget)
@@ -63,13 +67,16 @@ class Effort:
         fork.on_report.remove(count)
 
     def ends_search(self) -> bool:
-        """Whether to leave out the next candidate."""
+        """Whether the search has used up its budget, and so must not try another remedy."""
         if self.is_small:
             return self._noted(self.trials >= 5 * MAX_TRIALS)
         return self._noted(self.trials >= MAX_TRIALS or self._has_spent(1 if self.has_remedy else _WITHOUT_REMEDY))
 
     def accepts(self, fails: int, passes: int) -> bool:
-        """Whether the size ``passes`` is close enough to one that ``fails``. Other kinds get half of the budget."""
+        """Whether to stop narrowing a remedy's size, between the size that ``fails`` and the one that ``passes``.
+
+        It stops when they are close and half of the budget is spent, so that other kinds of remedy get the other half.
+        """
         return self._noted(not self.is_small and self._has_spent(0.5) and 4 * fails >= 3 * passes)
 
     def _has_spent(self, budgets: float) -> bool:

@@ -18,14 +18,17 @@ from gangsched_framework.objects import ClusterObject, Group, Pod
 
 
 class End(NamedTuple):
-    """A pod that succeeds while its job goes on, or else the objects of a job that ends."""
+    """One step in the ending of a job: one pod that succeeds, or else all the job's objects, which are deleted."""
 
     succeeded: Pod | None = None
     deleted: Sequence[Pod | Group] = ()
 
 
 def orders_of_ends(given: Cluster, remedy: Remedy) -> list[list[End]]:
-    """The ends that the remedy waits for, with the jobs as listed and in reverse. Empty if there is only one end."""
+    """Return the orders in which to try the endings that the remedy waits for: as listed, and in reverse.
+
+    Return [] if there is only one ending.
+    """
     jobs: dict[Job, list[Pod | Group]] = {}
     for obj in _awaited(remedy):
         if isinstance(obj, Pod | Group):
@@ -41,7 +44,11 @@ def _awaited(remedy: Remedy) -> list[ClusterObject]:
 
 
 def _ends_of_job(given: Cluster, objects: Sequence[Pod | Group]) -> Iterator[End]:
-    """A cluster's Kueue returns the quota and the room of each pod that succeeds, while the others still run."""
+    """Yield the steps in which one job ends.
+
+    Under Kueue its pods succeed one by one, because Kueue frees the quota and capacity of each while the others still
+    run.
+    """
     pods = [obj for obj in objects if isinstance(obj, Pod)]
     if all(is_queued(given, pod) and given.facts.is_observed(pod) for pod in pods):
         yield from (End(succeeded=pod) for pod in pods[:-1])
@@ -49,13 +56,13 @@ def _ends_of_job(given: Cluster, objects: Sequence[Pod | Group]) -> Iterator[End
 
 
 def without_ends(remedy: Remedy) -> Change:
-    """The part of the remedy that the user does at once."""
+    """Return the part of the remedy that the user applies at once, without the jobs that it waits for."""
     awaited = set(map(id, _awaited(remedy)))
     return evolve(remedy.change, delete=tuple(obj for obj in remedy.change.delete if id(obj) not in awaited))
 
 
 def in_stages(ends: Sequence[End], most: int) -> Iterator[Sequence[End]]:
-    """Split the ends evenly into at most ``most`` stages."""
+    """Split the endings into at most ``most`` consecutive parts of about equal length."""
     count = min(most, len(ends))
     return (ends[len(ends) * at // count : len(ends) * (at + 1) // count] for at in range(count))
 

@@ -19,7 +19,7 @@ def evicts_node_by_node(engine: Simulator) -> bool:
 
 
 def other_victims(before_run: Simulator, after_run: Simulator, victims: Iterable[str]) -> list[str]:
-    """A caveat if another job may be evicted in place of the pods ``victims``, which the run has evicted."""
+    """Return a caveat if Volcano may evict another job than that of ``victims``, given another order of nodes."""
     if not evicts_node_by_node(before_run):
         return []
     cluster = Cluster(before_run)

@@ -1,4 +1,7 @@
-"""The finished pods that a drain or a taint deletes. The engine stores none, but some controllers miss them."""
+"""Tracks the finished pods that a drain or a taint deletes.
+
+The engine does not store finished pods, but some controllers react when one is deleted.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 
 
 class FinishedPods:
-    """``objects`` is the input as it was read."""
+    """Holds the finished pods among ``objects``, which is the input as it was read."""
 
     def __init__(self, objects: Iterable[ClusterObject]) -> None:
         self._by_node: dict[str, list[Pod]] = {}
@@ -27,7 +30,10 @@ class FinishedPods:
     def delete_on(
         self, engine: Simulator, node_name: str, reason: str, only: Callable[[Pod], object] = lambda _: True
     ) -> dict[str, str]:
-        """Delete the node's finished pods. Returns pod key -> reason for those to which their workloads react."""
+        """Delete the finished pods of this node.
+
+        Return the reason for each pod whose workload reacts, by the pod's key.
+        """
         api, missed = engine.api_server, {}
         pods = self._by_node.get(node_name, [])
         self._by_node[node_name] = [pod for pod in pods if not only(pod)]
@@ -50,7 +56,7 @@ class FinishedPods:
 
 
 def _is_of_active_workload(engine: Simulator, pod: Pod) -> bool:
-    """If the input lacks the workload, only its other pods show that it has not ended."""
+    """Whether the pod's workload is still running. If the input lacks the workload, its other pods must show that."""
     api, key = engine.api_server, top_owner_key(pod)
     if api.workloads.is_finished(key):
         return False

@@ -1,4 +1,4 @@
-"""``whatif -o markdown``: a comment for a pull request."""
+"""Formats the answer of ``whatif -o markdown``, which is a comment for a pull request."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The pods that a node's new NoExecute taint evicts, at once or when their ``tolerationSeconds`` have passed."""
+"""Finds the pods that a node's new NoExecute taint evicts, at once or after their ``tolerationSeconds``."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _TOLERATED_FOR_MINUTES = ("node.kubernetes.io/not-ready", "node.kubernetes.io/un
 
 
 def new_taints(old_nodes: Mapping[str, Node], engine: Simulator) -> Iterator[tuple[str, Taint]]:
-    """The NoExecute taints that ``old_nodes`` have gained in the engine, each with the name of its node."""
+    """Yield each NoExecute taint that a node has in the engine but not in ``old_nodes``, with the node's name."""
     for name, node in Inspector(engine.core).nodes.items():
         if (old := old_nodes.get(name)) is not None:
             yield from ((name, each) for each in node.taints if each.effect == "NoExecute" and each not in old.taints)
 
 
 def must_leave(engine: Simulator, taint: Taint, pod: Pod) -> bool | None:
-    """None if the pod tolerates the taint, and the input does not tell for how long."""
+    """Whether this taint evicts the pod. Return None if the pod tolerates it for an unknown time."""
     if pod.deleting or belongs_to_node(pod):
         return False
     # Kubernetes heeds only the first toleration that matches.
@@ -45,7 +45,7 @@ def must_leave(engine: Simulator, taint: Taint, pod: Pod) -> bool | None:
 
 
 def untimed_tolerations(unchanged: Simulator, changed: Simulator) -> Iterator[str]:
-    """A sentence for ``Not judged`` on the pods that may stay on a tainted node for only a while."""
+    """Yield a sentence for ``Not judged`` about the pods that tolerate a new taint for an unknown time."""
     pods = [
         f"pod/{pod.key}"
         for name, taint in new_taints(Inspector(unchanged.core).nodes, changed)

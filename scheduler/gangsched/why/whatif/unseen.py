@@ -1,4 +1,4 @@
-"""What an answer of ``whatif`` does not cover. Each function gives sentences for ``Not judged``."""
+"""Lists what an answer of ``whatif`` does not cover. Each function yields sentences for ``Not judged``."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ _OF_ONE_OBJECT = re.compile(r"(\w+/[^\s:]+): (.+)")
 
 
 def unread_changes(skipped_before: Mapping[str, int], skipped: Mapping[str, int]) -> Iterator[str]:
-    """The objects of the change whose kinds the model does not read, such as an admission policy."""
+    """Yield a sentence about objects in the change whose kinds the model does not read, such as an admission policy."""
     if kinds := [kind for kind, count in skipped.items() if count > skipped_before.get(kind, 0)]:
         hint = "; give a scheduler's configuration with --with-config" if "ConfigMap" in kinds else ""
         yield f"the change has objects of the kind {listed(kinds)}, which the model does not read{hint}"
 
 
 def edits_without_effect(unchanged: Simulator, changed: Simulator) -> Iterator[str]:
-    """The edits that a cluster acts on, while the model leaves the pods as they are."""
+    """Yield a sentence for each edit that a real cluster acts on, but that changes no pod in the model."""
     old, new = unchanged.decoder.context, changed.decoder.context
     before, after = Facts(old.facts), Facts(new.facts)
     edited = [key for key in before.keys(LIMIT_RANGE) if before.manifest(key) != after.manifest(key)]
@@ -53,7 +53,7 @@ def delayed_drain(unchanged: Simulator, changed: Simulator, evicted: Iterable[st
 
 
 def deleted_pods(unchanged: Simulator, changed: Simulator, names: Sequence[str]) -> Iterator[str]:
-    """The pods that ``--delete pod/NAME`` takes from their controllers."""
+    """Yield a sentence about pods that ``--delete pod/NAME`` removes, because their controllers may react to that."""
     named = {name.rpartition("/")[2] for name in names if name.lower().startswith(("pod/", "pods/", "po/"))}
     pods = (pod for pod in Inspector(unchanged.core).pods.values() if pod.name in named and has_controller(pod))
     if gone := [f"pod/{pod.key}" for pod in pods if changed.api_server.admission.pod(pod.key) is None]:
@@ -61,7 +61,7 @@ def deleted_pods(unchanged: Simulator, changed: Simulator, names: Sequence[str])
 
 
 def rules_of(engine: Simulator, pods: Sequence[Pod], groups: Sequence[Group] = ()) -> Iterator[str]:
-    """The rules that are not modelled for these pods, and for their jobs' queues in Kueue."""
+    """Yield the rules that are not modelled for these pods, and for their jobs' queues in Kueue."""
     yield from Caveats(engine).of(pods, groups)
     if (kueue := engine.api_server.kueue) is not None:
         for workload in dict.fromkeys(kueue.members.of_pod[pod.key][0] for pod in pods if kueue.manages(pod)):
@@ -69,7 +69,7 @@ def rules_of(engine: Simulator, pods: Sequence[Pod], groups: Sequence[Group] = (
 
 
 def workloads_without_pods(engine: Simulator) -> Iterator[str]:
-    """The dumped workloads that have no pod now and will have some later."""
+    """Yield a sentence about the dumped workloads that have no pod now, but will have some later."""
     facts, api = Facts(engine.decoder.context.facts), engine.api_server
     pods = (*Inspector(engine.core).pods.values(), *api.admission.held.values())
     with_pods = {key for pod in pods for key in owner_chain(pod)}
@@ -80,7 +80,7 @@ def workloads_without_pods(engine: Simulator) -> Iterator[str]:
 
 
 def without_repeats(rules: Iterable[str]) -> list[str]:
-    """Each rule once. Objects that have the same rule share one sentence."""
+    """Return the rules without duplicates. Objects that have the same rule are named together in one sentence."""
     names_by_rule: dict[str, dict[str, None]] = {}
     for rule in rules:
         name, text = match.groups() if (match := _OF_ONE_OBJECT.fullmatch(rule)) else ("", rule)
