@@ -300,13 +300,6 @@ def _simulated(kueue: Kueue | None, keys: Sequence[str], pods: Sequence[Pod]) ->
     return min(found, key=lambda workload: bool(workload.admitted_by), default=None)
 
 
-def labels_of_flavors(cluster: Cluster, pod: Pod) -> set[str]:
-    """The keys that Kueue has added to the pod's nodeSelector."""
-    kueue = cluster.engine.api_server.kueue
-    submitted = pod.spec if kueue is None else kueue.members.as_submitted(pod).spec
-    return set(pod.spec.node_selector or ()).difference(submitted.node_selector or ())
-
-
 def gates_of_kueue(pod: Pod) -> list[str]:
     return [gate for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)]
 
