@@ -54,7 +54,7 @@ from gangsched_framework.objects import CompositePodGroup, Node, Pod, PodGroup, 
 from gangsched_framework.placement import Assignment, Placement, Progress
 from gangsched_framework.pod_requests import parse_resources
 from gangsched_framework.pod_spec import PodSpec
-from gangsched_framework.preemption.base import Preemption
+from gangsched_framework.preemption.base import LowerPriorityPreemption, Preemption
 from gangsched_framework.preemption.rule import PreemptionUnit
 from gangsched_framework.resources import PodRequests, Resources
 from gangsched_framework.state.node_info import NodeInfo
@@ -84,6 +84,7 @@ __all__ = [
     "Handle",
     "Hint",
     "JobShape",
+    "LowerPriorityPreemption",
     "Node",
     "NodeInfo",
     "NormalizePlacementScorePlugin",

@@ -5,19 +5,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from gangsched_framework.api import Pod, Preemption, PreemptionUnit, PriorityClass
+from gangsched_framework.api import LowerPriorityPreemption, Pod, PreemptionUnit, PriorityClass
 
 _PREFIX = "preemption-toleration.scheduling.x-k8s.io/"
 _SECOND = 10**9
 
 
-class PreemptionToleration(Preemption):
+class PreemptionToleration(LowerPriorityPreemption):
     """Takes DefaultPreemption's arguments. A group that is evicted as a whole is exempt if one of its pods is."""
 
     name = "PreemptionToleration"
 
     def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterator[PreemptionUnit]:
-        for unit in super().victims(preemptor, running):
+        for unit in running:
             if not any(self._is_exempt(pod, preemptor.priority) for pod in unit.pods):
                 yield unit
 

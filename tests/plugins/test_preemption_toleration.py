@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import ConfigurationError
+from gangsched_framework.api import LowerPriorityPreemption
 from tests.plugins.ported import TOLERATION, config, engine_of, evicted, gang, manifest, named, node, play, pod, waiter
 
 PREFIX = "preemption-toleration.scheduling.x-k8s.io/"
@@ -44,8 +45,9 @@ def test_who_is_exempt(size, minimum, seconds, priority, is_evicted):
 
 
 @both_points
-def test_a_retry_on_an_unchanged_cluster_sees_that_the_time_has_passed(size):
-    engine = running(tolerant(200, 3600))
+@pytest.mark.parametrize("idle", [False, True])
+def test_a_retry_on_an_unchanged_cluster_sees_that_the_time_has_passed(size, idle):
+    engine = running(tolerant(200, 3600), idle=idle)
     play(engine, waiter("w", size, 8, priority=150), seconds=3500)
     assert evicted(engine) == []
     play(engine.fork(), [], seconds=1)
@@ -74,3 +76,32 @@ def test_it_takes_default_preemptions_arguments():
     args = {"name": "PreemptionToleration", "args": {"minCandidateNodesPercentage": 101}}
     with pytest.raises(ConfigurationError, match="minCandidateNodesPercentage"):
         engine_of(config({"multiPoint": {"enabled": named("PreemptionToleration")}}, args))
+
+
+def test_the_retries_of_a_gang_are_skipped_while_nothing_has_a_lower_priority():
+    engine, reports = running(tolerant(), idle=True), []
+    engine.on_report.append(reports.append)
+    play(engine, gang("w", 2, 4, priority=100), seconds=600)
+    assert len(reports) < 5 < engine.queue_state().backoff[0].attempts
+
+
+def test_a_gang_whose_retries_were_skipped_evicts_a_later_pod_when_its_toleration_ends():
+    engine = engine_of(TOLERATION, [node("n"), tolerant(200, 300), pod("high", 4, priority=150)], idle=True)
+    play(engine, gang("w", 2, 4, priority=150), seconds=100)
+    play(engine, pod("late", 4, priorityClassName="tolerant"))
+    engine.delete("pod/high")
+    play(engine, [], seconds=250)
+    assert evicted(engine) == []
+    play(engine, [], seconds=50)
+    assert evicted(engine) == ["late"]
+
+
+def test_a_rule_for_lower_priorities_is_asked_at_every_retry_if_it_judges_the_preemptor():
+    asked = []
+
+    class Judges(LowerPriorityPreemption):
+        def why_not_eligible(self, preemptor):
+            asked.append(self.handle.clock.time)
+
+    engine = engine_of(None, [node("n"), pod("old", 8)], gang("w", 2, 4), plugins=[Judges], idle=True)
+    assert len(asked) == engine.queue_state().backoff[0].attempts > 3

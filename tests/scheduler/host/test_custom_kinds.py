@@ -317,10 +317,10 @@ def test_the_queue_is_sorted_again_when_an_object_changes(policy, forked):
 def test_gangs_whose_retries_are_skipped_follow_the_new_order_too(idle):
     engine = Engine(plugins=[BannedLast], idle=idle)
     engine.apply(make_node("n").capacity(gpu=1, pods=9).obj(), make_pod("old").requests(gpu=1).node("n").obj())
+    engine.apply(ban("a"))
     for name in "ab":
         engine.apply(make_pod_group(name).min_count(1).obj(), make_pod(name).requests(gpu=1).in_group(name).obj())
     engine.run_until(100 * 10**9)
-    engine.apply(ban("a"))
-    engine.delete("pod/old")
+    engine.delete("ban/a", "pod/old")
     engine.run_until(200 * 10**9)
-    assert list(engine.bindings) == ["default/b"]
+    assert list(engine.bindings) == ["default/a"]
