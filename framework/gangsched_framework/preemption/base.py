@@ -86,6 +86,8 @@ class LowerPriorityPreemption(Preemption):
     while no pod or group has a lower priority.
     """
 
+    _may_read_clock = True
+
     def powerless(self, priority: int) -> bool:
         """True if no pod or group has a lower priority, and no pod is on an unknown node. O(1).
 
@@ -94,17 +96,6 @@ class LowerPriorityPreemption(Preemption):
         if type(self).why_not_eligible is not Preemption.why_not_eligible:
             return False
         return UnitFinder(self.handle.forest, self.handle.snapshot).none_to_evict(priority)
-
-
-def may_read_clock(plugin: object) -> bool:
-    """Return whether the plugin has inherited ``powerless``, and yet may answer differently on an unchanged cluster.
-
-    A plugin that defines ``powerless`` itself promises that it does not.
-    """
-    if not isinstance(plugin, LowerPriorityPreemption):
-        return False
-    cls = type(plugin)
-    return cls.victims is not Preemption.victims or cls.why_not_eligible is not Preemption.why_not_eligible
 
 
 def guard_preemption(plugins: Iterable[object], guard: Guard) -> None:

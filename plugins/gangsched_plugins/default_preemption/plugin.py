@@ -26,6 +26,7 @@ class DefaultPreemption(LowerPriorityPreemption):
 
     name = names.DEFAULT_PREEMPTION
     pre_enqueue_scope = "tree"
+    _may_read_clock = False
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         super().__init__(args, handle)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-from gangsched_framework.framework import Framework
+from gangsched_framework.framework import Framework, may_read_clock
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.registry import Registry
@@ -64,7 +64,7 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
 def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
     """The plugins that may end a retry differently on an unchanged cluster, as by reading the clock.
 
-    Built-in plugins are trusted not to, except a rule of preemption that does not declare ``powerless``.
+    Built-in plugins are trusted not to, except a rule of preemption that does not declare ``powerless`` itself.
     """
     declared = [each.plugin.name for each in framework.capabilities.node_plugins if each.columnar or each.sign_pod]
 
@@ -83,5 +83,6 @@ def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
             hasattr(plugin, "powerless") or not isinstance(plugin, Preemption)
         )
 
-    enabled = ((ref.name, point) for point, refs in framework.profile.points.items() for ref in refs)
-    return sorted({name for name, point in enabled if not is_trusted(name) and not repeats(name, point)})
+    enabled = [(ref.name, point) for point, refs in framework.profile.points.items() for ref in refs]
+    timed = {name for name, _ in enabled if may_read_clock(framework.plugins[name])}
+    return sorted(timed | {name for name, point in enabled if not is_trusted(name) and not repeats(name, point)})
