@@ -479,7 +479,7 @@ class Answer(ShownAsText):
             missed = "other remedies or smaller counts may work" if self.remedies else "it has found no remedy so far"
             lines.append(f"The search stopped early, at its limit of work ({self.trials} tried): {missed}.")
         elif self.trials and not self.remedies:
-            lines.append(f"The search found no change, and no pair of changes, that starts it ({self.trials} tried).")
+            lines.append(f"The search found no safe change or pair of changes that starts it ({self.trials} tried).")
         remedies = self._remedy_lines(width)
         diagnosis = fitted([*map(self.titled, lines)], width, max(MAX_LINES - len(remedies), 12), shortened)
         return "\n".join((*diagnosis, *remedies))

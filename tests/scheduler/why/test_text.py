@@ -50,7 +50,7 @@ SECOND_OF_TWO = Forecast(position=2, waiting=2)
         ({"happened": LOST}, ["What happened:", "  It was drained."]),
         ({"not_modelled": ("a", "b.", "c"), "beside_the_point": ("c",)}, ["Not judged: a. b."]),
         ({"trials": 0}, []),
-        ({"trials": 7}, ["The search found no change, and no pair of changes, that starts it (7 tried)."]),
+        ({"trials": 7}, ["The search found no safe change or pair of changes that starts it (7 tried)."]),
         ({"trials": 7, "remedies": (ADD,)}, ADDING),
         ({"trials": 7, "stopped_early": True}, [f"{STOPPED} it has found no remedy so far."]),
         (

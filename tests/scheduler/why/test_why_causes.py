@@ -116,7 +116,7 @@ def test_a_search_without_result_says_so_and_names_the_next_cause(scheduler):
     windows = evolve(pods[0].spec, node_selector={"kubernetes.io/os": "windows"})  # no remedy removes this
     answer = cluster(group, *(evolve(pod, spec=windows) for pod in pods)).why("g")
     assert "the next cause is constraint" in answer.text(200)
-    assert answer.text(200).endswith(f"no change, and no pair of changes, that starts it ({answer.trials} tried).")
+    assert answer.text(200).endswith(f"no safe change or pair of changes that starts it ({answer.trials} tried).")
 
 
 def test_a_child_that_fits_is_told_which_sibling_failed():
