@@ -237,15 +237,23 @@ def test_the_reported_protections_agree_with_the_search_for_victims(seed):
 # --- prevention -------------------------------------------------------------------------------------------------------
 
 ONLY_BORROWERS = "Kueue preempts for another queue only in a ClusterQueue that uses more than its nominal quota."
-QUOTA = "A nominalQuota of 8 GPUs in flavor a in ClusterQueue y would cover it and the jobs admitted there now."
+QUOTA = (
+    "A nominalQuota of 8 GPUs in flavor a in ClusterQueue y would cover it and the jobs admitted there now;"
+    " take the difference from the other queues."
+)
 PRIORITY = "A priority of at least 3 would have protected it from job/default/j."
-RECLAIMS = "ClusterQueue x reclaims because its reclaimWithinCohort is"
+RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
 
 
 @pytest.mark.parametrize(
     ("queues", "to", "prevention"),
     [
-        (lent(4, **policies("LowerPriority")), "y", (ONLY_BORROWERS, QUOTA, PRIORITY, f"{RECLAIMS} LowerPriority.")),
+        (lent(4, **policies("LowerPriority")), "y", (ONLY_BORROWERS, QUOTA, f"{RECLAIMS} LowerPriority.", PRIORITY)),
+        (
+            lent(2, **BORROWING),
+            "y",
+            (ONLY_BORROWERS, QUOTA, "ClusterQueue x has borrowWithinCohort: LowerPriority.", PRIORITY),
+        ),
         (
             lent(4, **policies("Any")),
             "y",
@@ -271,5 +279,5 @@ def test_a_job_that_kueue_preempted_is_told_what_would_have_prevented_it(queues,
     ],
 )
 def test_without_the_preemptor_only_the_rule_is_told_and_another_eviction_has_no_advice(message, prevention):
-    engine = loaded(node(), flavor(), *queue("x", 2), *held(PENDING, condition("Evicted", message=message)))
+    engine = loaded(node(), flavor(), *queue("x", 8), *held(PENDING, condition("Evicted", message=message)))
     assert engine.why("j").happened.prevention == prevention

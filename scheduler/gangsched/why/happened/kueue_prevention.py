@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from gangsched.manifests.kueue.objects import NEVER
+from gangsched.manifests.kueue.objects import LOWER_PRIORITY, NEVER
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.model import Happened
 from gangsched.why.state.cluster import Cluster
@@ -37,13 +37,26 @@ def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple
         priority = priority or "A higher priority than the preemptor's would have protected it."
         return priority, f"So would withinClusterQueue: Never in {where}."
     sentences = ["Kueue preempts for another queue only in a ClusterQueue that uses more than its nominal quota."]
-    if kueue and own and theirs and preemptor and queued.simulated:
+    if kueue and own and queued.simulated:
         sentences.append(_quota(kueue, queued.simulated, own, preemptor))
-        sentences.append(_priority(theirs.spec.reclaim, preemptor))
-        if theirs.spec.reclaim != NEVER:
-            policy = f"ClusterQueue {theirs.name} reclaims because its reclaimWithinCohort is {theirs.spec.reclaim}"
-            sentences.append(f"{policy}{'' if sentences[-1] else ', so no priority would have protected the job'}.")
+    is_fair = "Fair Sharing" in loss.text or (not has_reason and kueue is not None and kueue.config.fair_strategies)
+    if is_fair:
+        sentences.append("A higher fairSharing.weight lowers the share by which Kueue chooses among such queues.")
+    if theirs and preemptor:
+        borrows = "while borrowing" in loss.text if has_reason else not is_fair and theirs.borrows(preemptor.usage)
+        sentences += _by_policy(theirs, preemptor, borrows=borrows)
     return tuple(filter(None, sentences))
+
+
+def _by_policy(theirs: Queue, preemptor: Workload, *, borrows: bool) -> tuple[str, ...]:
+    """The policy of the preemptor's queue that has allowed the preemption, and the priority that is safe from it."""
+    field, policy = "reclaimWithinCohort", theirs.spec.reclaim
+    if borrows and theirs.spec.preempts_while_borrowing:
+        field, policy = "borrowWithinCohort", LOWER_PRIORITY
+    if policy == NEVER:  # it was changed since
+        return ()
+    priority, allowed = _priority(policy, preemptor), f"ClusterQueue {theirs.name} has {field}: {policy}"
+    return (f"{allowed}.", priority) if priority else (f"{allowed}, so no priority would have protected the job.",)
 
 
 def _priority(policy: str, preemptor: Workload) -> str:
@@ -53,10 +66,11 @@ def _priority(policy: str, preemptor: Workload) -> str:
     return "" if safe is None else f"A priority of at least {safe} would have protected it from {preemptor.name}."
 
 
-def _quota(kueue: Kueue, victim: Workload, queue: Queue, preemptor: Workload) -> str:
-    from gangsched.host.kueue.reasons import quota_without_borrowing  # most inputs have no Kueue
+def _quota(kueue: Kueue, victim: Workload, queue: Queue, preemptor: Workload | None) -> str:
+    from gangsched.host.kueue.reasons import closest_usage, quota_without_borrowing  # most inputs have no Kueue
 
-    needed = quota_without_borrowing(kueue.assigner, victim, queue, preemptor.usage)
+    contested = (preemptor and preemptor.usage) or victim.usage or closest_usage(kueue.assigner, queue, [victim])
+    needed = quota_without_borrowing(kueue.assigner, victim, queue, contested)
     amounts = listed(f"{amount(resource, value)} in flavor {flavor}" for (flavor, resource), value in needed.items())
-    text = f"A nominalQuota of {amounts} in ClusterQueue {queue.name} would cover it and the jobs admitted there now."
-    return text if needed else ""
+    covers = f"A nominalQuota of {amounts} in ClusterQueue {queue.name} would cover it and the jobs admitted there now"
+    return f"{covers}; take the difference from the other queues." if needed else ""
