@@ -47,8 +47,8 @@ def unused_lines(kueue: Kueue, workload: Workload, queue: Queue, lacks: Sequence
     """Lines on the quota that is unused, and on the rule that keeps it from the Workload."""
     short = {key: needed for each in lacks for key, needed in each.short.items()}
     by_barrier: dict[Barrier, list[str]] = {}
-    for each in out_of_reach(queue, short, kueue.queues.all.values()):
-        by_barrier.setdefault(each.barrier, []).append(_barrier_text(queue, each))
+    for unused in out_of_reach(queue, short, kueue.queues.all.values()):
+        by_barrier.setdefault(unused.barrier, []).append(_barrier_text(queue, unused))
     lines = [f"It cannot borrow {'; nor '.join(texts[:2])}." for texts in by_barrier.values()]
     ruled_out = ruled_out_flavors(kueue.assigner, workload, queue, short)
     lines += (f"Flavor {name} has free quota, but {why}." for name, why in list(ruled_out.items())[:_MOST_FLAVORS])
