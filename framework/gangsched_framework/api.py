@@ -58,6 +58,7 @@ from gangsched_framework.preemption.base import LowerPriorityPreemption, Preempt
 from gangsched_framework.preemption.rule import PreemptionUnit
 from gangsched_framework.resources import PodRequests, Resources
 from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Code, Status, error, skip, unresolvable, unschedulable, wait
 
@@ -87,6 +88,7 @@ __all__ = [
     "LowerPriorityPreemption",
     "Node",
     "NodeInfo",
+    "NodeTable",
     "NormalizePlacementScorePlugin",
     "NormalizeScorePlugin",
     "ParticularColumns",

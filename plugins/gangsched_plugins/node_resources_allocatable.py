@@ -8,9 +8,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gangsched_framework.api import Columns, CycleState, Handle, Node, NodeInfo, Pod
+from gangsched_framework.api import Columns, CycleState, Handle, Node, NodeInfo, NodeTable, Pod
 from gangsched_framework.columns import DomainScore, Scores, View
-from gangsched_framework.node_table import NodeTable
 
 _DEFAULT_WEIGHTS = {"cpu": 1 << 20, "memory": 1}
 """A millicore weighs as much as a MiB."""

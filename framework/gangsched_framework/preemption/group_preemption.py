@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.handle import Handle, PluginRunner
@@ -16,12 +16,9 @@ from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits, PotentialVictims, UnitByUnit
 from gangsched_framework.preemption.ranking import RANK_NODES, VictimRanking
 from gangsched_framework.preemption.rule import CustomRule, awaits_victim
-from gangsched_framework.preemption.trial import SUBJECT, PreemptorPod, Trial
+from gangsched_framework.preemption.trial import SUBJECT, PreemptorPod, ReservingProfile, Trial
 from gangsched_framework.preemption.units import Unit, UnitFinder, by_node, pods_of
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
-
-if TYPE_CHECKING:
-    from gangsched_framework.framework import Framework
 
 PREFIX = "pod group preemption: "
 _NO_VICTIMS = unresolvable(f"{PREFIX}No preemption victims found for incoming preemptor")
@@ -189,7 +186,7 @@ class GroupPreemption:
     def _reprieve(self, potential: PotentialVictims, preemptors: Sequence[PreemptorPod]) -> list[Unit] | Status:
         """Add back every unit that leaves room for the preemptor's pods. Returns the others, which are the victims."""
         budgets = compile_budgets(tuple(self._handle.disruption_budgets), self._rules is not None)
-        profile = cast("Framework", self._framework)  # Reserve is not among the calls that other plugins may make
+        profile = cast(ReservingProfile, self._framework)
         if any(profile.capabilities.for_spec[each.pod.spec].reserves for each in preemptors):
             self._trial.reserving = profile
         self._trial.checks_queue = bool(preemptors) and not self._limits.clear(preemptors[0].pod)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from attrs import frozen
 
@@ -12,11 +12,9 @@ from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.objects import Pod
 from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.units import Unit
+from gangsched_framework.runtime.capabilities import Capabilities
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error, unschedulable
-
-if TYPE_CHECKING:
-    from gangsched_framework.framework import Framework
 
 SUBJECT = "preemption"
 """The subject of preemption's steps in a trace."""
@@ -55,6 +53,15 @@ def is_local(framework: PluginRunner, state: CycleState) -> bool:
     )
 
 
+class ReservingProfile(Protocol):
+    """What a trial needs of ``Framework`` beyond ``PluginRunner``, because other plugins may not call Reserve."""
+
+    @property
+    def capabilities(self) -> Capabilities: ...
+    def run_reserve(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
+    def run_unreserve(self, state: CycleState, pod: Pod, node_name: str) -> None: ...
+
+
 class Trial:
     """Tries out the removal of victims. It changes only the snapshot, which the caller must roll back afterwards."""
 
@@ -65,7 +72,7 @@ class Trial:
         self.snapshot = handle.snapshot
         self.checks_queue = False
         """Whether the preemptor may be at a limit, so that victims on any node may be needed to get below it."""
-        self.reserving: Framework | None = None
+        self.reserving: ReservingProfile | None = None
         """The profile whose Reserve runs for each pod that fits, so that the next pods of a group see what it holds."""
         self._kept: dict[str, None] = {}  # the nodes whose order of pods is already saved in the undo log
 
