@@ -7,7 +7,7 @@ switches shortcuts off.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, TypeGuard
 
 from attrs import field, frozen
 
@@ -103,7 +103,7 @@ class Capabilities:
         return cls(
             for_spec=_BySpec(profile, at),
             node_plugins=node_plugins,
-            particular=tuple(each.plugin for each in node_plugins if isinstance(each.plugin, ParticularColumns)),
+            particular=tuple(each.plugin for each in node_plugins if _is_particular(each.plugin)),
             pod_judges=judges,
             reserves=bool(applying("reserve")),
             hears_of_bindings=bool(at("postBind")),
@@ -152,6 +152,15 @@ def alike(pod: Pod, other: Pod) -> bool:
     )
 
 
+def _is_columnar(plugin: Plugin) -> TypeGuard[ColumnarPlugin]:
+    """Whether the plugin has columns. ``isinstance`` with the protocol is slow, and every fork asks again."""
+    return getattr(plugin, "columns", None) is not None
+
+
+def _is_particular(plugin: Plugin) -> TypeGuard[ParticularColumns]:
+    return all(getattr(plugin, method, None) is not None for method in ("columns", "column_key", "column_version"))
+
+
 def _node_plugins(
     profile: Profile, at: Callable[[str], Sequence[Any]], judges: Sequence[Plugin]
 ) -> tuple[NodePlugin, ...]:
@@ -160,13 +169,13 @@ def _node_plugins(
     }
     pre_filter, filtering, pre_score = at("preFilter"), at("filter"), at("preScore")
     asked = (*filtering, *(plugin for plugin in pre_filter if plugin not in judges), *at("score"))
-    asked += tuple(plugin for plugin in pre_score if not isinstance(plugin, ColumnarPlugin))
+    asked += tuple(plugin for plugin in pre_score if not _is_columnar(plugin))
     found = []
     for plugin in {id(plugin): plugin for plugin in asked}.values():  # a plugin need not be hashable
         filters, weight = plugin in filtering, weights.get(plugin.name, 0)
         prepared = filters == (plugin in pre_filter) or not hasattr(plugin, "pre_filter")
         prepared &= bool(weight) == (plugin in pre_score) or not hasattr(plugin, "pre_score")
-        columnar = plugin if prepared and isinstance(plugin, ColumnarPlugin) else None
+        columnar = plugin if prepared and _is_columnar(plugin) else None
         sign_pod = getattr(plugin, "sign_pod", None) if getattr(plugin, "locality", "") == "node" else None
         found.append(NodePlugin(plugin, filters, weight, columnar, sign_pod))
     return tuple(found)

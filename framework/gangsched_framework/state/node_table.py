@@ -250,9 +250,9 @@ class NodeTable:
         self.nodes = [self._known[name] for name in names]
         self.infos = [NodeInfo(self._rows, row, node) for row, node in enumerate(self.nodes)]
         self.classes = self.classes.renewed(self.nodes)
-        self.allocatable = {r: array("q", bytes(8 * len(names))) for r in self.allocatable}
-        for row, node in enumerate(self.nodes):
-            self._write_allocatable(row, node)
+        offered = [node.allocatable for node in self.nodes]
+        resources = dict.fromkeys(chain(self.allocatable, *[amounts.scalars for amounts in offered]))
+        self.allocatable = {r: array("q", [amounts.get(r) for amounts in offered]) for r in resources}
 
     def _write_allocatable(self, row: int, node: Node) -> None:
         amounts = node.allocatable
