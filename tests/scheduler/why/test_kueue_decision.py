@@ -236,11 +236,8 @@ def test_the_reported_protections_agree_with_the_search_for_victims(seed):
 
 # --- prevention -------------------------------------------------------------------------------------------------------
 
-ONLY_BORROWERS = "Kueue preempts for another queue only in a ClusterQueue that uses more than its nominal quota."
-QUOTA = (
-    "A nominalQuota of 8 GPUs in flavor a in ClusterQueue y would cover it and the jobs admitted there now;"
-    " take the difference from the other queues."
-)
+ONLY_BORROWERS = "Kueue preempts for another queue only in a ClusterQueue that exceeds its nominal quota."
+QUOTA = "Move quota to ClusterQueue y: with a nominalQuota of 8 GPUs in flavor a, its jobs need not borrow."
 PRIORITY = "A priority of at least 3 would have protected it from job/default/j."
 RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
 
@@ -248,16 +245,16 @@ RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
 @pytest.mark.parametrize(
     ("queues", "to", "prevention"),
     [
-        (lent(4, **policies("LowerPriority")), "y", (ONLY_BORROWERS, QUOTA, f"{RECLAIMS} LowerPriority.", PRIORITY)),
+        (lent(4, **policies("LowerPriority")), "y", (QUOTA, PRIORITY, f"{RECLAIMS} LowerPriority.")),
         (
             lent(2, **BORROWING),
             "y",
-            (ONLY_BORROWERS, QUOTA, "ClusterQueue x has borrowWithinCohort: LowerPriority.", PRIORITY),
+            (QUOTA, PRIORITY, "ClusterQueue x has borrowWithinCohort: LowerPriority."),
         ),
         (
             lent(4, **policies("Any")),
             "y",
-            (ONLY_BORROWERS, QUOTA, f"{RECLAIMS} Any, so no priority would have protected the job."),
+            (QUOTA, f"{RECLAIMS} Any, so no priority would have protected the job."),
         ),
         (
             queue("x", 8, **policies(within="LowerPriority")),

@@ -36,9 +36,8 @@ def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple
         priority = _priority(own.spec.within_queue, preemptor) if own and preemptor else ""
         priority = priority or "A higher priority than the preemptor's would have protected it."
         return priority, f"So would withinClusterQueue: Never in {where}."
-    sentences = ["Kueue preempts for another queue only in a ClusterQueue that uses more than its nominal quota."]
-    if kueue and own and queued.simulated:
-        sentences.append(_quota(kueue, queued.simulated, own, preemptor))
+    quota = _quota(kueue, queued.simulated, own, preemptor) if kueue and own and queued.simulated else ""
+    sentences = [quota or "Kueue preempts for another queue only in a ClusterQueue that exceeds its nominal quota."]
     is_fair = "Fair Sharing" in loss.text or (not has_reason and kueue is not None and kueue.config.fair_strategies)
     if is_fair:
         sentences.append("A higher fairSharing.weight lowers the share by which Kueue chooses among such queues.")
@@ -56,7 +55,7 @@ def _by_policy(theirs: Queue, preemptor: Workload, *, borrows: bool) -> tuple[st
     if policy == NEVER:  # it was changed since
         return ()
     priority, allowed = _priority(policy, preemptor), f"ClusterQueue {theirs.name} has {field}: {policy}"
-    return (f"{allowed}.", priority) if priority else (f"{allowed}, so no priority would have protected the job.",)
+    return (priority, f"{allowed}.") if priority else (f"{allowed}, so no priority would have protected the job.",)
 
 
 def _priority(policy: str, preemptor: Workload) -> str:
@@ -72,5 +71,5 @@ def _quota(kueue: Kueue, victim: Workload, queue: Queue, preemptor: Workload | N
     contested = (preemptor and preemptor.usage) or victim.usage or closest_usage(kueue.assigner, queue, [victim])
     needed = quota_without_borrowing(kueue.assigner, victim, queue, contested)
     amounts = listed(f"{amount(resource, value)} in flavor {flavor}" for (flavor, resource), value in needed.items())
-    covers = f"A nominalQuota of {amounts} in ClusterQueue {queue.name} would cover it and the jobs admitted there now"
-    return f"{covers}; take the difference from the other queues." if needed else ""
+    text = f"Move quota to ClusterQueue {queue.name}: with a nominalQuota of {amounts}, its jobs need not borrow."
+    return text if needed else ""
