@@ -26,10 +26,6 @@ def engine_with(*plugins, nodes=4, oracle=False, idle=False):
     return engine
 
 
-def gang(name, size, gpus=1):
-    return [make_pod_group(name).min_count(size).obj(), *make_pods(size, name).requests(gpu=gpus).in_group(name).obj()]
-
-
 # --- cached answers ---------------------------------------------------------------------------------------------------
 
 
@@ -363,7 +359,37 @@ def test_a_score_costs_no_retry_of_a_gang_that_partly_fits(plugin):
     assert cycles_run(plugin) == cycles_run() < cycles_run(undeclared) / 2
 
 
-@pytest.mark.parametrize("seed", seeds(4, 40))
+@pytest.mark.parametrize(("first_gpus", "second_needs"), [(4, ""), (8, "n0")], ids=["mixed sizes", "a Filter"])
+def test_a_gang_gets_no_failure_of_an_equal_gang_if_the_scores_decide_the_fit(first_gpus, second_needs):
+    """The second pod fits only on n0, so a gang fits only if its first pod prefers n1."""
+
+    class Prefers:
+        stateless = True
+
+        def score(self, state, pod, node):
+            return 100 * (pod.annotations["prefers"] == node.name)
+
+    class Needs:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            return None if pod.labels["needs"] in ("", node.name) else unresolvable("not here")
+
+    engine = engine_with(Prefers, *([Needs] if second_needs else []), nodes=2)
+    engine.apply(make_pod("running").requests(gpu=8 - first_gpus).node("n1").obj())
+    for name, preferred in (("a", "n0"), ("b", "n0"), ("c", "n1")):
+        first, second = (make_pod(f"{name}-{at}").in_group(name).annotation("prefers", preferred) for at in range(2))
+        first, second = (
+            first.requests(gpu=first_gpus).label("needs", ""),
+            second.requests(gpu=8).label("needs", second_needs),
+        )
+        engine.apply(make_pod_group(name).min_count(2).obj(), first.obj(), second.obj())
+    engine.run_ready()
+
+    assert (engine.bindings.get("default/c-0"), engine.bindings.get("default/c-1")) == ("n1", "n0")
+
+
+@pytest.mark.parametrize("seed", seeds(1, 40))
 def test_gangs_whose_fit_depends_on_the_scores_fail_as_in_the_plain_algorithm(seed):
     """Pods of mixed sizes, pods that a Filter tells apart, and gangs that must stay in a rack."""
 
