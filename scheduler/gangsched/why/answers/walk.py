@@ -127,7 +127,8 @@ class Walk:
         """Return the text, the turn, the time and the urgency of the step that a Workload of Kueue waits for."""
         holds = _true_conditions(workload)
         times = {
-            each.get("type"): text_at(each, "lastTransitionTime") for each in items_at(workload, "status", "conditions")
+            text_at(each, "type"): text_at(each, "lastTransitionTime")
+            for each in items_at(workload, "status", "conditions")
         }
         if "Finished" in holds:
             text = "is Finished, so Kueue counts no quota for the pods that still run"
