@@ -30,6 +30,7 @@ from gangsched.host.owners import belongs_to_node, owner_chain, owner_keys
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.sources import Source as Source
 from gangsched.host.sources import deleted_by_watch, flat, form_of, read_sources
+from gangsched.host.stand_ins import prefer_real_pods
 from gangsched.host.suspensions import Suspensions
 from gangsched.host.targets import Deletion, Target, Targets
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
@@ -338,6 +339,7 @@ class ApiServer:
         with self.applying() as batch:
             for form, alike in groupby(given, form_of):
                 batch.add(self._read("apply", list(alike), batch), replace=form == "object")
+            prefer_real_pods(batch, self.jobs, self.workloads, Facts(self._decoder.context.facts))
 
     @contextmanager
     def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:

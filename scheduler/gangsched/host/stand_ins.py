@@ -1,0 +1,44 @@
+"""Keeps a cluster's real pods from being counted beside the pods that stand in for them.
+
+If a workload of a cluster has not created its pods yet, the reader adds pending *stand-ins*. A dump shows a workload
+together with its pods. A watch delivers them in separate requests, and in either order.
+"""
+
+from __future__ import annotations
+
+from gangsched.host.batches import Batch
+from gangsched.host.jobs import JobIndex
+from gangsched.host.owners import top_owner_key
+from gangsched.host.workloads import Workloads
+from gangsched.manifests.dumps.facts import Facts, has_server_uid, stands_for_dumped
+from gangsched_framework.objects import Pod
+
+
+def prefer_real_pods(batch: Batch, jobs: JobIndex, workloads: Workloads, facts: Facts) -> None:
+    """Change the batch so that no workload has stand-ins from one request and real pods from another."""
+    if next(jobs.keys(), None) is None:
+        return
+    given: dict[str, list[Pod]] = {}
+    for obj, _ in batch.entries:
+        if isinstance(obj, Pod):
+            given.setdefault(top_owner_key(obj), []).append(obj)
+    outdated: set[str] = set()
+    for owner, pods in given.items():
+        is_applied = owner in workloads.applied or owner in batch.read.latest
+        if is_applied or not owner or not facts.has_manifest(owner):
+            continue
+        known, listed = jobs.by_top_owner().pods(owner), set(map(_uid_on_server, pods)) - {""}
+        real = set(map(_uid_on_server, known)) - {""}
+        if listed - real:  # the controller has begun to create its pods, so the watch will show the others too
+            renewed = {pod.key for pod in pods if not stands_for_dumped(pod)}
+            batch.plan.deleted += (pod for pod in known if not stands_for_dumped(pod) and pod.key not in renewed)
+        elif real and not listed and owner in batch.read.dumped:  # the workload's status is older than its pods
+            outdated.update(pod.key for pod in pods)
+    if outdated:
+        batch.entries = [
+            entry for entry in batch.entries if not (isinstance(entry[0], Pod) and entry[0].key in outdated)
+        ]
+
+
+def _uid_on_server(pod: Pod) -> str:
+    return pod.uid if has_server_uid(pod) else ""
