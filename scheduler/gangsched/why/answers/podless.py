@@ -62,6 +62,17 @@ def failed_by_eviction(case: Case) -> Answer | None:
     return _answer(case, "finished", None, f"{reason[0].upper()}{reason[1:]}.") if reason else None
 
 
+def completed(case: Case) -> Answer | None:
+    """An applied job whose last pods have succeeded in the model."""
+    workloads, key = case.given.engine.api_server.workloads, case.workload
+    if not case.is_named or key not in workloads.applied or not workloads.has_succeeded_pods(key):
+        return None
+    if workloads.is_finished(key):
+        return _answer(case, "finished", None, "It has succeeded.")
+    count = len(workloads.done(key))
+    return _answer(case, "finished", None, f"It has no pod left, and {counted(count, 'pod')} of it succeeded.")
+
+
 def held_by_kueue(case: Case) -> Answer | None:
     queued = Queued(case.given, [case.workload])
     if not is_held(queued.workload):
