@@ -10,6 +10,7 @@ from typing import Any, Protocol
 
 from attrs import evolve, frozen
 
+from gangsched.documents.errors import describe
 from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
@@ -17,6 +18,7 @@ from gangsched.host.jobs import JobIndex, state_of
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.expansion import Expansion
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Group, Node, Pod, Queue
 from gangsched_framework.resources import Resources
 
@@ -155,6 +157,8 @@ class ClusterView:
 
     def gpu_seconds(self, job: JobView) -> float:
         """The GPU time that one of ``jobs`` has had so far, also before it was evicted."""
+        if not isinstance(job, JobView):
+            raise GangschedError(f"gpu_seconds: found {describe(job)}, but expected a job, such as cluster.jobs[NAME]")
         times = self._world.gpu_times
         return sum(map(times.seconds, {times.job_of(pod): pod for pod in job.pods}.values()), 0.0)
 

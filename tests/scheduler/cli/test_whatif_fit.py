@@ -49,9 +49,11 @@ def test_a_copy_that_would_evict_does_not_fit(tmp_path):
 )
 def test_only_pending_pods_can_be_copied(tmp_path, workload):
     result = whatif(tmp_path, [node("a")], "--fit", workload)
+    has_pods = workload[0]["kind"] == "Pod"
+    fix = "remove their nodeName and status" if has_pods else "give a pod, or a workload that is not suspended"
     assert (result.exit_code, result.stderr.splitlines()[-1].partition(".json ")[2]) == (
         2,
-        "must describe pending pods only; give a workload that is not suspended",
+        f"must describe pending pods only; {fix}",
     )
 
 

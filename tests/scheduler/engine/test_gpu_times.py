@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, GangschedError
 from gangsched.controllers import Controller
 from gangsched_framework.api import unschedulable
 from gangsched_framework.testing import make_pod
@@ -104,3 +104,9 @@ def test_a_controller_has_a_job_tried_again_when_only_time_has_passed(retries):
     assert not engine.bindings
     until(engine, 60)
     assert len(engine.bindings) == retries
+
+
+@pytest.mark.parametrize("given", ["job/default/train", None, make_pod("p").obj()])
+def test_only_a_job_of_the_view_has_gpu_seconds(given):
+    with pytest.raises(GangschedError, match=r"expected a job, such as cluster.jobs\[NAME\]"):
+        Engine().cluster.gpu_seconds(given)

@@ -120,7 +120,8 @@ def fit(engine: Simulator, workload: Sequence[Source]) -> Fit:
 
     pods = [obj for obj in copy(0) if isinstance(obj, Pod)]
     if not pods or any(pod.node_name or pod.terminal or pod.deleting for pod in pods):
-        raise GangschedError(f"--fit: {path} must describe pending pods only; give a workload that is not suspended")
+        fix = "remove their nodeName and status" if pods else "give a pod, or a workload that is not suspended"
+        raise GangschedError(f"--fit: {path} must describe pending pods only; {fix}")
     nodes, most = Nodes(engine.core), max(1, MAX_PODS // len(pods))
     guess = min(int(nodes.slots(each[0])[nodes.allowed(each[0])].sum()) // len(each) for each in shapes_of(pods))
     too_many = first_true(lambda count: obstacle(count) is not None, guess + 1, most)
