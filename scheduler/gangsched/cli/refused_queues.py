@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from functools import wraps
 from typing import Any, ParamSpec
 
+from gangsched.cli.inputs import warn
 from gangsched.cli.output import narrow_width, print_document, print_text
 from gangsched.documents import markdown
 from gangsched.documents.narrow import wrapped
@@ -24,6 +26,9 @@ def reporting_refused_queues(command: Callable[_Parameters, int]) -> Callable[_P
             return command(*args, **options)
         except QueueRefused as refused:
             _print(refused.check, str(options["output"]), is_whatif="fail_on" in options)
+            if report := options.get("report"):
+                earlier = "; the file of that name is not about this change" if os.path.exists(str(report)) else ""
+                warn([f"{report} was not written, because nothing was replayed{earlier}"])
             return 1
 
     return reporting

@@ -75,6 +75,13 @@ def test_an_object_that_cannot_be_loaded_fails_a_check_and_is_else_bad_input(fil
     assert gangsched(*whatif(file, UNREADABLE)).exit_code == 2
 
 
+def test_an_earlier_report_does_not_pass_for_that_of_a_change_that_cannot_be_loaded(file):
+    result = gangsched(*compare(file, UNREADABLE), *GOAL, "--report", file("report.html", []))
+    assert result.exit_code == 1
+    assert "report.html was not written" in result.stderr
+    assert "is not about this change" in result.stderr
+
+
 def test_a_bad_file_before_the_change_stays_bad_input(file):
     file("main.json", edited(UNREADABLE).values())
     assert gangsched(*whatif(file), *CHECK).exit_code == 2
