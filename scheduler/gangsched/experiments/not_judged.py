@@ -16,7 +16,7 @@ from gangsched.traces.times import seconds
 from gangsched.traces.workload_list import CANNOT_SHOW, FORMAT
 
 HEADING = "Not judged"
-_NO_GAPS = ("deadlock", FIRST_WAIT_ONLY)
+_NO_GAPS = ("deadlock", FIRST_WAIT_ONLY.partition(";")[0])  # older run folders end that warning in other words
 """The warnings that begin so are about jobs that were judged. Those of a deadlock miss the goals."""
 
 

@@ -14,7 +14,7 @@ from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE, VOLCANO
 from gangsched_plugins import names
 
 FIRST_WAIT_ONLY = (
-    "a wait ends at the job's first start and leaves out the time after an eviction; time in line counts it"
+    "a wait ends at the job's first start and leaves out the time after an eviction; the time queued counts it"
 )
 
 
