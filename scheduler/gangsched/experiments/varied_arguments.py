@@ -1,15 +1,15 @@
-"""Turns a plugin's argument with several values into one policy for each value."""
+"""Turns a plugin's argument with several values into one policy for each value, and notices an idle argument."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from itertools import product
 
 from attrs import evolve
 
 from gangsched.config.effective import effective_config
-from gangsched.config.plugin_arguments import Argument, argument_texts, parse_argument, running_plugins
+from gangsched.config.plugin_arguments import ASSIGNMENT, Argument, argument_texts, parse_argument, running_plugins
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.documents.errors import found
 from gangsched.replay.options import ReplayOptions
@@ -55,3 +55,25 @@ def _name_with(name: str, arguments: Sequence[Argument], texts: Sequence[str]) -
     }
     others = (part for part in name.split("+") if not part.startswith(tuple(chosen)))
     return "+".join((*others, *chosen.values()))
+
+
+def idle_arguments(runs: Iterable[tuple[str, Hashable, str | None]]) -> list[str]:
+    """A warning for each varied argument whose values all gave the same decisions.
+
+    A plugin that reads its arguments with ``args.get`` accepts a misspelt name, so nothing else would show that slip.
+    Each run is given as the name of its policy, what else sets it apart, and its ``decisions_hash`` or None.
+    """
+    hashes: dict[str, dict[Hashable, dict[str, str]]] = {}  # by argument, by all other settings, and by value
+    for name, setting, decisions in runs:
+        parts = name.split("+")
+        for index, part in enumerate(parts):
+            if decisions is not None and (match := ASSIGNMENT.fullmatch(part)):
+                others = (setting, *parts[:index], *parts[index + 1 :])
+                of_argument = hashes.setdefault(f"{match['plugin']}.{match['name']}", {})
+                of_argument.setdefault(others, {})[match["value"]] = decisions
+    return [
+        f"every value of {argument} gave the same decisions; check that the plugin reads that name, or try other values"
+        for argument, groups in hashes.items()
+        if any(len(each) > 1 for each in groups.values())
+        and all(len(set(each.values())) == 1 for each in groups.values())
+    ]

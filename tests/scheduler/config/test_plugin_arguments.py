@@ -7,6 +7,7 @@ import pytest
 from gangsched import Engine, GangschedError, ReplayOptions, replay_trace
 from gangsched.controllers import Controller
 from gangsched.experiments.policies import named_policies
+from gangsched.experiments.varied_arguments import idle_arguments
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 KUBE = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
@@ -145,6 +146,13 @@ def test_compare_varies_an_argument(study):
     varied = "--policy", "fifo", "--plugin", "signed.py:Signed", "--plugin-arg", "Signed.sign=1,-1"
     runs = gangsched_json("compare", *study, *varied, "-j", "1")["runs"]
     assert len({json.dumps(run).partition("decisions_hash")[2][:40] for run in runs}) == 2
+
+
+def test_an_argument_is_idle_if_its_values_act_alike_under_all_other_settings():
+    runs = [(f"fifo+P.a={a}+P.b={b}+P.c=0", "", f"hash of {a}") for a in (1, 2) for b in (1, 2)]
+    assert [text.split()[3] for text in idle_arguments([*runs, ("fifo+P.a=1+P.b=3+P.c=0", "", None)])] == ["P.b"]
+    at_high_load = [(f"fifo+P.a=1+P.b={b}+P.c=0", "high", f"hash of {b}") for b in (1, 2)]
+    assert idle_arguments([*runs, *at_high_load]) == []
 
 
 def test_an_argument_that_no_policy_takes_is_an_error(study):
