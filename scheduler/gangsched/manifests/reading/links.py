@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum, auto
+from functools import cache
 
 from attrs import define, evolve, field, frozen
 
@@ -152,9 +153,22 @@ class Links:
                 objects[index] = evolve(obj, priority=priority_with_pods(obj, priorities[obj.key]))
             elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
                 objects[index] = self._with_disruptions_allowed(obj, pods[obj.namespace].values())
-        objects += self._uncreated(objects, pods) if self._dumped else ()
-        self._name_workloads_without_pods(pods)
+        untraced = self._untraced_pods(objects) if self._dumped or self._expected else {}
+        objects += self._uncreated(objects, untraced) if self._dumped else ()
+        self._name_workloads_without_pods(untraced)
         return objects
+
+    def _untraced_pods(self, objects: Iterable[ClusterObject]) -> dict[str, list[str]]:
+        """Return, by namespace, the names of the pods whose highest owner the dump lacks.
+
+        Only these may belong to a workload that seems to have no pods, because the owners of all others are known.
+        """
+        is_dumped = cache(Facts(self._context.facts).has_manifest)
+        names: dict[str, list[str]] = {}
+        for obj in objects:
+            if isinstance(obj, Pod) and not is_dumped(workload_key(obj)):
+                names.setdefault(obj.namespace, []).append(obj.name)
+        return names
 
     def _with_disruptions_allowed(self, budget: PodDisruptionBudget, pods: Iterable[Pod]) -> PodDisruptionBudget:
         """The budget with the status that its controller would write, if any pod that it selects has a node."""
@@ -165,9 +179,7 @@ class Links:
         self._context.withdraw(budget_subject(budget.namespace, budget.name))
         return evolve(budget, disruptions_allowed=allowed)
 
-    def _uncreated(
-        self, objects: Sequence[ClusterObject], pods: Mapping[str, Mapping[str, Pod]]
-    ) -> list[ClusterObject]:
+    def _uncreated(self, objects: Sequence[ClusterObject], untraced: Mapping[str, list[str]]) -> list[ClusterObject]:
         """The pods that dumped workloads want but the cluster has not created yet.
 
         The cause may be Volcano's enqueue action, Kueue, an admission check, a StatefulSet's order or a failing
@@ -193,15 +205,17 @@ class Links:
                 continue
             workload = _DumpedWorkload.of(kinds, manifest, owned[key], children.get(key, ()))
             may_be_refused = namespace in namespaces_with_quota or workload.has_reports(facts)
-            shortfall = self._shortfall(workload, may_be_refused, pods.get(namespace, {}))
+            shortfall = self._shortfall(workload, may_be_refused, untraced.get(namespace, ()))
             if shortfall is not _Shortfall.NONE:
                 new += self._missing_objects(workload, shortfall, facts)
-        return new
+        # The name of a pod may be taken by another workload's, and that real pod must stay.
+        taken = {obj.key for obj in objects if isinstance(obj, Pod)} if new else ()
+        return [obj for obj in new if not (isinstance(obj, Pod) and obj.key in taken)]
 
     def _shortfall(self, workload: _DumpedWorkload, may_be_refused: bool, pod_names: Iterable[str]) -> _Shortfall:
         """Whether the workload lacks pods in the cluster, not only in the dump.
 
-        ``pod_names`` are the names of all pods in its namespace.
+        ``pod_names`` are the names of the untraced pods in its namespace.
         """
         manifest = workload.manifest
         if runs_elsewhere(manifest) and not workload.is_suspended:
@@ -247,11 +261,11 @@ class Links:
                 found.setdefault(key_of(owner[0], namespace, owner[1]), []).append(manifest)
         return found
 
-    def _name_workloads_without_pods(self, pods: Mapping[str, Mapping[str, Pod]]) -> None:
+    def _name_workloads_without_pods(self, untraced: Mapping[str, list[str]]) -> None:
         """Report as skipped each workload whose pods are missing from the dump for no visible reason."""
         for key, (manifest, where) in self._expected.items():
             _, namespace, name = key.split("/", 2)
-            if not _any_is_named_after(name, pods.get(namespace, ())):
+            if not _any_is_named_after(name, untraced.get(namespace, ())):
                 self._context.where = where
                 reason = "the dump holds none; remove its uid and resourceVersion to expand it"
                 self._context.skip_workload(manifest, reason)
