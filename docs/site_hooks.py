@@ -38,6 +38,7 @@ MEMBERS = {
     "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback requested_by",
     "Forest": "group groups root children pods scheduled_pods",
     "Lister": "get all indexed version",
+    "NodeTable": "classes nodes names",
     "NodeClasses": "by_labels",
     "Speeds": "on cells_of",
 }
