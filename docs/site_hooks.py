@@ -22,7 +22,7 @@ MODULES = (
 )
 NAMES = {
     "gangsched.why.model": [
-        *("Answer", "Remedy", "Forecast", "Happened", "Loss", "Autoscaling"),
+        *("Answer", "Remedy", "Forecast", "OpenStep", "Happened", "Loss", "Autoscaling"),
         *("Change", "WorkloadEdit", "ConfigEdit"),
     ]
 }
