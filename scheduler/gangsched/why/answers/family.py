@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from functools import cache, cached_property
+from itertools import chain
 from typing import NamedTuple
 
-from gangsched.host.owners import owner_chain
-from gangsched.manifests.dumps.facts import workload_key
+from gangsched.host.owners import owner_chain, owner_keys
+from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.happened.traces import Trace, Traces
@@ -40,7 +41,9 @@ class Families:
 
     def of(self, keys: Iterable[str], pods: Sequence[Pod]) -> Family:
         """Return the family to which these workloads and pods belong."""
-        given, owners = self._given, [*keys, *(key for pod in one_of_each_owner(pods) for key in owner_chain(pod))]
+        # A pod that only the model has created names a controller that may not exist, or that is another job's.
+        chains = (owner_chain(pod) if has_server_uid(pod) else owner_keys(pod)[::-1] for pod in one_of_each_owner(pods))
+        given, owners = self._given, [*keys, *chain(*chains)]
         owners = [*dict.fromkeys(each for key in filter(None, owners) for each in (*self.traces.above(key), key))]
         # An owner that the input lacks, such as a CronJob, may have unrelated children. So the descent starts below it.
         workloads: dict[str, Raw] = {}

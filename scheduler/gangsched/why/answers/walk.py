@@ -20,7 +20,7 @@ from gangsched.why.causes.not_started import PATIENCE, bound_at, stuck_pods
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Trace, Traces
-from gangsched.why.model import OpenStep
+from gangsched.why.model import Cause, OpenStep
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.wording import listed
 from gangsched_framework.durations import SECOND
@@ -37,11 +37,11 @@ _LONGEST_BACKOFF = 1000 * SECOND
 class Walk:
     """One walk through a ``family``. Of its pods and groups, only those that were asked about are judged.
 
-    ``is_explained`` is true if the model knows why pods are missing or have no node, so that nobody is late with that.
+    ``cause`` is the model's reason why pods are missing or have no node. If it has one, nobody is late with that.
     """
 
     def __init__(
-        self, traces: Traces, family: Family, pods: Sequence[Pod], groups: Sequence[Group], *, is_explained: bool
+        self, traces: Traces, family: Family, pods: Sequence[Pod], groups: Sequence[Group], cause: Cause | None
     ) -> None:
         self._traces, self._given, self._family, self._groups = traces, traces.given, family, groups
         self._pods = [pod for pod in pods if has_server_uid(pod)]
@@ -49,7 +49,8 @@ class Walk:
         self._existing = [pod for pod in family.pods if has_server_uid(pod)]
         self._runs = bool(self._existing) and all(pod.node_name for pod in family.pods)
         self._active = {key: each for key, each in family.workloads.items() if wants_pods(each)}
-        self._if_unexplained: Urgency = "wait" if is_explained else "due"
+        self._cause = None if cause in ("unknown", "not-started", "no-scheduler") else cause
+        self._if_unexplained: Urgency = "wait" if self._cause else "due"
 
     def steps(self) -> list[OpenStep]:
         """Return the open steps, the earliest first. No pod is due while an earlier step keeps it back."""
@@ -142,10 +143,11 @@ class Walk:
             text = "is admitted and holds its quota, but waits for replacement pods, which Kueue does not create"
             return text, "whoever created its pods", times[lack], "fault"
         if "QuotaReserved" in holds:
-            checks = (each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready")
+            checks = [each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready"]
             names = listed(text_at(each, "name") for each in checks)
             turn = f"the controller of the admission check {names}" if names else "Kueue"
-            return "has its quota, but is not admitted", turn, times["QuotaReserved"], "due"
+            is_at_work = not runs and any(each.get("message") for each in checks)  # new nodes may take days to come
+            return "has its quota, but is not admitted", turn, times["QuotaReserved"], "wait" if is_at_work else "due"
         since = times.get("QuotaReserved", "")
         if runs:
             return ("is not admitted, so the pods that run use no quota", "Kueue", since, "fault") if times else None
@@ -203,7 +205,8 @@ class Walk:
             return True
         names = [pod.name for pod in self._traces.expanded(controller)]
         own = [pod for pod in self._existing if pod.owner and list(pod.owner) == failed.record["owner"]]
-        if len(own) >= len(names) or dig(self._family.workloads[controller], "status", "succeeded"):
+        status = self._family.workloads[controller].get("status")
+        if len(own) >= len(names) or dig(status, "succeeded") or dig(status, "failedIndexes"):
             return True
         if failed.name in names:  # its replacement would have the same name
             return False
@@ -219,6 +222,8 @@ class Walk:
             if group.phase == "Pending" and not self._runs:
                 since = self._time(group.creation_timestamp)
                 yield self._step(f"PodGroup//{group.name}", "is not admitted", "Volcano's scheduler", since, "wait")
+        if self._cause not in (None, "quota") and not all(pod.node_name for pod in self._pods):
+            return  # a controller may create the next pods only once these have nodes
         lacking = {key for pod in self._uncreated[:1] for key in owner_chain(pod)}
         for key, manifest in reversed(self._active.items()):
             if key in lacking or (key not in self._with_pods and self._is_due_to_have_pods(manifest)):
@@ -271,6 +276,8 @@ class Walk:
                 is_admitted = any("Admitted" in _true_conditions(each) for each in self._family.queued.values())
                 urgency: Urgency = "due" if is_admitted and gates.startswith("kueue.") else "wait"
                 yield self._step(key, "is gated", f"the controller of the gate {gates}", self._last_change, urgency)
+            elif self._cause == "quorum":
+                yield self._step(key, "waits for the rest of its gang", "whoever creates those pods", since, "wait")
             else:
                 urgency = "wait" if pod.condition("PodScheduled") else self._if_unexplained
                 yield self._step(key, "has no node", f"its scheduler ({pod.scheduler_name})", since, urgency)
@@ -291,9 +298,9 @@ class Walk:
                 text, since = f"is marked for eviction ({evicted.reason})", self._time(evicted.last_transition_time)
                 yield self._step(key, text, "whoever evicts it", since, "fault")
             elif (is_late := stuck_pods(self._given, [pod])) or is_starting(pod):
-                yield self._step(
-                    key, "has not started", kubelet, self._time(bound_at(pod)), "fault" if is_late else "due"
-                )
+                is_in_init = (initialized := pod.condition("Initialized")) and initialized.status == "False"
+                turn = f"its init containers and {kubelet}" if is_in_init else kubelet
+                yield self._step(key, "has not started", turn, self._time(bound_at(pod)), "fault" if is_late else "due")
             elif ready and ready.status != "True":
                 down = next(filter(None, map(_why_down, items_at(self._given.losses.pod(key), "containers"))), "")
                 text = f"is not ready{f': {said}' if (said := down or ready.message) else ''}"

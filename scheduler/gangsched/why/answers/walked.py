@@ -10,17 +10,17 @@ from gangsched.why.answers.case import Case
 from gangsched.why.answers.walk import Walk
 from gangsched.why.happened.dumped import NO_CAUSE
 from gangsched.why.happened.removers import sentence
-from gangsched.why.model import Answer, Forecast, OpenStep
+from gangsched.why.model import Answer, Cause, Forecast, OpenStep
 
 
-def walk_of(case: Case, *, is_explained: bool = False) -> Walk:
+def walk_of(case: Case, cause: Cause | None = None) -> Walk:
     question, groups = case.question, [group for job in case.jobs for group in job.groups]
     family = question.families.of((case.workload, *map(workload_key, groups)), case.pods)
     pods = family.pods if case.is_named and case.part is None else case.pods
-    return Walk(question.families.traces, family, pods, groups, is_explained=is_explained)
+    return Walk(question.families.traces, family, pods, groups, cause)
 
 
-def open_steps(case: Case, *, is_explained: bool = False) -> list[OpenStep]:
+def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
     """Return the job's open steps.
 
     Plain manifests have no status, and that in a dump no longer holds once the engine has placed pods of the job.
@@ -29,12 +29,12 @@ def open_steps(case: Case, *, is_explained: bool = False) -> list[OpenStep]:
     is_outdated = any(
         pod.node_name and (pod.key in given.engine.bindings or not has_server_uid(pod)) for pod in case.pods
     )
-    return walk_of(case, is_explained=is_explained).steps() if given.facts.is_dump and not is_outdated else []
+    return walk_of(case, cause).steps() if given.facts.is_dump and not is_outdated else []
 
 
 def with_steps(case: Case, answer: Answer) -> Answer:
     """Return the answer with the open steps. If it names no cause, the first step that blocks the job becomes that."""
-    steps = open_steps(case, is_explained=answer.cause not in (None, "unknown", "not-started", "no-scheduler"))
+    steps = open_steps(case, answer.cause)
     answer = _with_faults(case, evolve(answer, steps=tuple(steps)))
     # The pods of a Workload may all have ended while the Workload has not.
     if answer.cause or not steps or not (answer.state == "running" or case.name.startswith("workload/")):

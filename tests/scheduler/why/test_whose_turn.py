@@ -1,0 +1,63 @@
+"""An open step names who really must act next, and a step that nobody owes is not overdue. Model-labelled."""
+
+import pytest
+
+from tests.scheduler.why.loss_records import condition
+from tests.scheduler.why.manifests import dumped
+from tests.scheduler.why.readings import pod_group
+from tests.scheduler.why.test_similar_names import beside
+from tests.scheduler.why.test_walk import RESERVED, steps
+from tests.scheduler.why.whole_jobs import WholeJob
+
+pytestmark = pytest.mark.filterwarnings("ignore::gangsched_framework.errors.GangschedWarning")
+
+
+def unbind(pod):
+    del pod["spec"]["nodeName"]
+    pod["status"] = {"phase": "Pending", "conditions": [condition("PodScheduled", "Unschedulable", status="False")]}
+
+
+def test_a_gang_that_lacks_pods_does_not_wait_for_its_scheduler():
+    job = WholeJob("Job")
+    job.others.append(dumped(pod_group("g", 3)))
+    for each in job.pods:
+        unbind(each)
+        each["spec"]["schedulingGroup"] = {"podGroupName": "g"}
+    assert steps(job) == [("pod/j-worker-0", "waiting", "whoever creates those pods")]
+
+
+def test_a_pod_without_a_node_comes_before_the_pods_that_are_created_after_it():
+    job = WholeJob("StatefulSet")
+    first = job.pods[0]
+    job.pods, first["metadata"]["name"], first["spec"]["nodeSelector"] = [first], "j-0", {"pool": "absent"}
+    unbind(first)
+    assert steps(job) == [("pod/j-0", "waiting", "its scheduler (default-scheduler)")]
+
+
+@pytest.mark.parametrize(("message", "state"), [("Waiting for resources", "waiting"), ("", "stuck")])
+def test_an_admission_check_whose_controller_has_answered_may_take_any_time(message, state):
+    job = WholeJob("Job")
+    job.top["spec"]["suspend"], job.pods = True, []
+    checks = [{"name": "nodes", "state": "Pending", "message": message}]
+    job.queued["status"] = {"conditions": [RESERVED], "admissionChecks": checks}
+    assert steps(job) == [("workload/w", state, "the controller of the admission check nodes")]
+
+
+@pytest.mark.parametrize(("status", "count"), [({}, 1), ({"failedIndexes": "0"}, 0)])
+def test_nobody_owes_a_pod_for_an_index_that_has_failed_for_good(status, count):
+    job = WholeJob("Job")
+    job.pods[0]["status"]["phase"], job.top["status"] = "Failed", status
+    assert len(steps(job)) == count
+
+
+def test_a_pod_that_is_not_initialized_waits_for_its_init_containers():
+    job = WholeJob("Job")
+    job.pods[0]["status"] |= {"phase": "Pending", "containerStatuses": []}
+    job.pods[0]["status"]["conditions"][1] = condition("Initialized", "", status="False")
+    assert steps(job) == [("pod/j-worker-0", "stuck", "its init containers and the kubelet of n")]
+
+
+def test_a_child_of_another_job_is_not_walked_for_having_the_expected_name():
+    job = beside("LeaderWorkerSet", "j-c")
+    job.name = "leaderworkerset/j-c"
+    assert [subject for subject, *_ in steps(job)] == [job.name]
