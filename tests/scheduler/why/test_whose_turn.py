@@ -61,3 +61,38 @@ def test_a_child_of_another_job_is_not_walked_for_having_the_expected_name():
     job = beside("LeaderWorkerSet", "j-c")
     job.name = "leaderworkerset/j-c"
     assert [subject for subject, *_ in steps(job)] == [job.name]
+
+
+def unready(job):
+    job.pods[0]["status"]["conditions"][1] = condition("Ready", "ContainersNotReady", status="False")
+    return job.pods[0]
+
+
+@pytest.mark.parametrize("is_filtered", [False, True])
+@pytest.mark.parametrize(
+    ("field", "code", "policy", "cause"),
+    [
+        ("container", 0, "Never", None),
+        ("container", 1, "Never", "stalled"),
+        ("container", 0, "Always", "stalled"),
+        ("initContainer", 0, "Never", "stalled"),
+    ],
+)
+def test_a_pod_is_unready_by_design_once_one_of_its_containers_has_completed(field, code, policy, cause, is_filtered):
+    job = WholeJob("Job")
+    pod = unready(job)
+    pod["spec"]["restartPolicy"] = policy
+    pod["spec"].setdefault(f"{field}s", []).append({"name": "first", "image": "app"})
+    ended = {"name": "first", "restartCount": 0, "state": {"terminated": {"exitCode": code}}}
+    pod["status"].setdefault(f"{field}Statuses", []).append(ended)
+    assert job.engine(is_filtered=is_filtered).why(job.name).cause == cause
+
+
+@pytest.mark.parametrize(
+    ("kind", "role", "cause"),
+    [("RayService", "worker", None), ("RayService", "head", "stalled"), ("RayJob", "worker", "stalled")],
+)
+def test_only_the_workers_of_a_ray_service_may_stay_unready(kind, role, cause):
+    job = WholeJob(kind)
+    unready(job)["metadata"]["labels"]["ray.io/node-type"] = role
+    assert job.engine().why(job.name).cause == cause

@@ -1,4 +1,4 @@
-"""Reads from the status of a dumped workload whether its controller has work left to do.
+"""Reads from the status of a dumped workload or pod whether anybody has work left to do on it.
 
 The words are those of Kubernetes, JobSet, LeaderWorkerSet, Kubeflow, KubeRay, Spark and Volcano. They are matched by
 their stems, because other operators use the same conventions.
@@ -7,12 +7,13 @@ their stems, because other operators use the same conventions.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import places_of_phase
 from gangsched.manifests.reading.fields import Raw
+from gangsched_framework.objects import Pod
 
 _FAULT = re.compile(r"fail|error|unhealthy|stalled|degraded|blocked|evicted", re.IGNORECASE)
 _UNSETTLED_PHASE = re.compile(
@@ -63,3 +64,27 @@ def times_of_changes(manifest: Raw) -> list[str]:
     changes = (text_at(each, "lastTransitionTime") for each in (dig(status, "state"), *items_at(status, "conditions")))
     starts = (text_at(status, name) for name in ("startTime", "completionTime", "endTime", "lastSubmissionAttemptTime"))
     return [*filter(None, (text_at(manifest, "metadata", "creationTimestamp"), *starts, *changes))]
+
+
+def why_down(containers: Sequence[Raw]) -> str:
+    """Return why the first container that waits or has failed is down, or '' if there is none."""
+    for each in containers:
+        if reason := text_at(each, "state", "waiting", "reason"):
+            return f"container {text_at(each, 'name')} waits ({reason})"
+        if code := dig(each, "state", "terminated", "exitCode"):
+            return f"container {text_at(each, 'name')} has exited with code {code}"
+    return ""
+
+
+def is_unready_by_design(pod: Pod, containers: Sequence[Raw]) -> bool:
+    """Return whether a healthy pod of this sort may stay unready. ``containers`` are its containers' statuses.
+
+    A pod is never ready again once one of its containers has completed, as the first step of a Tekton task does.
+    A worker of a RayService is ready only while it hosts a replica of Ray Serve.
+    """
+    completed = {text_at(each, "name") for each in containers if dig(each, "state", "terminated", "exitCode") == 0}
+    if pod.spec.restart_policy != "Always" and any(each.name in completed for each in pod.spec.containers):
+        return True
+    return (
+        pod.workload is not None and pod.workload[0] == "RayService" and pod.labels.get("ray.io/node-type") == "worker"
+    )

@@ -109,7 +109,7 @@ def trimmed_pod(manifest: Raw) -> Raw:
         for name in ("containerStatuses", "initContainerStatuses"):
             if status.get(name):
                 status[name] = [
-                    (ending_of_container(each) if has_ended or each.get("restartCount") or _is_down(each) else {})
+                    (ending_of_container(each) if has_ended or each.get("restartCount") or _is_down(each, name) else {})
                     | {key: each.get(key) for key in kept}
                     for each in status[name]
                 ]
@@ -122,12 +122,12 @@ def trimmed_pod(manifest: Raw) -> Raw:
     return {**manifest, "metadata": _without(manifest["metadata"], ("managedFields",)), "spec": spec, "status": status}
 
 
-def _is_down(container: Raw) -> bool:
-    """Whether the container waits or has failed. Every pod's init containers have succeeded, so that does not count."""
+def _is_down(container: Raw, field: str) -> bool:
+    """Whether the container waits or has exited. Every pod's init containers have succeeded, so that does not count."""
     state = container.get("state")
     if not state or "running" in state:
         return False
-    return "waiting" in state or bool(dig(state, "terminated", "exitCode"))
+    return field == "containerStatuses" or "waiting" in state or bool(dig(state, "terminated", "exitCode"))
 
 
 def ending_of_container(status: Raw) -> dict[str, Any]:

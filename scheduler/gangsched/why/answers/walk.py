@@ -9,7 +9,7 @@ from typing import Literal
 
 from gangsched.host.owners import owner_chain
 from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
-from gangsched.manifests.dumps.progress import open_states, quoted, times_of_changes
+from gangsched.manifests.dumps.progress import is_unready_by_design, open_states, quoted, times_of_changes, why_down
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
 from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
@@ -302,9 +302,10 @@ class Walk:
                 turn = f"its init containers and {kubelet}" if is_in_init else kubelet
                 yield self._step(key, "has not started", turn, self._time(bound_at(pod)), "fault" if is_late else "due")
             elif ready and ready.status != "True":
-                down = next(filter(None, map(_why_down, items_at(self._given.losses.pod(key), "containers"))), "")
-                text = f"is not ready{f': {said}' if (said := down or ready.message) else ''}"
-                yield self._step(key, text, f"its containers and {kubelet}", since, "fault" if down else "due")
+                containers = items_at(self._given.losses.pod(key), "containers")
+                if (down := why_down(containers)) or not is_unready_by_design(pod, containers):
+                    text = f"is not ready{f': {said}' if (said := down or ready.message) else ''}"
+                    yield self._step(key, text, f"its containers and {kubelet}", since, "fault" if down else "due")
 
     def _termination(self) -> Iterator[OpenStep]:
         for pod in (each for each in self._pods if each.deleting):
@@ -340,10 +341,3 @@ def _true_conditions(manifest: Raw | None) -> dict[str, Raw]:
 def _finalizers(holder: Raw) -> str:
     names = holder.get("finalizers")
     return f"whoever removes the finalizer {listed(map(str, names))}" if names and isinstance(names, list) else ""
-
-
-def _why_down(container: Raw) -> str:
-    name, code = text_at(container, "name"), dig(container, "state", "terminated", "exitCode")
-    if reason := text_at(container, "state", "waiting", "reason"):
-        return f"container {name} waits ({reason})"
-    return f"container {name} has exited with code {code}" if code else ""
