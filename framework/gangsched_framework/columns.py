@@ -143,7 +143,9 @@ class ScoreColumn:
 
 @value(eq=False)
 class Columns:
-    """A plugin's Filter and Score for all nodes at once. A part that is left out rejects or scores nothing.
+    """A plugin's Filter and Score, computed for all nodes at once.
+
+    Without the filter every node passes, and without the score no node is scored.
 
     The functions may keep references to the table's arrays, which are up to date at each call. If ``guard`` returns
     False, the engine calls the plugin node by node instead.

@@ -20,7 +20,7 @@ class _Store:
     _data: dict[str, Any]  # each subclass creates it directly, for speed: every cycle builds several states
 
     def read(self, key: str) -> Any:
-        """The value under ``key``, or None."""
+        """Return the value under ``key``, or None."""
         return self._data.get(key)
 
     def write(self, key: str, value: Any) -> None:
@@ -82,7 +82,7 @@ class CycleState(_Store):
         self._data = state
 
     def clone(self) -> CycleState:
-        """A copy of the store. Values that have a ``clone`` method are cloned; others are shared."""
+        """Return a copy of the store. Values that have a ``clone`` method are cloned; others are shared."""
         copy = CycleState(self.placement)
         copy._data = {k: v.clone() if hasattr(v, "clone") else v for k, v in self._data.items()}
         copy.prepared, copy.skip_filter, copy.skip_score = self.prepared, self.skip_filter, self.skip_score

@@ -67,14 +67,14 @@ class JudgesPodAlone(PreFilterPlugin, Protocol):
     @property
     def judges_pod_alone(self) -> bool: ...
     def clears(self, pod: Pod) -> bool:
-        """True if the plugin will accept every waiting pod of this pod's tree, however many of them are assumed.
+        """Whether the plugin will accept every waiting pod of this pod's tree, however many of them are assumed.
 
         False is always safe: the engine then calls ``pre_filter`` for each pod.
         """
         ...
 
     def rests_on(self, pods: Sequence[Pod]) -> Hashable:
-        """A cache key for the plugin's answers to these pods, taken at the start of their cycle.
+        """Return a cache key for the plugin's answers to these pods, taken at the start of their cycle.
 
         If two cycles have equal keys and equal pod specs, the plugin must return the same statuses and messages in
         both, whichever pods find a node.

@@ -13,7 +13,7 @@ MISSING = "is missing"
 
 
 class GangschedError(Exception):
-    """Base of every error caused by input or use; its message can be shown to a user."""
+    """The base class of every error that input or use causes. Its message can be shown to a user."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         # By default pickle calls the constructor with the finished text, which subclasses do not accept.
@@ -25,7 +25,7 @@ def _unpickle_error(cls: type[GangschedError], args: tuple[object, ...]) -> Gang
 
 
 class GangschedWarning(UserWarning):
-    """A configuration is accepted but probably does not do what its author meant."""
+    """Warns that a configuration is accepted, but probably does not do what its author meant."""
 
 
 class InvariantError(AssertionError):
@@ -33,11 +33,13 @@ class InvariantError(AssertionError):
 
 
 class ConfigurationError(GangschedError):
-    """A profile cannot be built: unknown plugin, wrong extension point, bad arguments."""
+    """Raised when a configuration is invalid, such as one with an unknown plugin or bad arguments."""
 
 
 class PluginError(GangschedError):
-    """A plugin raised the exception in ``__cause__``, or returned what its extension point does not allow."""
+    """Raised when a plugin raises an exception (see ``__cause__``), or returns a value that its extension point does
+    not allow.
+    """
 
 
 class InputError(GangschedError):
@@ -66,7 +68,7 @@ class InputError(GangschedError):
         )
 
     def under(self, *steps: str | int) -> Self:
-        """This error, with ``steps`` put in front of its path."""
+        """Return this error with ``steps`` put in front of its field path."""
         self.path = (*steps, *self.path)
         return self
 

@@ -102,7 +102,7 @@ class ClusterEvent:
 
     @property
     def label(self) -> str:
-        """``Node/Add|UpdateNodeLabel``, as the real scheduler prints it."""
+        """The event's name as kube-scheduler prints it, such as ``Node/Add|UpdateNodeLabel``."""
         resource = self.resource.kind if isinstance(self.resource, CustomKind) else self.resource.value
         if self.action == Action.ALL:
             return f"{resource}/All"
@@ -119,7 +119,7 @@ WILDCARD_EVENT = ClusterEvent(Resource.WILDCARD, Action.ALL)
 
 
 class Hint(Enum):
-    """Answer of a hint function: could the event make the pod schedulable?"""
+    """The result of a hint function, which says whether an event could make the pod schedulable."""
 
     SKIP = "QueueSkip"
     QUEUE = "Queue"

@@ -34,11 +34,11 @@ class PodGroupInfo:
     """The results of ``walk`` and ``leaves``, set on first use. A cached property would slow all attribute reads 8x."""
 
     def walk(self) -> Sequence[PodGroupInfo]:
-        """This group and everything below it, depth first in child order."""
+        """Visit this group and all groups below it, depth first and in the order of the children."""
         return self._below()[0] if self.children else (self,)
 
     def leaves(self) -> Sequence[PodGroupInfo]:
-        """The PodGroups of the tree in evaluation order."""
+        """Return the PodGroups of the tree in evaluation order."""
         return (self,) if self.is_leaf else self._below()[1]
 
     def _below(self) -> tuple[tuple[PodGroupInfo, ...], tuple[PodGroupInfo, ...]]:
@@ -199,7 +199,7 @@ class PoppedPodGroupInfo:
         return self.tree.group.effective_priority
 
     def members(self) -> list[QueuedPodInfo]:
-        """Every queued pod in tree order (depth first, children order, member order)."""
+        """Return every queued pod in tree order (depth first, children order, member order)."""
         return [pod for leaf in self.tree.leaves() for pod in self.leaves.get(leaf.key, ())]
 
 

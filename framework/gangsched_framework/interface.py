@@ -50,7 +50,7 @@ class Sortable(Protocol):
     def priority(self) -> int: ...
     @property
     def timestamp(self) -> int:
-        """When it entered the queue; under ``retry: backoff``, each failed attempt resets it."""
+        """When the job entered the queue. Under ``retry: backoff``, each failed attempt resets it."""
         ...
 
     @property
@@ -60,37 +60,40 @@ class Sortable(Protocol):
 
     @property
     def sequence(self) -> int:
-        """Its position in the order of entry into the queue. Jobs of a CSV enter by arrival time, then by row."""
+        """The job's position in the order of entry into the queue. Jobs of a CSV enter by arrival time, then by row."""
         ...
 
     @property
     def pods(self) -> Sequence[Pod]:
-        """Its waiting pods."""
+        """The job's waiting pods."""
         ...
 
     @property
     def requests(self) -> Resources:
-        """The sum of their requests."""
+        """The sum of the requests of the job's waiting pods."""
         ...
 
     @property
     def duration(self) -> int:
-        """The longest run time among them; ``durations.FOREVER`` if one has none."""
+        """The longest run time of the job's waiting pods, or ``durations.FOREVER`` if one of them has none."""
         ...
 
     @property
     def time_limit(self) -> int:
-        """As ``duration``, but a pod's time limit counts where it has one."""
+        """The same as ``duration``, except that a pod's time limit counts if the pod has one."""
         ...
 
     @property
     def gpu_seconds(self) -> float:
-        """The GPU time that it has had so far, also before it was evicted. Two GPUs for a minute are 120."""
+        """The GPU time that the job has used so far, including time before an eviction.
+
+        Two GPUs for a minute count as 120.
+        """
         ...
 
     @property
     def columns(self) -> Mapping[str, str]:
-        """Its cells in the columns of its CSV that the replay does not use, such as a user.
+        """The job's values in those columns of its CSV that the replay does not use, such as a user name.
 
         Empty cells are left out.
         """
@@ -212,7 +215,7 @@ class PostFilterResult:
 
 @runtime_checkable
 class PostFilterPlugin(Plugin, Protocol):
-    """Tries to make room for a pod that has no group and fits on no node.
+    """Tries to free capacity for a pod that has no group and fits on no node.
 
     ``statuses`` maps node names to their rejections; PreFilter excluded the other nodes as unresolvable. On Success the
     pod waits with its nomination. Unschedulable passes to the next plugin, UnschedulableAndUnresolvable stops, and
@@ -290,7 +293,10 @@ class PreBindPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class BindPlugin(Plugin, Protocol):
-    """Success issues the Bind decision, which the host carries out. Skip passes the pod to the next plugin."""
+    """Decides whether to bind a pod.
+
+    Success issues the Bind decision, which the host carries out. Skip passes the pod to the next plugin.
+    """
 
     def bind(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
 
@@ -359,14 +365,17 @@ class PodsPlacementScorePlugin(PlacementScorePlugin, Protocol):
 
 @runtime_checkable
 class NormalizePlacementScorePlugin(Plugin, Protocol):
-    """Map raw placement scores to 0…100, in place."""
+    """Scales raw placement scores to the range 0 to 100, in place."""
 
     def normalize_placement_score(self, state: PodGroupCycleState, scores: list[int]) -> Status | None: ...
 
 
 @frozen
 class RootAttempt:
-    """One try of a tree: its status, and each placed pod with its cycle state, even if the pod's group then failed."""
+    """One attempt to schedule a tree of groups.
+
+    It holds the status, and each placed pod with its cycle state, even if the pod's group then failed.
+    """
 
     status: Status
     assignments: tuple[Assignment, ...]
@@ -387,7 +396,7 @@ class PodGroupPostFilterResult:
 
 @runtime_checkable
 class PodGroupPostFilterPlugin(Plugin, Protocol):
-    """Tries to make room for a tree of groups whose root is Unschedulable.
+    """Tries to free capacity for a tree of groups whose root is Unschedulable.
 
     ``schedule()`` tries the tree again on the current snapshot. On Success the tree waits for preemption. Unschedulable
     passes to the next plugin, UnschedulableAndUnresolvable stops, and anything else is an Error. The plugin must revert

@@ -109,12 +109,12 @@ class Pod(_PodFields):
 
     @property
     def entity_key(self) -> EntityKey:
-        """``pod/namespace/name``."""
+        """The pod's key in the scheduling queue: ``pod/namespace/name``."""
         return key_of_pod(self.key)
 
     @property
     def terminal(self) -> bool:
-        """Succeeded or failed: invisible to the scheduler."""
+        """Whether the pod has succeeded or failed. The scheduler ignores such a pod."""
         return self.status.phase in ("Succeeded", "Failed")
 
     @property
@@ -135,7 +135,10 @@ class Pod(_PodFields):
 
     @property
     def status_amounts(self) -> Mapping[str, StatusAmounts]:
-        """What the status reports by container name; '' stands for the whole pod."""
+        """The resource amounts that the pod's status reports, by container name.
+
+        The name '' stands for the whole pod.
+        """
         return self.status.allocated
 
     @property
@@ -145,15 +148,15 @@ class Pod(_PodFields):
         return resize is not None and resize.reason == "Infeasible"
 
     def condition(self, kind: str) -> Condition | None:
-        """The condition of type ``kind``, if any."""
+        """Return the pod's condition of type ``kind``, or None."""
         return next((c for c in self.status.conditions if c.type == kind), None)
 
     def with_condition(self, condition: Condition) -> Pod:
-        """This pod with ``condition`` in place of the one of its type."""
+        """Return a copy of this pod in which ``condition`` replaces the condition of the same type."""
         return self.with_status(evolve(self.status, conditions=replace_condition(self.status.conditions, condition)))
 
     def bound_to(self, node_name: str, status: PodStatus | None = None) -> Pod:
-        """A copy of this pod on ``node_name``. It keeps its status unless you give another."""
+        """Return a copy of this pod on ``node_name``. It keeps its status unless you give another."""
         # Every binding copies a pod. Filling the fields one by one and then freezing is ten times faster than evolve.
         copy: Any = _new(_PodFields)
         pod: Pod = copy
@@ -182,7 +185,7 @@ class Pod(_PodFields):
         return pod
 
     def with_status(self, status: PodStatus) -> Pod:
-        """This pod with another status."""
+        """Return a copy of this pod with another status."""
         return self.bound_to(self.node_name, status)
 
 
@@ -326,14 +329,14 @@ class _Group:
 
     @property
     def parent_key(self) -> EntityKey | None:
-        """Key of the parent CompositePodGroup (same namespace), None for a root."""
+        """The key of the parent CompositePodGroup, which is in the same namespace, or None for a root group."""
         return EntityKey.of(COMPOSITE_POD_GROUP, self.namespace, self.parent_name) if self.parent_name else None
 
     def condition(self, kind: str) -> Condition | None:
         return next((c for c in self.conditions if c.type == kind), None)
 
     def with_condition(self, condition: Condition) -> Self:
-        """This group with ``condition`` in place of the one of its type."""
+        """Return a copy of this group in which ``condition`` replaces the condition of the same type."""
         return self.with_conditions(replace_condition(self.conditions, condition))
 
     def with_phase(self, phase: str) -> Self:
@@ -343,7 +346,7 @@ class _Group:
         return group
 
     def with_conditions(self, conditions: tuple[Condition, ...]) -> Self:
-        """This group with other conditions."""
+        """Return a copy of this group with other conditions."""
         copy: Any = _new(_Group)  # copied field by field for speed, as in Pod.bound_to: every gang gets a condition
         group: Self = copy
         copy.namespace = self.namespace

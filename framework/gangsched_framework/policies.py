@@ -22,7 +22,7 @@ TASK_NAME = "volcano.sh/task-spec"
 
 @frozen
 class PriorityClass:
-    """A named priority and the policy of preemption that comes with it."""
+    """A named priority and its preemption policy."""
 
     name: str
     value: int

@@ -25,11 +25,14 @@ INSTANCE = "_gangsched_instance"
 
 
 class KindPlugin:
-    """The base of ``gangsched.kinds.WorkloadKind``. Such a plugin serves the host, and no extension point."""
+    """The base class of ``gangsched.kinds.WorkloadKind``. The host calls such a plugin; it has no extension point."""
 
 
 class ControllerPlugin:
-    """The base of ``gangsched.controllers.Controller``, which serves the host too."""
+    """The base class of ``gangsched.controllers.Controller``.
+
+    The host calls such a plugin; it has no extension point.
+    """
 
 
 def is_plugin_of(base: type, plugin: object) -> bool:

@@ -43,7 +43,10 @@ class Resources:
     scalars: Mapping[str, int] = {}
 
     def get(self, name: str) -> int:
-        """The amount of resource ``name`` (0 when absent). A short name such as ``gpu`` causes a warning."""
+        """Return the amount of the resource ``name``, or 0 if it is absent.
+
+        A short name such as ``gpu`` causes a warning.
+        """
         if name == CPU:
             return self.milli_cpu
         if name == MEMORY:
@@ -65,7 +68,7 @@ class Resources:
                 return
 
     def plus(self, other: Resources, sign: int = 1) -> Resources:
-        """``self + sign * other``."""
+        """Return ``self + sign * other``."""
         scalars = dict(self.scalars)
         for name, amount in other.scalars.items():
             scalars[name] = scalars.get(name, 0) + sign * amount

@@ -73,11 +73,11 @@ class Status:
         return self.code in _REJECTED
 
     def with_plugin(self, plugin: str) -> Status:
-        """This status with the plugin's name, unless it already has one."""
+        """Return this status with the plugin's name, unless it already has one."""
         return self if self.plugin else Status(self.code, self.reasons, plugin)
 
     def with_reasons(self, *reasons: str) -> Status:
-        """A new status with ``reasons`` appended."""
+        """Return a new status with ``reasons`` appended."""
         return Status(self.code, (*self.reasons, *reasons), self.plugin)
 
 
@@ -111,7 +111,7 @@ def error(*reasons: str, plugin: str = "") -> Status:
 
 
 def wait(timeout: timedelta) -> Status:
-    """From Permit: keep the pod on its node, unbound, until your plugin allows or rejects it.
+    """Keep the pod on its node, unbound, until your plugin allows or rejects it. Return it from Permit.
 
     Find the pod again in ``handle.waiting_pods``. When ``timeout`` has passed in simulated time, the pod is rejected.
     As upstream, a timeout above 15 minutes counts as 15 minutes.
@@ -122,7 +122,7 @@ def wait(timeout: timedelta) -> Status:
 
 
 def skip() -> Status:
-    """From PreFilter or PreScore: leave out this plugin's Filter or Score for the pod."""
+    """Skip this plugin's Filter or Score for the pod. Return it from PreFilter or PreScore."""
     return SKIP
 
 

@@ -230,7 +230,9 @@ class Engine:
         self.core.advance(target - self.now)
 
     def next_due(self) -> int | None:
-        """The time in nanoseconds of the next retry, session, end of work or timer of a controller, or else None."""
+        """Return the time in nanoseconds of the next retry, session, job completion or controller timer, or None if
+        there is none.
+        """
         due, end = self.core.next_due(), self.lifecycle.next_due()
         if end is None:
             return due
@@ -448,7 +450,7 @@ class Engine:
     # --- copies (docs/reference/engine.md) ----------------------------------------------------------------------------
 
     def fork(self) -> Self:
-        """An independent copy of this engine, without its callbacks.
+        """Return an independent copy of this engine, without its callbacks.
 
         Plugin instances and a subclass's attributes are deep-copied. A plugin class is constructed again, and a warning
         names the state that it does not export. Raises GangschedError in the middle of a cycle.
@@ -561,7 +563,7 @@ class Engine:
 
     @property
     def supplied_plugins(self) -> tuple[Any, ...]:
-        """What was passed as ``plugins``. A fork has its own copy of each instance here."""
+        """The plugins that were passed as ``plugins``. A fork has its own copy of each instance."""
         return self._plugins
 
     @property
@@ -583,12 +585,12 @@ class Engine:
 
     @property
     def bindings(self) -> dict[str, str]:
-        """Pods bound by this engine and still there: ``namespace/name`` -> node."""
+        """The node of each pod that this engine has bound and that still exists, by ``namespace/name``."""
         return self.host.bindings
 
     @property
     def warnings(self) -> list[str]:
-        """The settings, plugins and manifest fields that have no effect, followed by ``surprises``."""
+        """Warnings about the settings, plugins and manifest fields that have no effect, followed by ``surprises``."""
         unused = [] if self.core.volcano is None else unused_by_sessions(self.registry)
         dropped = dropped_for_plugins(self, dropped_keys(self.decoder.context.facts))
         return [*self.config.warnings, *self.decoder.warnings, *dropped, *unused, *self.surprises]
@@ -654,7 +656,9 @@ class Engine:
     @overload
     def why(self, name: None = None, *, namespace: str | None = None) -> list[Answer]: ...
     def why(self, name: str | None = None, *, namespace: str | None = None) -> Answer | list[Answer]:
-        """Why a pod, group or workload would still wait after ``run``, and what would start it. Changes nothing.
+        """Explain why a pod, group or workload would still wait after ``run``, and what would start it.
+
+        The engine is not changed.
 
         ``name`` is ``[KIND/][NAMESPACE/]NAME``. Without it: an answer without remedies for each waiting job.
         """
@@ -675,7 +679,9 @@ class Engine:
         namespace: str | None = None,
         **unknown: Never,
     ) -> WhatIf:
-        """Which jobs a change would start or evict, and how many copies of ``fit`` fit after it. Changes nothing.
+        """Predict which jobs a change would start or evict, and how many copies of ``fit`` fit after it.
+
+        The engine is not changed.
 
         The keywords are the options of ``gangsched whatif``, and each takes one value or a list. Where the command
         takes a file, they also take manifests. ``add_nodes`` may be a number. Raises GangschedError for bad input.
@@ -695,7 +701,7 @@ class Engine:
         return whatif(trial, self.fork(), changed)
 
     def recent_failures(self, *, namespace: str | None = None) -> list[Answer]:
-        """The answer of ``why`` for each job that has failed, the latest first. Changes nothing.
+        """Return the answer of ``why`` for each job that has failed, the latest first. The engine is not changed.
 
         Of a dump, these are the failures of its last 24 hours.
         """
@@ -704,7 +710,7 @@ class Engine:
         return recent_failures(self, namespace)
 
     def shares(self) -> SharesView:
-        """What every queue and job deserves, holds and asks for now.
+        """Return each queue's and job's fair share, its current usage and its demand.
 
         Without a fair-share plugin, the deserved amounts follow the queues' weights and do not affect scheduling.
         The first call starts the accounting, which slows later cycles a little.
@@ -741,7 +747,7 @@ class Engine:
         return self._watch
 
     def queue_state(self) -> QueueState:
-        """Every waiting pod and group, and the queue that holds it: active, backoff or unschedulable."""
+        """Return every waiting pod and group, and the queue that holds it: active, backoff or unschedulable."""
         state = self.core.queue_state()
         self._settle()
         return state

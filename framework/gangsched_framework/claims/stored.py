@@ -14,7 +14,10 @@ NodeSelector = tuple[NodeSelectorTerm, ...]
 
 @frozen(kw_only=True)
 class Stored:
-    """``namespace`` is empty for a cluster-wide kind."""
+    """The base class of stored API objects, such as claims and volumes.
+
+    ``namespace`` is empty for a cluster-wide kind.
+    """
 
     name: str
     namespace: str = ""

@@ -46,7 +46,9 @@ class Preemption:
     # --- the policy ---------------------------------------------------------------------------------------------------
 
     def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterable[PreemptionUnit]:
-        """The units of ``running`` that the preemptor may evict. By default, those of lower priority.
+        """Return the units of ``running`` that the preemptor may evict.
+
+        By default, these are the units of lower priority.
 
         ``running`` holds the units of one node, or for a group also those of the whole cluster, least important first.
         It has every priority, but not the preemptor's own running pods. Only the units that are in the way are evicted,
@@ -58,7 +60,8 @@ class Preemption:
         return (unit for unit in running if unit.priority < preemptor.priority)
 
     def why_not_eligible(self, preemptor: PreemptionUnit) -> str | None:
-        """Why the preemptor may evict nothing, such as ``"it has waited less than a minute"``; None if it may.
+        """Return the reason why the preemptor may not evict, such as ``"it has waited less than a minute"``, or None if
+        it may.
 
         You need not check ``preemptionPolicy: Never``, or whether its earlier victims are still terminating.
         """
@@ -80,7 +83,7 @@ class Preemption:
 
 
 class LowerPriorityPreemption(Preemption):
-    """A ``Preemption`` that evicts only lower priorities: ``victims`` is given no other units.
+    """A ``Preemption`` that evicts only pods of lower priority. Its ``victims`` method receives no others.
 
     Prefer it if your rule only spares some of DefaultPreemption's victims. A replay can then skip the retries of a gang
     while no pod or group has a lower priority.
@@ -89,7 +92,10 @@ class LowerPriorityPreemption(Preemption):
     _may_read_clock = True
 
     def powerless(self, priority: int) -> bool:
-        """True if no pod or group has a lower priority, and no pod is on an unknown node. O(1).
+        """Whether preemption cannot help, because no pod or group has a lower priority and no pod is on an unknown
+        node.
+
+        Takes constant time.
 
         It is always False if you override ``why_not_eligible``, because your reason may differ at each attempt.
         """

@@ -37,12 +37,15 @@ class NodeInfo:
         return self.node.allocatable
 
     def requested(self, resource: str) -> int:
-        """The sum of the pods' requests for a resource. For ``pods``, the number of pods."""
+        """Return the sum of the pods' requests for a resource. For the resource ``pods``, return the number of pods."""
         column = self._rows.counted().used.get(resource)
         return column[self.row] if column is not None else 0
 
     def free(self, resource: str) -> int:
-        """Allocatable minus requested, as in ``node.free("nvidia.com/gpu")``. Negative if the node is overcommitted.
+        """Return the node's allocatable amount of a resource minus the pods' requests, as in
+        ``node.free("nvidia.com/gpu")``.
+
+        The result is negative if the node is overcommitted.
 
         Raises GangschedError for a name that no pod can request, such as ``gpu``.
         """
@@ -87,11 +90,14 @@ class NodeInfo:
 
     @property
     def used_ports(self) -> Mapping[tuple[str, str, int], int]:
-        """Host ports in use, ``(ip, protocol, port)``. A set: values carry no meaning."""
+        """The host ports in use, as keys ``(ip, protocol, port)``.
+
+        Treat it as a set, because its values mean nothing.
+        """
         return self._rows.ports.get(self.row, _NO_PORTS)
 
     def image_size(self, name: str) -> int:
-        """The image's size in bytes, as the first node to list it reported, or 0 if this node lacks it."""
+        """Return the image's size in bytes, as the first node to list it reported, or 0 if this node lacks it."""
         return self._rows.images.size(self.name, name)
 
     def __repr__(self) -> str:

@@ -42,7 +42,10 @@ class BasicLister(Generic[Listed]):
 
 
 class Lister(Generic[T]):
-    """The objects of one kind, assumed writes included. Collections have no defined order."""
+    """Reads the objects of one kind, including the changes that the scheduler has assumed.
+
+    Collections have no defined order.
+    """
 
     def __init__(self) -> None:
         self.version = 0
@@ -54,14 +57,14 @@ class Lister(Generic[T]):
         """The index keys of the objects that changed."""
 
     def get(self, key: str) -> T | None:
-        """``key`` is ``namespace/name``, or the name of a cluster-wide object."""
+        """Return the object, or None. ``key`` is ``namespace/name``, or the name of a cluster-wide object."""
         return self._objects.get(key)
 
     def all(self) -> Collection[T]:
         return self._objects.values()
 
     def indexed(self, key: Hashable) -> Collection[T]:
-        """The objects that have ``key`` among their ``index_keys()``."""
+        """Return the objects that have ``key`` among their ``index_keys()``."""
         return self._index[key].values() if key in self._index else ()
 
     def _show(self, key: str, new: T | None) -> None:

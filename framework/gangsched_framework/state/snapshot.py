@@ -87,7 +87,7 @@ class Snapshot:
         return self.table.infos
 
     def node(self, name: str) -> NodeInfo | None:
-        """The node of that name, None if there is none."""
+        """Return the node of that name, or None if there is none."""
         row = self.table.row_of.get(name)
         return None if row is None else self.table.infos[row]
 
@@ -105,11 +105,11 @@ class Snapshot:
         return [infos[row] for row in sorted(self.table.affinity_pods)]
 
     def scheduled(self, leaf: EntityKey) -> int:
-        """How many pods of a PodGroup are bound or assumed, including those that this cycle may still revert."""
+        """Return how many pods of a PodGroup are bound or assumed, including those that this cycle may still revert."""
         return self.forest.scheduled_count(leaf) + self._group_delta.get(leaf, 0)
 
     def requested_by(self, namespace: str) -> Resources:
-        """The total requests of a namespace's bound, assumed and terminating pods, with this cycle's changes.
+        """Return the total requests of a namespace's bound, assumed and terminating pods, with this cycle's changes.
 
         The sums are kept up to date from the first call on, so a call does not count the pods again.
         """
@@ -173,7 +173,7 @@ class Snapshot:
             self._claim_steps.append((len(self._undo), pod.uid))
 
     def mark(self) -> int:
-        """A point to roll back to."""
+        """Return a mark that ``rollback`` can later return to."""
         return len(self._undo)
 
     def rollback(self, mark: int) -> None:

@@ -59,25 +59,25 @@ SelectorLike = Mapping[str, str] | LabelSelector | None
 
 @checked_call
 def make_node(name: str) -> NodeBuilder:
-    """A node without capacity, labels or taints."""
+    """Start building a node. At first it has no capacity, labels or taints."""
     return NodeBuilder(Node(name, uid=f"Node|{name}#1"))
 
 
 @checked_call
 def make_pod(name: str, namespace: str = "default") -> PodBuilder:
-    """A waiting plain pod with no container (it requests nothing)."""
+    """Start building a pod. At first it has no node, no group and no container, so it requests nothing."""
     return PodBuilder(_template(name, namespace), PodSpec())
 
 
 @checked_call
 def make_pods(count: int, prefix: str = "pod", namespace: str = "default") -> PodsBuilder:
-    """``count`` identical pods, named ``PREFIX-0``, ``PREFIX-1`` and so on."""
+    """Start building ``count`` identical pods, named ``PREFIX-0``, ``PREFIX-1`` and so on."""
     return PodsBuilder(_template(prefix, namespace), PodSpec(), count)
 
 
 @checked_call
 def selector(labels: SelectorLike) -> LabelSelector | None:
-    """``{"app": "web"}`` as a label selector."""
+    """Convert labels such as ``{"app": "web"}`` to a label selector."""
     return labels if labels is None or isinstance(labels, LabelSelector) else LabelSelector(tuple(labels.items()))
 
 
@@ -113,7 +113,7 @@ def _amount(name: str, quantity: Quantity) -> int:
 @checked
 @frozen
 class NodeBuilder:
-    """Starts at ``make_node``."""
+    """Builds a Node for a test. Create one with ``make_node``."""
 
     _node: Node
 
@@ -143,7 +143,7 @@ class NodeBuilder:
         return self._with(unschedulable=True)
 
     def image(self, *names: str, size: Quantity) -> NodeBuilder:
-        """An image the node holds, under all its names; ``size`` in bytes."""
+        """Add an image that the node holds, under all its names. ``size`` is in bytes."""
         image = ContainerImage(names, _amount("size", size) // UNIT)
         return self._with(images=(*self._node.images, image))
 
@@ -157,7 +157,7 @@ class NodeBuilder:
 @checked
 @frozen
 class _PodShape:
-    """What ``PodBuilder`` and ``PodsBuilder`` share: one template pod and its spec."""
+    """The methods that ``PodBuilder`` and ``PodsBuilder`` share. They edit one template pod and its spec."""
 
     _pod: Pod
     _spec: PodSpec
@@ -192,26 +192,26 @@ class _PodShape:
         return self._with_spec(containers=(*containers, Container(name, image, _amounts(quantities))))
 
     def init_container(self, *, sidecar: bool = False, **quantities: Quantity) -> Self:
-        """One more init container; a sidecar is one that is always restarted."""
+        """Add an init container. A sidecar is an init container that is always restarted."""
         inits = self._spec.init_containers
         policy = "Always" if sidecar else ""
         init = Container(f"init-{len(inits)}", requests=_amounts(quantities), restart_policy=policy)
         return self._with_spec(init_containers=(*inits, init))
 
     def pod_level(self, **quantities: Quantity) -> Self:
-        """``spec.resources.requests``."""
+        """Set the pod-level requests, ``spec.resources.requests``."""
         return self._with_spec(resources=_amounts(quantities))
 
     def overhead(self, **quantities: Quantity) -> Self:
         return self._with_spec(overhead=_amounts(quantities))
 
     def host_port(self, port: int, protocol: Protocol = "TCP", ip: str = "") -> Self:
-        """A host port of the current container."""
+        """Add a host port to the last container."""
         ports = self._spec.containers[-1].ports if self._spec.containers else ()
         return self._with_container(ports=(*ports, ContainerPort(port, port, protocol, ip)))
 
     def image(self, image: str) -> Self:
-        """Image of the current container."""
+        """Set the image of the last container."""
         return self._with_container(image=image)
 
     # Constraints
@@ -233,11 +233,11 @@ class _PodShape:
         return self._with_spec(node_affinity=affinity)
 
     def affinity(self, topology_key: str, labels: SelectorLike, weight: int | None = None) -> Self:
-        """Near pods with ``labels``: required, or preferred with a weight."""
+        """Add a pod affinity term for pods with ``labels``. It is required, or preferred if you give a weight."""
         return self._with_spec(pod_affinity=_with_term(self._spec.pod_affinity, topology_key, labels, weight))
 
     def anti_affinity(self, topology_key: str, labels: SelectorLike, weight: int | None = None) -> Self:
-        """Away from pods with ``labels``: required, or preferred with a weight."""
+        """Add a pod anti-affinity term for pods with ``labels``. It is required, or preferred if you give a weight."""
         return self._with_spec(pod_anti_affinity=_with_term(self._spec.pod_anti_affinity, topology_key, labels, weight))
 
     def spread(
@@ -265,7 +265,7 @@ class _PodShape:
     # Identity
 
     def in_group(self, group: str | PodGroup) -> Self:
-        """Member of a PodGroup of its namespace."""
+        """Make the pod a member of a PodGroup in the same namespace."""
         return self._with(group_name=group if isinstance(group, str) else group.name)
 
     def priority(self, priority: int) -> Self:
@@ -284,11 +284,11 @@ class _PodShape:
         return self._with(annotations={**self._pod.annotations, key: value})
 
     def gate(self, *names: str) -> Self:
-        """Scheduling gates."""
+        """Add scheduling gates to the pod."""
         return self._with(scheduling_gates=(*self._pod.scheduling_gates, *names))
 
     def owner(self, kind: str, name: str) -> Self:
-        """Its controller."""
+        """Set the controller that owns the pod."""
         return self._with(owner=(kind, name))
 
     def created(self, time: int | timedelta) -> Self:
@@ -297,28 +297,28 @@ class _PodShape:
     # Node and status
 
     def node(self, name: str) -> Self:
-        """Assigned to a node."""
+        """Assign the pod to a node."""
         return self._with(node_name=name)
 
     def nominated(self, node_name: str) -> Self:
         return self._with_status(nominated_node_name=node_name)
 
     def terminating(self, time: int | timedelta = 0) -> Self:
-        """Being deleted since ``time``."""
+        """Mark the pod as terminating since ``time``."""
         return self._with(deletion_timestamp=nanoseconds(time))
 
     def phase(self, phase: Phase) -> Self:
         return self._with_status(phase=phase)
 
     def started(self, time: int | timedelta) -> Self:
-        """``status.startTime``."""
+        """Set the pod's ``status.startTime``."""
         return self._with_status(start_time=nanoseconds(time))
 
     def condition(self, kind: str, status: ConditionStatus, reason: str = "") -> Self:
         return self._with(status=self._pod.with_condition(Condition(kind, status, reason)).status)
 
     def allocated(self, **quantities: Quantity) -> Self:
-        """Amounts in the status of the current container (a resize under way)."""
+        """Set the resource amounts in the status of the last container, as during an in-place resize."""
         if not self._spec.containers:
             raise GangschedError("allocated: the pod has no container; call requests() first")
         name = self._spec.containers[-1].name
@@ -328,7 +328,7 @@ class _PodShape:
 @checked
 @frozen
 class PodBuilder(_PodShape):
-    """Starts at ``make_pod``."""
+    """Builds a Pod for a test. Create one with ``make_pod``."""
 
     def uid(self, uid: str) -> PodBuilder:
         return self._with(uid=uid)
@@ -339,12 +339,12 @@ class PodBuilder(_PodShape):
 
 @frozen
 class PodsBuilder(_PodShape):
-    """Starts at ``make_pods``."""
+    """Builds several identical pods for a test. Create one with ``make_pods``."""
 
     _count: int
 
     def obj(self) -> list[Pod]:
-        """The pods, in order of their numbers."""
+        """Return the pods, in order of their numbers."""
         namespace, prefix = self._pod.namespace, self._pod.name
         names = [f"{prefix}-{i}" for i in range(self._count)]
         return [evolve(self._pod, name=n, uid=_uid("Pod", namespace, n), spec=self._spec) for n in names]

@@ -21,13 +21,13 @@ _Group = TypeVar("_Group", PodGroup, CompositePodGroup)
 
 @checked_call
 def make_pod_group(name: str, namespace: str = "default") -> PodGroupBuilder:
-    """A root PodGroup of policy ``basic``."""
+    """Start building a PodGroup. At first it has no parent and the policy ``basic``."""
     return PodGroupBuilder(PodGroup(namespace, name, uid=f"PodGroup|{namespace}/{name}#1"))
 
 
 @checked_call
 def make_composite_pod_group(name: str, namespace: str = "default") -> CompositePodGroupBuilder:
-    """A root CompositePodGroup of policy ``basic``."""
+    """Start building a CompositePodGroup. At first it has no parent and the policy ``basic``."""
     group = CompositePodGroup(namespace, name, uid=f"CompositePodGroup|{namespace}/{name}#1")
     return CompositePodGroupBuilder(group)
 
@@ -35,7 +35,7 @@ def make_composite_pod_group(name: str, namespace: str = "default") -> Composite
 @checked
 @frozen
 class _GroupBuilder(Generic[_Group]):
-    """What both kinds of group share."""
+    """The methods that the builders of PodGroups and CompositePodGroups share."""
 
     _group: _Group
 
@@ -46,7 +46,7 @@ class _GroupBuilder(Generic[_Group]):
         return evolve(self, group=evolve(self._group, **changes))
 
     def parent(self, parent: str | CompositePodGroup) -> Self:
-        """Child of a CompositePodGroup of its namespace."""
+        """Make the group a child of a CompositePodGroup in the same namespace."""
         return self._with(parent_name=parent if isinstance(parent, str) else parent.name)
 
     def priority(self, priority: int) -> Self:
@@ -56,11 +56,11 @@ class _GroupBuilder(Generic[_Group]):
         return self._with(preemption_policy=policy)
 
     def disruption(self, mode: Literal["single", "all"]) -> Self:
-        """``disruptionMode``."""
+        """Set the group's ``disruptionMode``."""
         return self._with(disruption_mode=mode)
 
     def topology(self, key: str) -> Self:
-        """All its pods in one domain of this node label."""
+        """Require that all pods of the group run on nodes with the same value of this label."""
         return self._with(topology_key=key)
 
     def label(self, key: str, value: str) -> Self:
@@ -82,18 +82,18 @@ class _GroupBuilder(Generic[_Group]):
 @checked
 @frozen
 class PodGroupBuilder(_GroupBuilder[PodGroup]):
-    """Starts at ``make_pod_group``."""
+    """Builds a PodGroup for a test. Create one with ``make_pod_group``."""
 
     def min_count(self, pods: int) -> Self:
-        """Policy ``gang`` of at least ``pods`` pods."""
+        """Make the group a gang that needs at least ``pods`` pods."""
         return self._with(minimum=pods)
 
 
 @checked
 @frozen
 class CompositePodGroupBuilder(_GroupBuilder[CompositePodGroup]):
-    """Starts at ``make_composite_pod_group``."""
+    """Builds a CompositePodGroup for a test. Create one with ``make_composite_pod_group``."""
 
     def min_group_count(self, groups: int) -> Self:
-        """Policy ``gang`` of at least ``groups`` direct child groups."""
+        """Make the group a gang that needs at least ``groups`` of its direct child groups."""
         return self._with(minimum=groups)

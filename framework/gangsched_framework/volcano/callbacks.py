@@ -52,7 +52,10 @@ class Callbacks:
         self._wrap: Wrapper | None = None
 
     def begin_plugin(self, option: PluginOption, tier: int, wrap: Wrapper | None = None) -> None:
-        """For the engine: the following callbacks belong to this plugin; ``wrap`` guards those of third parties."""
+        """Assign the callbacks that are added next to this plugin.
+
+        Only the engine calls this. ``wrap`` guards the callbacks of third-party plugins.
+        """
         self.option, self._tier, self._wrap = option, tier, wrap
 
     def _add(self, family: str, switch: str, function: Callable[..., Any]) -> bool:
@@ -66,15 +69,24 @@ class Callbacks:
     # --- orders: the first plugin that tells two items apart decides, whatever its tier -----------------------------
 
     def add_queue_order(self, key: Callable[[QueueInfo], Any]) -> None:
-        """The queue with the smallest key is served first. Later plugins only break ties."""
+        """Add a sort key for queues.
+
+        The queue with the smallest key is served first, and later plugins only break ties.
+        """
         self._add("queue_order", "enableQueueOrder", key)
 
     def add_job_order(self, key: Callable[[JobInfo], Any]) -> None:
-        """Within a queue, the job with the smallest key is served first. Later plugins only break ties."""
+        """Add a sort key for the jobs of a queue.
+
+        The job with the smallest key is served first, and later plugins only break ties.
+        """
         self._add("job_order", "enableJobOrder", key)
 
     def add_task_order(self, key: Callable[[TaskInfo], Any]) -> None:
-        """Within a job, the task with the smallest key is placed first. Later plugins only break ties."""
+        """Add a sort key for the tasks of a job.
+
+        The task with the smallest key is placed first, and later plugins only break ties.
+        """
         self._add("task_order", "enableTaskOrder", key)
 
     def add_victim_queue_order(self, key: Callable[[QueueInfo, QueueInfo], Any]) -> None:
@@ -98,7 +110,7 @@ class Callbacks:
         return (*[key(task) for _, _, key in self.callbacks["task_order"]], task)
 
     def victim_queue(self, victims: Iterable[TaskInfo], preemptor: TaskInfo) -> Heap[TaskInfo]:
-        """The victims in eviction order, the reverse of scheduling order (BuildVictimsPriorityQueue)."""
+        """Return the victims in eviction order, the reverse of scheduling order (BuildVictimsPriorityQueue)."""
 
         def before(left: TaskInfo, right: TaskInfo) -> bool:
             if left.job.queue is not right.job.queue:
@@ -122,11 +134,11 @@ class Callbacks:
         self._add("job_valid", "", check)
 
     def add_allocatable(self, check: QueueCheck) -> None:
-        """May the queue take this task?"""
+        """Add a check of whether a queue may be allocated resources for a task."""
         self._add("allocatable", "enabledAllocatable", check)
 
     def add_preemptive(self, check: QueueCheck) -> None:
-        """May the queue reclaim resources for this task?"""
+        """Add a check of whether a queue may reclaim resources for a task."""
         self._add("preemptive", "enablePreemptive", check)
 
     def add_overused(self, check: Callable[[QueueInfo], Refusal | None]) -> None:
@@ -134,13 +146,13 @@ class Callbacks:
         self._add("overused", "enabledOverused", check)
 
     def add_job_ready(self, check: Callable[[JobInfo], bool]) -> None:
-        """May the job's allocated tasks be bound?"""
+        """Add a check of whether a job's allocated tasks may be bound."""
         self._add("job_ready", "enableJobReady", check)
 
     def refusal(
         self, family: Literal["job_valid", "allocatable", "preemptive", "overused"], *of: Any
     ) -> Refusal | None:
-        """The first refusal among the callbacks of a family, or None if all agree."""
+        """Run the callbacks of one kind, and return the first refusal, or None if none refuses."""
         for plugin, _, check in self.callbacks[family]:
             refusal = check(*of)
             if refusal is not None:
@@ -156,21 +168,24 @@ class Callbacks:
     # --- votes: the first tier with an opinion decides --------------------------------------------------------------
 
     def add_job_enqueueable(self, vote: Callable[[JobInfo], Vote]) -> None:
-        """May the job be admitted? Not asked about a job without minResources."""
+        """Add a vote on whether a job may be admitted. It is not called for a job without minResources."""
         self._add("job_enqueueable", "enableJobEnqueued", vote)
 
     def add_job_pipelined(self, vote: Callable[[JobInfo], Vote]) -> None:
-        """May a job that is not ready keep the nodes that its tasks have found?"""
+        """Add a vote on whether a job that is not ready may keep the nodes that its tasks have found."""
         self._add("job_pipelined", "enableJobPipelined", vote)
 
     def add_job_starving(self, check: Callable[[JobInfo], bool]) -> None:
-        """Should the job evict others to get more?"""
+        """Add a check of whether a job is starving, which lets it evict other jobs to get more resources."""
         self._add("job_starving", "enableJobStarving", check)
 
     def rejection(
         self, family: Literal["job_enqueueable", "job_pipelined", "sub_job_pipelined"], job: JobInfo | SubJobInfo
     ) -> Refusal | None:
-        """Hold a vote. A refusal wins inside its tier; after a tier that permits, lower tiers are not asked."""
+        """Ask the plugins for their votes, tier by tier, and return the refusal, or None.
+
+        A refusal wins inside its tier. Once a tier permits, the lower tiers are not asked.
+        """
         permitted_by = None
         for plugin, tier, cast in self.callbacks[family]:
             if permitted_by is not None and tier != permitted_by:
@@ -190,15 +205,20 @@ class Callbacks:
     # --- victims: the first tier whose plugins agree on a victim decides --------------------------------------------
 
     def add_preemptable(self, choose: VictimFilter) -> None:
-        """``choose(preemptor, candidates of one node)`` returns those that may be evicted, or None to abstain."""
+        """Add a filter of preemption victims.
+
+        ``choose(preemptor, candidates of one node)`` returns those that may be evicted, or None to abstain.
+        """
         self._add("preemptable", "enablePreemptable", choose)
 
     def add_reclaimable(self, choose: VictimFilter) -> None:
-        """As ``add_preemptable``, for candidates of other queues."""
+        """Add a filter of the victims that reclaim may take from other queues. It works like ``add_preemptable``."""
         self._add("reclaimable", "enableReclaimable", choose)
 
     def add_gang_evictable(self, choose: Callable[[JobInfo, Sequence[TaskInfo]], Sequence[TaskInfo] | None]) -> None:
-        """As ``add_preemptable``, for gangpreempt and gangreclaim (Volcano's UnifiedEvictable).
+        """Add a filter of the victims of gangpreempt and gangreclaim (Volcano's UnifiedEvictable).
+
+        It works like ``add_preemptable``.
 
         ``choose`` receives the job and the candidates of one HyperNode.
         """
@@ -211,7 +231,7 @@ class Callbacks:
         candidates: Sequence[TaskInfo],
         answers: dict[str, Sequence[TaskInfo]] | None = None,
     ) -> Sequence[TaskInfo]:
-        """The candidates that may be evicted for ``task``. ``answers`` receives what each plugin allowed.
+        """Return the candidates that may be evicted for ``task``. ``answers`` receives what each plugin allowed.
 
         An empty answer ends only its own tier, so a lower tier can still name victims. As in Volcano, an empty
         intersection counts as "no answer yet": the next plugin of the tier starts afresh.
@@ -235,7 +255,7 @@ class Callbacks:
     # --- nodes: the first refusal counts; scores of all tiers add up ------------------------------------------------
 
     def add_pre_predicate(self, check: Callable[[TaskInfo], Status | None]) -> None:
-        """Asked once before a task's nodes are searched."""
+        """Add a check of a task that runs once, before the search for its node."""
         self._add("pre_predicate", "enablePredicate", check)
 
     def add_predicate(self, check: Callable[[TaskInfo, NodeInfo], Status | None], wraps: Sequence[Any] = ()) -> None:
@@ -248,22 +268,31 @@ class Callbacks:
             self.filter_plugins += wraps
 
     def add_node_order(self, score: Callable[[TaskInfo, NodeInfo], float]) -> None:
-        """Scores a feasible node for a task. The node with the highest sum over all plugins wins."""
+        """Add a function that scores a feasible node for a task.
+
+        The node with the highest sum over all plugins wins.
+        """
         self._add("node_order", "enableNodeOrder", score)
 
     def add_batch_node_order(
         self, scores: Callable[[TaskInfo, Sequence[NodeInfo]], Sequence[float]], wraps: Sequence[tuple[Any, int]] = ()
     ) -> None:
-        """Scores all feasible nodes at once, in their order. ``wraps``: as in ``add_predicate``, with weights."""
+        """Add a function that scores all feasible nodes at once, and returns the scores in their order.
+
+        ``wraps`` is as in ``add_predicate``, with weights.
+        """
         if self._add("batch_node_order", "enableNodeOrder", scores):
             self.score_plugins += wraps
 
     def add_row_order(self, scores: Callable[[TaskInfo, Rows], NDArray[np.float64]]) -> None:
-        """As ``add_batch_node_order``, on arrays: the nodes are given by their positions in ``Session.nodes``."""
+        """Add a scoring function like that of ``add_batch_node_order``, but on arrays.
+
+        The nodes are given by their positions in ``Session.nodes``.
+        """
         self._add("row_order", "enableNodeOrder", scores)
 
     def add_task_kind(self, kind: Callable[[TaskInfo], Hashable]) -> None:
-        """For in-tree plugins: declare a cache key for the plugin's predicate and node order.
+        """Declare a cache key for the plugin's predicate and node order. This is meant for built-in plugins.
 
         ``kind(task)`` must cover all that they read besides the node and the pod's spec. Tasks with the same key share
         their results. None means that a node's result depends on other nodes.
@@ -271,7 +300,10 @@ class Callbacks:
         self.task_kinds.append(kind)
 
     def add_best_node(self, choose: Callable[[TaskInfo, dict[NodeInfo, float]], NodeInfo | None]) -> None:
-        """Chooses among the scored nodes; None leaves the choice to the next plugin, then to the highest score."""
+        """Add a function that chooses among the scored nodes.
+
+        If it returns None, the next plugin chooses, and finally the highest score wins.
+        """
         self._add("best_node", "enableBestNode", choose)
 
     def pre_predicate(self, task: TaskInfo) -> Status | None:
@@ -288,7 +320,7 @@ class Callbacks:
         return None
 
     def node_scores(self, task: TaskInfo, nodes: Sequence[NodeInfo]) -> dict[str, list[float]]:
-        """Each plugin's scores of ``nodes``."""
+        """Return each plugin's scores of ``nodes``."""
         found = [(plugin, [score(task, node) for node in nodes]) for plugin, _, score in self.callbacks["node_order"]]
         found += [(plugin, scores(task, nodes)) for plugin, _, scores in self.callbacks["batch_node_order"]]
         for plugin, _, scores in self.callbacks["row_order"]:
@@ -308,19 +340,20 @@ class Callbacks:
     # --- subgroups and HyperNodes -----------------------------------------------------------------------------------
 
     def add_sub_job_order(self, key: Callable[[SubJobInfo], Any]) -> None:
-        """Within a job, the subgroup with the smallest key is placed first."""
+        """Add a sort key for the subgroups of a job. The subgroup with the smallest key is placed first."""
         self._add("sub_job_order", "enabledSubJobOrder", key)
 
     def add_sub_job_ready(self, check: Callable[[SubJobInfo], bool]) -> None:
-        """As ``add_job_ready``, for a subgroup."""
+        """Add a check of whether a subgroup is ready, as ``add_job_ready`` does for a job."""
         self._add("sub_job_ready", "enabledSubJobReady", check)
 
     def add_sub_job_pipelined(self, vote: Callable[[SubJobInfo], Vote]) -> None:
-        """As ``add_job_pipelined``, for a subgroup."""
+        """Add a vote on whether a subgroup may keep its nodes, as ``add_job_pipelined`` does for a job."""
         self._add("sub_job_pipelined", "enabledSubJobPipelined", vote)
 
     def add_hypernode_gradients(self, find: Callable[[JobInfo | SubJobInfo, HyperNodeInfo], Gradients]) -> None:
-        """``find`` lists the HyperNodes, inside the given one, in which an action may place a job or subgroup.
+        """Add a function ``find`` that lists the HyperNodes, inside the given one, in which an action may place a job
+        or subgroup.
 
         Only the first plugin that registers one is asked.
         """
@@ -357,7 +390,7 @@ class Callbacks:
     # --- notifications ----------------------------------------------------------------------------------------------
 
     def add_job_enqueued(self, notify: Callable[[JobInfo], object]) -> None:
-        """Called once a job is admitted."""
+        """Add a function that is called when a job has been admitted."""
         self._add("job_enqueued", "enableJobEnqueued", notify)
 
     def add_event_handler(

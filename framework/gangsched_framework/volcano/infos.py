@@ -87,7 +87,7 @@ class TaskInfo:
     sub_job: SubJobInfo | None = field(default=None, repr=False)
 
     def fits(self, available: Sequence[int]) -> bool:
-        """Whether ``available`` covers the request."""
+        """Whether ``available`` covers the task's request."""
         for position, amount in self.needs:  # noqa: SIM110 (a generator triples the cost of this hot call)
             if amount > available[position]:
                 return False
@@ -181,7 +181,7 @@ class JobInfo:
         return minimums if minimums and sum(minimums.values()) <= self.min_available else {}
 
     def pending_tasks(self) -> list[TaskInfo]:
-        """The tasks that wait for a node and have no scheduling gate."""
+        """Return the tasks that wait for a node and have no scheduling gate."""
         return [task for task in self.tasks if task.status == PENDING and not task.pod.scheduling_gates]
 
 

@@ -134,5 +134,5 @@ class Diagnosis:
 
     @property
     def message(self) -> str:
-        """The main reason in one line; '' when nothing refused the job."""
+        """The main reason why the job waits, in one line, or '' if nothing refused the job."""
         return str(self.cause or next(iter(self.fit_errors.values()), ""))

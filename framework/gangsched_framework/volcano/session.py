@@ -90,7 +90,7 @@ class Session(Callbacks):
 
     @property
     def resource_quotas(self) -> Mapping[str, ResourceQuota]:
-        """By ``namespace/name``."""
+        """The ResourceQuotas, by ``namespace/name``."""
         return self._cluster.resource_quotas
 
     @property
@@ -105,7 +105,7 @@ class Session(Callbacks):
         ]
 
     def amounts(self, vector: Sequence[float]) -> dict[str, float]:
-        """A vector as amounts by resource name, in CPUs, bytes or plain counts. Zeros are left out."""
+        """Convert a resource vector to amounts by resource name, in CPUs, bytes or plain counts. Zeros are left out."""
         return {name: natural(name, amount) for name, amount in zip(self.resources, vector, strict=True) if amount}
 
     def node(self, name: str) -> NodeInfo | None:
@@ -113,7 +113,7 @@ class Session(Callbacks):
         return None if row is None else self.nodes[row]
 
     def tasks_on(self, node: NodeInfo) -> list[TaskInfo]:
-        """The node's tasks by name, without those evicted in this session."""
+        """Return the node's tasks by name, without those evicted in this session."""
         tasks = self.tasks
         return sorted([tasks[key] for key in self.snapshot.table.pods[node.row] if key in tasks], key=_uid)
 
@@ -172,5 +172,8 @@ class SessionPlugin(Protocol):
         ...
 
     def on_session_close(self, session: Session) -> None:
-        """Optional. Called after the last action; the place for ``session.set_condition``."""
+        """Finish the session after its last action.
+
+        This method is optional, and is the place to call ``session.set_condition``.
+        """
         ...

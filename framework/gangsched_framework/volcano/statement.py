@@ -78,7 +78,10 @@ class Statement:
                 dispatch(session, step.task)
 
     def keep(self) -> None:
-        """Carry nothing out, but hold the resources until the session ends, so that later jobs cannot take them."""
+        """Hold the resources until the session ends, so that later jobs cannot take them.
+
+        Nothing is bound or evicted.
+        """
         for step in self._end("keep"):
             self._session.mark_changed(step.task.job)
 

@@ -18,7 +18,7 @@ TOP = "<cluster-top-hypernode>"
 
 @define(eq=False)
 class HyperNodeInfo:
-    """A HyperNode with all nodes below it. ``path`` leads from itself to the top.
+    """A HyperNode with all nodes below it. ``path`` lists the HyperNodes from this one to the top.
 
     ``index`` is its position in ``Topology.hypernodes``.
     """
@@ -31,7 +31,7 @@ class HyperNodeInfo:
     children: list[HyperNodeInfo] = field(factory=list, repr=False)
 
     def joined(self, other: HyperNodeInfo | None) -> HyperNodeInfo:
-        """The lowest common ancestor."""
+        """Return the lowest common ancestor of this HyperNode and the other."""
         return self if other is None or other is self else next(each for each in self.path if each in other.path)
 
     def __str__(self) -> str:
@@ -52,7 +52,9 @@ def capped(gradients: Gradients, limit: int) -> Gradients:
 
 
 class Topology:
-    """``hypernodes`` are ordered by tier and name. The last is ``top``, which Volcano adds one tier above all others.
+    """The HyperNodes of a session.
+
+    ``hypernodes`` is ordered by tier and name. The last is ``top``, which Volcano adds one tier above all others.
 
     ``problem`` says why the HyperNodes form no tree, or is ''.
     """
@@ -83,7 +85,7 @@ class Topology:
         self._below: dict[tuple[HyperNodeInfo, int], Gradients] = {}
 
     def rows(self, hypernode: HyperNodeInfo) -> Sequence[int]:
-        """The positions of its nodes in ``Session.nodes``."""
+        """Return the positions of a HyperNode's nodes in ``Session.nodes``."""
         return range(self._size) if hypernode.placement.rows is None else hypernode.placement.rows
 
     @cached_property
@@ -104,17 +106,17 @@ class Topology:
         return found
 
     def leaf(self, row: int) -> HyperNodeInfo | None:
-        """The node's HyperNode in the lowest tier (FindHyperNodeForNode)."""
+        """Return the node's HyperNode in the lowest tier (FindHyperNodeForNode)."""
         lowest = self.holders[row][0]
         return lowest if lowest.tier == self.hypernodes[0].tier else None
 
     def spanning(self, rows: Sequence[int]) -> HyperNodeInfo | None:
-        """The lowest HyperNode that holds all these nodes; None if there is no node."""
+        """Return the lowest HyperNode that holds all these nodes, or None if no node is given."""
         holders = self.holders
         return next(each for each in holders[rows[0]] if all(each in holders[row] for row in rows)) if rows else None
 
     def allowed(self, within: HyperNodeInfo, tier: int, allocated: HyperNodeInfo | None) -> Gradients:
-        """The HyperNodes inside ``within``, of at most ``tier``, that may take more pods.
+        """Return the HyperNodes inside ``within``, of at most ``tier``, that may take more pods.
 
         Grouped by tier, lowest first.
 

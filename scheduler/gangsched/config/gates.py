@@ -116,7 +116,10 @@ class FeatureGates(Mapping[str, bool]):
 
     @classmethod
     def parse(cls, text: str, *, start: Mapping[str, bool] = _BASE) -> FeatureGates:
-        """Read ``Name=true,Other=false`` (spaces around names and values allowed; '' changes nothing)."""
+        """Parse feature gates written as ``Name=true,Other=false``.
+
+        Spaces are allowed, and an empty string changes nothing.
+        """
         changes: dict[str, bool] = {}
         for part in filter(None, (part.strip() for part in text.split(","))):
             name, equals, value = (piece.strip() for piece in part.partition("="))
@@ -145,7 +148,7 @@ class FeatureGates(Mapping[str, bool]):
         return f"FeatureGates({dict(self.changes())})"
 
     def changes(self) -> Mapping[str, bool]:
-        """The gates that differ from the base set."""
+        """Return the gates that differ from the base set."""
         return {name: value for name, value in self._values.items() if value != _BASE[name]}
 
 

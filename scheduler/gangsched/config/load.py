@@ -52,7 +52,9 @@ def default_config(
     dynamic_resources: bool = True,
     node_order: NodeOrder | None = None,
 ) -> SchedulerConfig:
-    """The default configuration: one profile, ``default-scheduler``, with the default plugins. It scores all nodes.
+    """Return the default configuration: one profile, ``default-scheduler``, with the default plugins.
+
+    It scores all nodes.
 
     ``dynamic_resources=False`` leaves the DynamicResources plugin out, so the resource claims of pods are ignored.
     """

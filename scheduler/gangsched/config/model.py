@@ -55,7 +55,7 @@ class SchedulerConfig:
     kueue_places: bool = False
 
     def settings(self, **changes: Any) -> Settings:
-        """The settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""
+        """Return the settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""
         own = Settings(
             self.initial_backoff,
             self.max_backoff,
@@ -67,5 +67,5 @@ class SchedulerConfig:
 
     @staticmethod
     def installed_plugins() -> Registry:
-        """The built-in and installed plugins, which the profiles may name."""
+        """Return the built-in and installed plugins, which the profiles may name."""
         return plugin_registry()

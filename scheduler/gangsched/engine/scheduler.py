@@ -129,7 +129,8 @@ class Scheduler:
         settings: Settings | None = None,
         default_volcano: bool = False,
     ) -> Self:
-        """A core with every setting of a ``SchedulerConfig``: profiles, gates, backoffs, retries and Volcano's tiers.
+        """Create a scheduler with every setting of a ``SchedulerConfig``: profiles, gates, backoffs, retries and
+        Volcano's tiers.
 
         ``registry`` defaults to the built-in and installed plugins, and ``settings`` to ``config.settings()``.
         """
@@ -215,7 +216,7 @@ class Scheduler:
         return self._events.known(obj)
 
     def pod(self, key: str) -> Pod | None:
-        """The core's copy of pod ``namespace/name``; None when unknown or finished."""
+        """Return the scheduler's copy of the pod ``namespace/name``, or None if the pod is unknown or has finished."""
         return self.world.pods.get(key)
 
     def node(self, name: str) -> Node | None:
@@ -247,7 +248,7 @@ class Scheduler:
 
     @property
     def binding(self) -> tuple[str, ...]:
-        """Pods whose Bind decision is not answered yet, in order of decision."""
+        """The pods whose Bind decision the host has not yet confirmed or failed, in the order of the decisions."""
         of_cycles = tuple(each.info.pod.key for each in self._context.submitter.binding.values())
         return self._sessions.binding + of_cycles
 
@@ -294,7 +295,7 @@ class Scheduler:
             self.permits.release_rejected(self.clock.time)
 
     def next_due(self) -> int | None:
-        """The engine time of the next timer, or None if there is none."""
+        """Return the engine time of the next timer, or None if there is none."""
         if self.permits.has_work:
             return self.clock.time
         due = _earliest(self.retries.next_due(), self._sessions.next_due())
@@ -325,7 +326,9 @@ class Scheduler:
         return report
 
     def peek(self) -> EntityKey | None:
-        """Key of the entity ``step`` would take, or ``SESSION``; None when nothing is ready."""
+        """Return the key of the pod or group that ``step`` would schedule next, ``SESSION`` for a Volcano session, or
+        None if nothing is ready.
+        """
         if self._sessions.is_due():
             return SESSION
         return (self._ended_wait() if self.permits.has_work else None) or self.retries.peek()
@@ -336,7 +339,10 @@ class Scheduler:
         return self.permits.peek()
 
     def pop(self) -> Cycle | None:
-        """The next entity's cycle; None when nothing is ready. Raises GangschedError while another is open."""
+        """Take the next pod or group from the queue and return its open ``Cycle``, or None if nothing is ready.
+
+        Raises GangschedError while another cycle is open.
+        """
         self.retries.changed()
         cycle = self._next_cycle()
         self._open = None if cycle is None else Cycle(cycle, self.world, self._handle.give_up)
@@ -398,7 +404,7 @@ class Scheduler:
             self._handle.rehearsal = False
 
     def queue_state(self) -> QueueState:
-        """Every waiting pod and group, and the queue that holds it."""
+        """Return every waiting pod and group, and the queue that holds it."""
         self.retries.queue_read()
         return self.queue.state()
 

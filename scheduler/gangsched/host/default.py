@@ -72,7 +72,7 @@ class _Asked:
 
 
 class Host:
-    """Carries out the decisions of a ``Scheduler`` in memory.
+    """An in-memory cluster that carries out the decisions of a ``Scheduler``.
 
     ``evict`` is called for each victim, and defaults to ``delete_victim``. Your own function must delete the pod in the
     core, now or later. Until then give the pod a deletion timestamp, or preemption chooses it again. The return value
@@ -285,7 +285,7 @@ class Host:
         self.controllers.enabled = state.get("controllers", True)
 
     def delete_victim(self, evict: Evict) -> None:
-        """The default ``evict``: delete the victim at once."""
+        """Delete a preemption victim at once. This is the default ``evict``."""
         pod = self.core.pod(evict.pod)
         if pod is not None:
             self.evicted[evict.pod] = evict.by

@@ -40,7 +40,7 @@ class EvictionLoop:
         return f"{listed(pairs)} again and again, because the victims come back and take their room again"
 
     def document(self) -> list[dict[str, Any]]:
-        """For JSON and YAML."""
+        """Return the loop as plain data for JSON or YAML output."""
         return [{"by": by, "job": job, "pod": pod} for by, job, pod in self.evictions]
 
 

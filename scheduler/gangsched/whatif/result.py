@@ -43,7 +43,7 @@ class WhatIf(ShownAsText):
 
     @property
     def passes(self) -> bool:
-        """False if a check of ``fail_on`` has found something. The command then exits with 1."""
+        """Whether all checks of ``fail_on`` pass. If one fails, the command exits with 1."""
         return not any(self._failing.values())
 
     @property
@@ -56,7 +56,7 @@ class WhatIf(ShownAsText):
         return self._queue_check.lines() if self._failing else []
 
     def document(self) -> dict[str, Any]:
-        """What the command prints with ``-o json``."""
+        """Return the answer as the data that the command prints with ``-o json``."""
         document = effects_document(self._effects)
         if self._fit is not None:
             document["fit"] = asdict(self._fit, filter=lambda field, _: field.name != "not_modelled")
@@ -66,7 +66,7 @@ class WhatIf(ShownAsText):
         return {**document, "notModelled": list(self._not_judged), "not_judged": list(self._not_judged)}
 
     def text(self, width: int = _WIDE) -> str:
-        """The answer for people, in ``width`` columns."""
+        """Return the answer as text, wrapped to ``width`` columns."""
         parts = [effects_text(self._effects, width)] if self._has_changes else []
         parts += [self._fit.text()] if self._fit else []
         parts += checks_text(self._failing, self._stranded, self._verdict, width)
@@ -75,7 +75,7 @@ class WhatIf(ShownAsText):
         return with_caveats(text, without_repeats(self._not_judged), width)
 
     def markdown(self) -> str:
-        """A comment for a pull request, as the command prints it with ``-o markdown``."""
+        """Return a comment for a pull request, as the command prints it with ``-o markdown``."""
         effects = self._effects if self._has_changes else []
         findings = [finding(effects)] if self._has_changes else []
         findings += [self._fit.text()] if self._fit else []

@@ -143,17 +143,17 @@ class Change:
         return (*self.add, *(obj for obj, _ in self.patch))
 
     def then(self, other: Change) -> Change:
-        """This change, followed by ``other``."""
+        """Return a change that makes this change and then ``other``."""
         return Change(*(getattr(self, each.name) + getattr(other, each.name) for each in fields(Change)))
 
     def apply(self, engine: Simulator) -> None:
-        """Make the change in the engine."""
+        """Apply the change to an engine."""
         for edit in self.configs[-1:]:
             engine.reconfigure(edit.config)
         engine.api_server.edit([each.manifest for each in self.workloads], (*self.put, *self.daemons), self.delete)
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the change as plain data for JSON or YAML output."""
         return {
             "add": [manifest_of(obj) for obj in self.add],
             "patch": [patch_entry(obj, patch) for obj, patch in self.patch if patch],
@@ -209,11 +209,14 @@ class Remedy:
 
     @property
     def parts(self) -> tuple[Remedy, ...]:
-        """The single changes that it consists of. The second step of a pair may be a pair again."""
+        """The single changes that make up this remedy, in order.
+
+        A remedy of two steps may have a second step that is itself a pair.
+        """
         return tuple(part for step in self.steps for part in step.parts) or (self,)
 
     def shell_lines(self) -> list[str]:
-        """The commands for a POSIX shell."""
+        """Return the commands that carry out the remedy, as lines for a POSIX shell."""
         lines: list[str] = []
         for command in self.commands:
             if command[-2:] == FROM_PIPE:
@@ -223,13 +226,16 @@ class Remedy:
         return lines
 
     def apply(self, engine: Simulator) -> None:
-        """Make the assumptions true, and make the change. The job starts in the engine's next ``run``."""
+        """Apply the remedy to an engine, after making its assumptions true there.
+
+        The job starts in the engine's next ``run``.
+        """
         for each in self.assumes:
             each.apply(engine)
         self.change.apply(engine)
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the remedy as plain data for JSON or YAML output."""
         steps = {"steps": [step._head() for step in self.steps]} if self.steps else {}
         more = {
             "fails": list(self.fails),
@@ -251,7 +257,7 @@ class Remedy:
 class Forecast:
     """When the job starts if no new job arrives. If that is unknown, ``reason`` says why.
 
-    ``starts_in_seconds`` is None in that case. ``after`` names the jobs whose end frees the room. ``position`` is the
+    ``starts_in_seconds`` is None in that case. ``after`` names the jobs whose end lets it start. ``position`` is the
     job's place, from 1, among the ``waiting`` jobs of its ``queue``. ``queue`` is '' under a scheduler without queues.
     """
 
@@ -263,7 +269,7 @@ class Forecast:
     waiting: int = 0
 
     def text(self) -> str:
-        """One line for people; '' if there is neither a start time nor another job in the queue."""
+        """Return the forecast as one line of text, or '' if there is neither a start time nor another job in the queue."""
         queue = f"queue {self.queue}" if self.queue else "the queue"
         has_rivals = self.position and self.waiting > 1
         place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if has_rivals else ""
@@ -273,7 +279,7 @@ class Forecast:
         return f"{place}If no new job arrives, it starts in {duration(round(self.starts_in_seconds * SECOND))}{after}."
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the forecast as plain data for JSON or YAML output."""
         return {
             "startsInSeconds": self.starts_in_seconds,
             "reason": self.reason or None,
@@ -287,9 +293,9 @@ class Forecast:
 
 @frozen
 class Loss:
-    """One time that a pod of the job was stopped, or the whole job if ``pod`` is empty.
+    """One occasion on which a pod of the job was stopped. If ``pod`` is empty, the whole job was stopped.
 
-    ``by`` names the job that took the room, or the program that acted. ``time`` is in RFC 3339, or None if the input
+    ``by`` names the job that preempted it, or the program that acted. ``time`` is in RFC 3339, or None if the input
     does not give it. ``certain`` is False if only the state of the pod's node suggests the cause. ``simulated`` is True
     if the engine has done it, and not a cluster.
     """
@@ -304,7 +310,7 @@ class Loss:
     simulated: bool = False
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the loss as plain data for JSON or YAML output."""
         return {name: None if value == "" else value for name, value in asdict(self).items()}
 
 
@@ -331,7 +337,10 @@ class Happened:
     actions: tuple[str, ...] = ()
 
     def lines(self) -> list[str]:
-        """The chain for people. Losses of one cause share a line, and the leading cause is always shown."""
+        """Return the chain of events as lines of text.
+
+        Losses with the same cause share a line, and the main cause is always shown.
+        """
         alike: dict[tuple[str, str], list[Loss]] = {}
         for loss in self.losses:
             alike.setdefault((loss.cause, loss.by), []).append(loss)
@@ -350,7 +359,7 @@ class Happened:
         return list(filter(None, lines))
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the job's history as plain data for JSON or YAML output."""
         texts = {
             name: getattr(self, name) or None for name in ("time", "cause", "after", "rule", "reaction", "unknown")
         }
@@ -369,7 +378,7 @@ class Autoscaling:
     coming: int = 0
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the autoscaler's state as plain data for JSON or YAML output."""
         return {"state": self.state, "pool": self.pool or None, "text": self.text}
 
 
@@ -461,7 +470,10 @@ class Answer(ShownAsText):
         return f"{self.cause}{scaling}{stuck}: {self.summary}" if self.cause else self.summary
 
     def text(self, width: int = 120) -> str:
-        """The answer for people, in ``width`` columns. Details are shortened to fit one screen; caveats are not."""
+        """Return the answer as text, wrapped to ``width`` columns.
+
+        Details are shortened to fit one screen; caveats are not.
+        """
         has_failed = self.state == "finished" and self.happened is not None and self.happened.outcome == "failed"
         head = f"{self.job} {'has failed' if has_failed else f'is {self.state}'} ({self.bound}/{self.pods} pods bound)"
         lines = [f"{head}: {self.cause}" if self.cause else head]
@@ -519,7 +531,7 @@ class Answer(ShownAsText):
         return self.text()
 
     def document(self) -> dict[str, Any]:
-        """For JSON and YAML."""
+        """Return the answer as plain data for JSON or YAML output."""
         return {
             "job": self.job,
             "state": self.state,

@@ -40,7 +40,7 @@ class Nominate:
 class Evict:
     """Delete a preemption victim.
 
-    ``by`` is the key of the preemptor, a pod or a root group. ``node`` is where it makes room, or ``cluster`` if the
+    ``by`` is the key of the preemptor, a pod or a root group. ``node`` is the node to free, or ``cluster`` if the
     preemptor is a group.
     """
 
@@ -81,7 +81,10 @@ class SetGroupPhase:
 
 @value
 class DeallocateClaim:
-    """Clear the status of a ResourceClaim that keeps a waiting pod from other nodes, unless its consumers changed."""
+    """Clear the status of a ResourceClaim, because its allocation keeps a waiting pod from using other nodes.
+
+    The host leaves the claim alone if its consumers have changed meanwhile.
+    """
 
     claim: str
     claim_uid: str

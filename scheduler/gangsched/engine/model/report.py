@@ -99,7 +99,10 @@ class CycleReport:
         )
 
     def per_job(self) -> list[CycleReport]:
-        """The verdicts of a session as one report for each job; of a kube cycle, this report."""
+        """Split the report of a Volcano session into one report for each job.
+
+        A kube-scheduler cycle's report is not split.
+        """
         if self.jobs is None:
             return [self]
         reports = []

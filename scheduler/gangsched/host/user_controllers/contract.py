@@ -40,16 +40,24 @@ class Client(Protocol):
         ...
 
     def retry(self, *pods: Pod) -> None:
-        """Have the scheduler try the jobs of these waiting pods again now, because your rule for them has changed."""
+        """Ask the scheduler to retry the jobs of these waiting pods now.
+
+        Call it when your rule for them has changed.
+        """
         ...
 
     def requeue_after(self, seconds: int | timedelta) -> None:
-        """Have ``reconcile`` called again after this time. Of several timers, only the earliest is kept."""
+        """Schedule another call of ``reconcile`` after this time.
+
+        If you set several timers, only the earliest is kept.
+        """
         ...
 
 
 class Controller(ControllerPlugin):
-    """Subclass this, and pass the class or an instance as a plugin. Override only the methods that you need.
+    """The base class of a custom controller.
+
+    Subclass it, override the methods that you need, and pass the class or an instance as a plugin.
 
     The engine calls ``applied``, ``deleted`` and ``succeeded`` for each change, then ``reconcile``, and then ``holds``.
     It does so between cycles.
@@ -64,17 +72,26 @@ class Controller(ControllerPlugin):
     """Its name in messages and checkpoints. By default that of the class."""
 
     def applied(self, obj: ClusterObject) -> None:
-        """The object was created or updated, by anybody. A binding only leads to ``reconcile``."""
+        """React to an object that was created or updated, by anybody.
+
+        A binding does not call this method, only ``reconcile``.
+        """
 
     def deleted(self, obj: ClusterObject) -> None:
-        """The object was deleted. For a pod, that includes an eviction; its replacement is then applied."""
+        """React to an object that was deleted.
+
+        An evicted pod counts as deleted, and its replacement is then passed to ``applied``.
+        """
 
     def succeeded(self, pod: Pod) -> None:
-        """The pod has done its work, and is gone."""
+        """React to a pod that has finished successfully and was removed."""
 
     def reconcile(self, client: Client) -> None:
         """Bring the cluster to the state that you want. This is called after every change, including your own."""
 
     def holds(self, pod: Pod) -> str:
-        """Why the pod must not be created yet, or ''. A held pod is asked about again after each ``reconcile``."""
+        """Return the reason why the pod must not be created yet, or '' to let it be created.
+
+        The engine asks again about a held pod after each ``reconcile``.
+        """
         return ""

@@ -45,7 +45,10 @@ class Gang:
 
 
 def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
-    """The pods, preceded by ``gang`` if we assume that the operator creates it. A warning states the assumption."""
+    """Return the pods, preceded by the PodGroup of ``gang`` if the operator is assumed to create one.
+
+    A warning states the assumption.
+    """
     context, kind = workload.context, workload.manifest["kind"]
     if not pods or context.operator_gangs == "never" or any(pod.group_name for pod in pods):
         return [*pods]
@@ -63,7 +66,7 @@ def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Clu
 
 
 def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
-    """The PodGroup, followed by its pods.
+    """Return the gang's PodGroup, followed by its pods.
 
     Pods that name no scheduler get the gang scheduler, as the operators do it.
     """

@@ -109,7 +109,10 @@ class WorkloadKind(KindPlugin):
     # `Workload`, `Context` and `Metadata` depend on the kinds, so only a subclass can name those types.
 
     def expand(self, workload: Any) -> list[ClusterObject]:
-        """All pods and groups that the controller wants for this ``Workload``. Raise InputError to refuse it."""
+        """Return all pods and groups that the controller wants for this ``Workload``.
+
+        Raise InputError to refuse the workload.
+        """
         raise NotImplementedError
 
     def read(self, context: Any, manifest: Raw, meta: Any) -> SelectorOwner | None:
@@ -243,7 +246,7 @@ class WorkloadKind(KindPlugin):
             manifest["metadata"]["annotations"][MIN_MEMBER] = str(minimum)
 
     def add_replicas(self, manifest: Manifest, like: Pod, now: int, more: int) -> None:
-        """Edit the manifest, which has ``now`` pods, so that it has ``more`` pods ``like`` this one."""
+        """Edit the manifest, which has ``now`` pods, to add ``more`` pods that are like the pod ``like``."""
 
     def pod_specs(self, manifest: Manifest) -> Iterator[tuple[Manifest, str]]:
         """Where the manifest has fields of a pod spec: each object, and the name of its field that holds them."""
@@ -288,5 +291,5 @@ class WorkloadKind(KindPlugin):
     # --- failures -----------------------------------------------------------------------------------------------------
 
     def on_lost_pod(self, loss: LostPod, /) -> Reaction:
-        """What the controller does when a pod is evicted or its node fails. By default it replaces that pod."""
+        """Return what the controller does when a pod is evicted or its node fails. By default it replaces that pod."""
         return Reaction()

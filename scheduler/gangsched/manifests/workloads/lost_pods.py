@@ -18,7 +18,7 @@ SIGTERM_EXIT, _SIGKILL_EXIT = 143, 137
 
 @frozen(kw_only=True)
 class LostPod:
-    """A pod that has failed, was evicted or has lost its node, and what its controller knows."""
+    """A pod that has failed, was evicted or has lost its node, with the facts that its controller needs to react."""
 
     pod: Pod
     manifest: Raw
@@ -40,7 +40,10 @@ class LostPod:
     _pods: Callable[[], Sequence[Pod]] = field(alias="pods")
 
     def pods(self, *same_labels: str) -> list[Pod]:
-        """The workload's pods, with the lost one. With ``same_labels``, those that share its values of these labels."""
+        """Return the workload's pods, including the lost one.
+
+        With ``same_labels``, return only those that have the lost pod's values of these labels.
+        """
         own = self.pod.labels
         return [pod for pod in self._pods() if all(pod.labels.get(name) == own.get(name) for name in same_labels)]
 

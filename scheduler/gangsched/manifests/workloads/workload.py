@@ -91,7 +91,7 @@ class Workload:
 
     @property
     def name(self) -> str:
-        """Its name, which is generated if the manifest has only a ``generateName``."""
+        """The workload's name, which is generated if the manifest has only a ``generateName``."""
         return self.meta.name
 
     @property
@@ -167,7 +167,9 @@ class Workload:
         return self.pods(template, (*path, "template"), map(member, range(count)), self.owner)
 
     def role(self, name: str, template: Raw | None, count: int, *path: Step) -> list[Pod]:
-        """``count`` pods ``WORKLOAD-ROLE-INDEX`` of the role ``name``. ``path`` leads to the template, for errors.
+        """Create ``count`` pods of the role ``name``, named ``WORKLOAD-ROLE-INDEX``.
+
+        ``path`` is the template's field path, for error messages.
 
         Each pod has the role in the kind's ``role_label``.
         """
@@ -186,7 +188,9 @@ class Workload:
         return self.pods(template, path, members, self.owner)
 
     def wrapped(self, manifest: object, *path: Step) -> list[ClusterObject]:
-        """The pods and groups of a Pod or a workload that this one creates. ``path`` leads to its ``manifest``.
+        """Expand a Pod or workload that this workload creates, and return its pods and groups.
+
+        ``path`` is the field path of its ``manifest``.
 
         An object of another kind gives none, and a warning unless it is of the core API group.
         """
@@ -260,7 +264,10 @@ class Workload:
             raise
 
     def count(self, raw: Raw, name: str, default: int, *path: Step) -> int:
-        """A number of replicas: ``raw[name]``, at least 0; ``path`` leads to ``raw``."""
+        """Read the replica count ``raw[name]``, which must be at least 0.
+
+        ``path`` is the field path of ``raw``, for error messages.
+        """
         value = raw.get(name)
         if value is None:
             return default

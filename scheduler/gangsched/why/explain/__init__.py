@@ -21,7 +21,10 @@ from gangsched_framework.status import Code, Status, unresolvable
 
 @frozen
 class PluginScore:
-    """A plugin's score of one node: ``raw``, ``normalized`` (0…100), its ``weight``. Plugins that skip have none."""
+    """A plugin's score of one node: the ``raw`` score, the ``normalized`` one (0 to 100) and the plugin's ``weight``.
+
+    A plugin that skips the pod has no score.
+    """
 
     plugin: str
     raw: int
