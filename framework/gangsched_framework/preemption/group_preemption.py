@@ -127,7 +127,7 @@ class GroupPreemption:
 
     def _attempt(self, potential: PotentialVictims, schedule: SchedulingFunction) -> Answer:
         if self._handle.tracing:
-            self._trace_units("taken off in thought", potential.units())
+            self._trace_units("removed in the simulation", potential.units())
         try:
             failure = potential.remove_all()
             if failure is not None:

@@ -106,7 +106,10 @@ class NodeGroup(InTreePlugin):
                 continue
             affinity, queue = self._affinity(job.queue), f"queue {job.queue.name}"
             if affinity == _NO_AFFINITY and self.args["strict"]:
-                text = f"{queue} has no affinity, so nodegroup lets it run nowhere; give it one, or set strict: false"
+                text = (
+                    f"{queue} has no affinity, so the plugin nodegroup refuses every node for its jobs; give it one,"
+                    " or set strict: false"
+                )
                 session.warn(job, text, text)
             elif affinity != _NO_AFFINITY and not affinity.required and not affinity.preferred:
                 text = f"{queue} has only an anti-affinity, but nodegroup refuses every node group that is not named"

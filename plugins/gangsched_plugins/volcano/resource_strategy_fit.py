@@ -56,7 +56,7 @@ class ResourceStrategyFit(InTreePlugin):
                 yield f"Volcano ignores the resource {key!r}; a pattern is a prefix and one *, such as nvidia.com/*"
         sra = args.get("sra", {})
         if sra.get("enable") and sra.get("weight", 0) <= 0:
-            yield "sra does nothing without a weight above 0; set its weight"
+            yield "the sra policy has no effect without a weight above 0; set its weight"
 
     def on_session_open(self, session: Session) -> None:
         self._names = names = session.resources

@@ -60,7 +60,7 @@ def _text(name: str) -> bytearray:
         if not text:
             raise GangschedError(f"{_DAMAGED}: the file is empty")
         if FORMAT.encode() not in text.replace(b"\0", b""):  # strip the zero bytes of UTF-16, which json also reads
-            raise GangschedError("not a checkpoint; expected a file written by Engine.save")
+            raise GangschedError("this file is not a checkpoint; expected a file written by Engine.save")
         while block := file.read(_BLOCK):
             text += block
             if len(text) > MAX_BYTES:

@@ -14,7 +14,7 @@ from gangsched_framework.registry import Registry
 from gangsched_plugins import names
 
 _CONFLICTS = (
-    (names.PROPORTION, names.CAPACITY, "both say what a tenant may take"),
+    (names.PROPORTION, names.CAPACITY, "both limit the resources that a tenant may use"),
     (names.DRF, names.HDRF, "HDRF orders the jobs of a tenant as DRF does"),
 )
 
@@ -41,7 +41,7 @@ def with_fair_share(
     static = next((entry for entry in sort if not registry.sorts_dynamically(entry.name)), None)
     tier = next(entry for entry in sort if registry.sorts_dynamically(entry.name))
     if static is not None:
-        why = "the first orders once for all, the second by shares that change"
+        why = "the first gives each job a fixed position, but the second orders jobs by shares that change"
         raise BuildError(static.path, f'queueSort plugins "{static.name}" and "{tier.name}" cannot be combined: {why}')
     _check_conflicts(sort)
     result["queueSort"] = sort

@@ -25,7 +25,10 @@ def missing_pre_points(
         enabled = {ref.name for ref in points.get(first, ())}
         for ref in points.get(second, ()):
             if ref.name in plugins and ref.name not in enabled:
-                text = f'"{ref.name}" is not in {first}, whose work it needs in {second}: pods end in an Error'
+                text = (
+                    f'"{ref.name}" is not in {first}, but needs that step in {second},'
+                    " so scheduling its pods ends in an Error"
+                )
                 yield _entry(ref.name, written.get(first, PluginSet()).disabled), text
 
 

@@ -46,13 +46,13 @@ POLICIES: Mapping[str, Policy] = {
     ),
     "drf": Policy("the queue with the smallest dominant share first", (names.QUEUE_DRF, names.DRF)),
     "fairshare": Policy(
-        "the queue that has used least of late first", (names.DECAYED_USAGE, names.QUEUE_DRF, names.DRF)
+        "the queue with the lowest recent usage first", (names.DECAYED_USAGE, names.QUEUE_DRF, names.DRF)
     ),
     "hdrf": Policy("dominant shares along the hierarchy of queues", (names.HDRF,)),
     "proportion": Policy("each queue is limited to its weighted share", (names.DRF, names.PROPORTION)),
     VOLCANO: Policy("Volcano sessions, by default with Volcano's own configuration"),
     KUEUE: Policy("Kueue admits jobs by quota, and kube-scheduler places them"),
-    KUEUE_TOPOLOGY: Policy("Kueue admits jobs by quota and room, and chooses their nodes"),
+    KUEUE_TOPOLOGY: Policy("Kueue admits jobs by quota and free capacity, and chooses their nodes"),
 }
 PRESET_PLUGINS = frozenset(name for policy in POLICIES.values() for name in policy.plugins)
 RETRIES: tuple[str, ...] = get_args(Retry)

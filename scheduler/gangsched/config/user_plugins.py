@@ -141,7 +141,10 @@ def never_called(plugins: Sequence[str], profiles: Sequence[Profile], registry: 
             for point in ("bind", "placementGenerate"):
                 order = [ref.name for ref in profile.points.get(point, ())]
                 if name in order[1:] and (point != "bind" or order[0] == names.DEFAULT_BINDER):
-                    yield f'plugin "{name}" is never called at {point}: {order[0]} answers first; disable that there'
+                    yield (
+                        f'plugin "{name}" is never called at {point}: {order[0]} answers first;'
+                        " disable that plugin at this point"
+                    )
 
 
 def _points_of(name: str, registry: Registry) -> list[str]:

@@ -37,7 +37,7 @@ class EvictionLoop:
             jobs = listed(dict.fromkeys(job for _, job, _ in self.evictions))
             return f"Kueue evicts {jobs} again and again, because pods find no node within waitForPodsReady.timeout"
         pairs = dict.fromkeys(f"{by} evicts {job}" for by, job, _ in self.evictions)
-        return f"{listed(pairs)} again and again, because the victims come back and take their room again"
+        return f"{listed(pairs)} again and again, because the victims come back and take the freed capacity again"
 
     def document(self) -> list[dict[str, Any]]:
         """Return the loop as plain data for JSON or YAML output."""

@@ -24,7 +24,9 @@ from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 from gangsched_framework.saved_state import State
 
-_REPEATS_FINISHED_PODS = "its pods that had succeeded do not run again here, but a real restart may repeat them"
+_REPEATS_FINISHED_PODS = (
+    "its pods that had succeeded do not run again in the simulation, but a real restart may repeat them"
+)
 
 
 @frozen

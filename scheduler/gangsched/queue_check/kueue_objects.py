@@ -50,7 +50,7 @@ def _of_unknown_fields(key: str, manifest: Raw) -> Iterator[Problem]:
         is_misplaced = owner.name in _SETTLED_SHAPES or any(name in known_fields(each) for each in _SHAPES_WITH_FIELDS)
         if is_misplaced and not is_from_server(manifest):
             yield refusal(
-                key, f"{printable(name)} is no field of {owner.name.removeprefix('Kueue')}; check its indentation"
+                key, f"{printable(name)} is not a field of {owner.name.removeprefix('Kueue')}; check its indentation"
             )
         else:
             yield problem("doubt", key, f"has the field {printable(name)}, which {_RELEASE} does not have")

@@ -227,8 +227,8 @@ class Caveats:
         if lost := sorted(f"pod/{pod.name}" for leaf in leaves for pod in self._lost_members.get(leaf, ())):
             yield (
                 f"gangsched schedule does not count {listed(lost)} towards the gang's minimum, but this answer does."
-                " Under that scheduler, a pod that is terminating or on a lost node needs a replacement, and room for"
-                " it, before the gang starts"
+                " Under that scheduler, a pod that is terminating or on a lost node needs a replacement, and free"
+                " capacity for it, before the gang starts"
             )
 
     @cached_property

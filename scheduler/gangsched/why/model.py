@@ -269,7 +269,7 @@ class Forecast:
     waiting: int = 0
 
     def text(self) -> str:
-        """Return the forecast as one line of text, or '' if there is neither a start time nor another job in the queue."""
+        """Return the forecast as one line, or '' if there is neither a start time nor another job in the queue."""
         queue = f"queue {self.queue}" if self.queue else "the queue"
         has_rivals = self.position and self.waiting > 1
         place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if has_rivals else ""
@@ -409,10 +409,10 @@ class OpenStep:
         """Two sentences for people."""
         head = f"{self.subject} {self.text.removesuffix('.')}."
         if self.since is None:
-            return f"{head} It is the turn of {self.turn}."
+            return f"{head} The next step is up to {self.turn}."
         waited = f" ({duration(self.seconds * SECOND)})" if self.seconds else ""
         subject = "This step is stuck: it" if self.state == "stuck" else "It"
-        return f"{head} {subject} has been the turn of {self.turn} since {self.since}{waited}."
+        return f"{head} {subject} has been waiting for {self.turn} since {self.since}{waited}."
 
 
 @frozen(repr=False)

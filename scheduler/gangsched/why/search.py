@@ -204,6 +204,6 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
         text += f"; {listed(remedy.restarts)} then restarts more pods than these"
     text += "".join(f" ({caveat})" for caveat in remedy.caveats)
     if remedy.displaces:
-        text += f"; it takes the room of {listed(remedy.displaces)}"
+        text += f"; it takes the place of {listed(remedy.displaces)}"
     remedy = evolve(remedy, text=text, commands=commands, edits=manifest_edits(given, remedy.change))
     return evolve(remedy, who="administrator") if needs_administrator(remedy) else remedy

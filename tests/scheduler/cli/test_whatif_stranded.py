@@ -184,6 +184,6 @@ def test_an_input_without_nodes_is_pointed_out_only_if_it_has_a_job(tmp_path):
         return document(tmp_path, [*IN_KUEUE[1:], *jobs], "--add", kueue.queue("x", 4), *CHECK)["not_judged"]
 
     assert caveats(dump.admitted_job("j", 4)[1]) == [
-        "the input has no nodes, so only a queue or a quota can strand a job"
+        "the input has no nodes, so the check finds only jobs that a queue or a quota would never admit"
     ]
     assert caveats() == ["the input holds no job that runs or waits, so the change was tried on none"]

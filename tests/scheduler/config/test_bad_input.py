@@ -288,9 +288,10 @@ HALF = {
         "preFilter: {disabled: [{name: NodePorts}, {name: NodeResourcesFit}]}",
         [
             "5: profiles[0].plugins.preFilter.disabled[0].name: "
-            '"NodePorts" is not in preFilter, whose work it needs in filter: pods end in an Error',
+            '"NodePorts" is not in preFilter, but needs that step in filter, so scheduling its pods ends in an Error',
             "5: profiles[0].plugins.preFilter.disabled[1].name: "
-            '"NodeResourcesFit" is not in preFilter, whose work it needs in filter: pods end in an Error',
+            '"NodeResourcesFit" is not in preFilter, but needs that step in filter,'
+            " so scheduling its pods ends in an Error",
         ],
     ),
     "disabled with all others": (
@@ -298,12 +299,15 @@ HALF = {
         "{name: DefaultBinder}, {name: NodePorts}]}}",
         [
             "5: profiles[0].plugins.preFilter.disabled[0].name: "
-            '"NodePorts" is not in preFilter, whose work it needs in filter: pods end in an Error',
+            '"NodePorts" is not in preFilter, but needs that step in filter, so scheduling its pods ends in an Error',
         ],
     ),
     "never enabled": (
         "{score: {enabled: [{name: TaintToleration}]}, multiPoint: {disabled: [{name: TaintToleration}]}}",
-        ['4: profiles[0]: "TaintToleration" is not in preScore, whose work it needs in score: pods end in an Error'],
+        [
+            '4: profiles[0]: "TaintToleration" is not in preScore, but needs that step in score,'
+            " so scheduling its pods ends in an Error"
+        ],
     ),
     "both halves disabled": (
         "{preFilter: {disabled: [{name: NodePorts}]}, filter: {disabled: [{name: NodePorts}]}}",

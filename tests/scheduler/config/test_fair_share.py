@@ -81,7 +81,8 @@ REFUSED = [
     Refused(
         "two that say what a tenant may take",
         [profile("Proportion", "Capacity")],
-        'queueSort plugins "Proportion" and "Capacity" cannot be combined: both say what a tenant may take',
+        'queueSort plugins "Proportion" and "Capacity" cannot be combined:'
+        " both limit the resources that a tenant may use",
     ),
     Refused("two that order jobs alike", [profile("DRF", "HDRF")], 'queueSort plugins "DRF" and "HDRF" cannot be'),
     Refused(

@@ -182,7 +182,7 @@ def test_where_slices_go(nodes, manifest, expected):
 def test_the_pods_beyond_the_last_slice_keep_their_job_from_becoming_ready():
     engine = hall()
     places(engine, layered(3, (HOST, 2)))
-    text = "Kueue has admitted its job, but gives no place to the pods beyond the last whole slice."
+    text = "Kueue has admitted its job, but assigns no node to the pods beyond the last whole slice."
     assert ([each.summary for each in engine.why()], engine.lifecycle.next_due()) == ([text], 1800 * 10**9)
 
 
@@ -258,31 +258,31 @@ NOTHING = "pods request nothing, so they get no flavor with a Topology"
     [
         (
             [layered(10, (HOST, 5), required_topology=RACK)],
-            f"{REQUIRES} b/r1, has room for 0 of 10 pods in slices of 5 within one {HOST}, {NEVER}",
+            f"{REQUIRES} b/r1, has free capacity for 0 of 10 pods in slices of 5 within one {HOST}, {NEVER}",
         ),
         (
             [layered(9, (HOST, 3), required_topology=RACK)],
-            f"{REQUIRES} b/r1, has room for 6 of 9 pods in slices of 3 within one {HOST}, {NEVER}",
+            f"{REQUIRES} b/r1, has free capacity for 6 of 9 pods in slices of 3 within one {HOST}, {NEVER}",
         ),
         (
             [layered(15, (HOST, 3))],
-            f"the nodes of flavor a have room for 12 of 15 pods in slices of 3 within one {HOST}, {NEVER}",
+            f"the nodes of flavor a have free capacity for 12 of 15 pods in slices of 3 within one {HOST}, {NEVER}",
         ),
         (
             [with_leader(3, 6, required_topology=RACK)],
-            f"{REQUIRES} b/r1, has room for 5 of 6 pods of rest beside their leader, {NEVER}",
+            f"{REQUIRES} b/r1, has free capacity for 5 of 6 pods of rest beside their leader, {NEVER}",
         ),
         (
             [with_leader(5, 2, required_topology=RACK)],
-            f"{REQUIRES} b/r1, has room for 0 of 2 pods of rest beside their leader, {NEVER}",
+            f"{REQUIRES} b/r1, has free capacity for 0 of 2 pods of rest beside their leader, {NEVER}",
         ),
         (
             [host("c-r3-1", 2), with_leader(3, 16, preferred_topology=RACK)],
-            f"the nodes of flavor a have room for 15 of 16 pods of rest beside their leader, {NEVER}",
+            f"the nodes of flavor a have free capacity for 15 of 16 pods of rest beside their leader, {NEVER}",
         ),
         (
             [with_leader(5, 2, preferred_topology=RACK)],
-            f"the nodes of flavor a have room for 0 of 2 pods of rest beside their leader, {NEVER}",
+            f"the nodes of flavor a have free capacity for 0 of 2 pods of rest beside their leader, {NEVER}",
         ),
         (
             [layered(2, (BLOCK, 2), required_topology=RACK)],
@@ -305,11 +305,11 @@ NOTHING = "pods request nothing, so they get no flavor with a Topology"
                 *queue("q", 0, resourceGroups=[CPUS, *queue("q", 8)[0]["spec"]["resourceGroups"]]),
                 with_pods(in_rack("j", 1), {"cpu": 1}),
             ],
-            "its pods would need one place in the Topologies of the flavors b and a",
+            "its pods would need a single placement across the Topologies of the flavors b and a",
         ),
         (
             [flavor(), in_rack("j", 1)],
-            f"{NO_FLAVOR} it has no topologyName, and the pods ask for a place in a Topology",
+            f"{NO_FLAVOR} it has no topologyName, and the pods ask for topology-aware placement",
         ),
         ([topology([HOST]), in_rack("j", 1)], f"{NO_FLAVOR} its Topology hall has no level {RACK}"),
         (
@@ -339,21 +339,23 @@ def test_the_answer_names_the_largest_holders_first_and_no_daemon():
     )
     places(engine, in_rack("j", 3, 2), in_rack("huge", 12, 1))
     assert reasons(engine) == {
-        "j": f"{REQUIRES} b/r1, has room for 2 of 3 pods; room there is held by job/default/b, job/default/a; "
-        "pods that Kueue has not placed take room there: pod/default/y, pod/default/x",
-        "huge": f"{REQUIRES} b/r1, has room for 11 of 12 pods, {NEVER}",
+        "j": f"{REQUIRES} b/r1, has free capacity for 2 of 3 pods; capacity there is held by job/default/b,"
+        " job/default/a; "
+        "pods that Kueue has not placed use capacity there: pod/default/y, pod/default/x",
+        "huge": f"{REQUIRES} b/r1, has free capacity for 11 of 12 pods, {NEVER}",
     }
 
 
 @pytest.mark.parametrize(
     ("quotas", "holders", "reason"),
     [
-        ({"a": 99, "b": 99}, [], f"{REQUIRES} c/r3, has room for 3 of 4 pods, {NEVER}"),
-        ({"a": 99, "b": 15}, [], f"{REQUIRES} b/r1, has room for 2 of 4 pods, {NEVER}"),
+        ({"a": 99, "b": 99}, [], f"{REQUIRES} c/r3, has free capacity for 3 of 4 pods, {NEVER}"),
+        ({"a": 99, "b": 15}, [], f"{REQUIRES} b/r1, has free capacity for 2 of 4 pods, {NEVER}"),
         (
             {"a": 99, "b": 99},
             [host("c-r3-2", 4, "b"), plain_pod("x", "c-r3-1", 12)],
-            f"{REQUIRES} c/r3, has room for 1 of 4 pods; pods that Kueue has not placed take room there: pod/default/x",
+            f"{REQUIRES} c/r3, has free capacity for 1 of 4 pods;"
+            " pods that Kueue has not placed use capacity there: pod/default/x",
         ),
     ],
     ids=["the closest", "with enough quota", "large enough once it is empty"],
@@ -371,14 +373,14 @@ def test_the_answer_looks_only_at_flavors_with_quota_for_every_resource_and_at_t
     others = plain_pod("x", "b-r1-1", 4), cpus, plain_pod("z1", "b-r2-1", 4), plain_pod("z2", "b-r2-2", 4)
     flavors = placing_flavor("b"), placing_flavor("c"), host("c-r3-1", 8, "b")
     engine.apply(*flavors, covering("q", quotas), *others, with_pods(in_rack("j", 2), {"cpu": 1}))
-    pods = "pods that Kueue has not placed take room there: pod/default/y, pod/default/x"
-    assert reasons(engine) == {"j": f"{REQUIRES} b/r1, has room for 1 of 2 pods; {pods}"}
+    pods = "pods that Kueue has not placed use capacity there: pod/default/y, pod/default/x"
+    assert reasons(engine) == {"j": f"{REQUIRES} b/r1, has free capacity for 1 of 2 pods; {pods}"}
 
 
 def test_if_no_rack_is_large_enough_the_answer_names_the_largest():
     engine = hall({"b-r1-1": 4, "b-r2-1": 8})
     engine.apply(in_rack("j", 3))
-    assert reasons(engine) == {"j": f"{REQUIRES} b/r2, has room for 2 of 3 pods, {NEVER}"}
+    assert reasons(engine) == {"j": f"{REQUIRES} b/r2, has free capacity for 2 of 3 pods, {NEVER}"}
 
 
 def test_a_pod_outside_kueue_takes_exactly_its_requests_and_one_pod():

@@ -131,7 +131,7 @@ def test_the_objects_that_a_queue_becomes():
 )
 def test_a_field_is_said_to_be_lost_only_where_it_decides_something(a, b, lost):
     texts = list(not_carried_over([Queue("root", reclaimable=False), Queue("a", **a), Queue("b", **b)]))
-    assert texts == [f"Kueue's queues are made from Volcano's, without the {lost} of Queue a"] * bool(lost)
+    assert texts == [f"Kueue's queues are converted from Volcano's, which drops the {lost} of Queue a"] * bool(lost)
 
 
 def test_the_quotas_follow_the_nodes_and_the_queues():

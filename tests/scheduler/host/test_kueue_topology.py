@@ -78,7 +78,7 @@ def test_a_leader_shares_the_rack_of_its_workers():
 def test_pods_beyond_the_last_slice_get_no_place():
     engine = hall()
     assert len(places(engine, asking(job("j", "q", 3), slice_required_topology=HOST, slice_size=2))["j"]) == 2
-    assert any("no whole number of slices" in warning for warning in engine.warnings)
+    assert any("do not divide evenly into slices" in warning for warning in engine.warnings)
 
 
 def test_other_pods_take_room_until_they_leave():

@@ -64,7 +64,7 @@ def test_the_binding_of_a_pod_that_replaces_no_victim_ends_a_loop():
     assert then(engine).eviction_loop is None
     assert engine.fork().surprises == [
         "eviction loop: node/any evicts statefulset/default/web again and again, "
-        "because the victims come back and take their room again"
+        "because the victims come back and take the freed capacity again"
     ]
 
 
@@ -93,7 +93,7 @@ def test_a_loop_names_the_pods_that_are_evicted_repeatedly_and_their_latest_pree
         (
             "X",
             "localqueue/q evicts P, X evicts Q again and again, "
-            "because the victims come back and take their room again",
+            "because the victims come back and take the freed capacity again",
         ),
     ],
 )

@@ -208,7 +208,10 @@ def test_a_pod_with_resource_claims_brings_no_node_and_draws_a_warning():
     work = job("a", resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}])
     engine = settled(pool(), {**resource, "kind": "DeviceClass", "spec": {}}, claim, work)
     assert counts(engine) == {"gpu": (0, 0, 0)}
-    assert "a pool's new nodes have no ResourceSlices, so a pod with resourceClaims brings no node" in engine.warnings
+    assert (
+        "a pool's new nodes have no ResourceSlices, so the pool does not grow for a pod with resourceClaims"
+        in engine.warnings
+    )
 
 
 # --- which pool, and how many nodes -----------------------------------------------------------------------------------

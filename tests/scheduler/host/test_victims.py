@@ -37,7 +37,8 @@ def test_a_restart_says_that_it_repeats_no_pod_that_has_succeeded():
     engine.finish("j-worker-2")
     evict(engine, W0)
     assert engine.surprises == [
-        "VolcanoJob/default/j: its pods that had succeeded do not run again here, but a real restart may repeat them"
+        "VolcanoJob/default/j: its pods that had succeeded do not run again in the simulation,"
+        " but a real restart may repeat them"
     ]
 
 

@@ -86,7 +86,7 @@ def test_no_cluster_is_used_unless_an_option_names_it(args):
         ("token: hunter2", "auth-provider: {config: {id-token: hunter2}}", "exec plugin"),
         ("https://api", "https://ann:12/hunter2@api", "percent-encode"),
         ("https://api", "https://hunter2:12#x@api", "percent-encode"),
-        (CONFIG, "- hunter2", "is no kubeconfig"),
+        (CONFIG, "- hunter2", "is not a kubeconfig"),
     ],
 )
 def test_a_bad_kubeconfig_is_named_without_its_token(config, old, new, message):

@@ -62,7 +62,7 @@ def test_both_ways_to_a_dump_give_the_same_answer(submitted):
         assert "autoscalerStatus" in dump.read_text()
         answers.append(gangsched_json("why", "job/train", "-f", str(dump)))
     # Only kubectl's file leaves open whether other namespaces have pods.
-    doubt = "; or pods that the input lacks take the room (it holds only those of namespace default)."
+    doubt = "; or pods that the input lacks use the capacity (the input holds only those of namespace default)."
     (reasons,) = answers[0]["details"]
     assert answers[0] | {"details": [reasons.removesuffix(".") + doubt]} == answers[1]
     assert "its scheduler (gangsched) is not running" in reasons

@@ -165,7 +165,7 @@ def test_a_preemptor_whose_dry_runs_get_no_answer_evicts_nobody_for_a_while(monk
     live = SteppedHost(*nodes(1), *running(1), *preemptor(1), preempt=True)
     live.fault = failing("binding", 503)
     assert (live.settle(8), live.evicted) == ({}, [])
-    assert [note.endswith("it evicts nobody for 10 s") for note in changes(live)] == [True]
+    assert [note.endswith("it evicts no pod for 10 s") for note in changes(live)] == [True]
     live.fault = None
     assert live.settle() == {"g-0": "n1"}
 

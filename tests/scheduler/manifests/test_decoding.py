@@ -575,7 +575,7 @@ class TestTheRest:
             assert decoder.decode({"apiVersion": api, "kind": kind, "metadata": {"name": "x"}, "any": "thing"}) == []
         assert decoder.skipped == {"ConfigMap": 2, "ElasticQuota": 2}
         assert decoder.warnings == [
-            "ElasticQuota of scheduling.x-k8s.io/v1alpha1 is not read, its objects are skipped: no profile of the "
+            "ElasticQuota of scheduling.x-k8s.io/v1alpha1 is not read, so its objects are skipped: no profile of the "
             "configuration enables the plugin CapacityScheduling (1 more)"
         ]
 

@@ -107,7 +107,7 @@ def test_a_new_pod_may_name_a_class_that_only_the_pods_of_the_dump_show(read):
 def test_a_server_may_send_fields_and_values_that_a_user_may_not_write(read):
     spec = {**POD["spec"], "nodeSelectors": {}, "restartPolicy": "Sometimes"}
     unknown, invalid = read([NODE, {**POD, "spec": spec}]).warnings
-    assert "nodeSelectors: is no field of PodSpec" in unknown
+    assert "nodeSelectors: is not a known field of PodSpec" in unknown
     assert 'spec.restartPolicy: found text "Sometimes"' in invalid
     with pytest.raises(InputError, match="did you mean nodeSelector"):
         read([{**POD, "spec": spec}, written("Pod", "v1", spec)])

@@ -54,7 +54,9 @@ def test_an_object_given_twice_is_warned_about(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_text("---\n".join([NODE.format("p"), pod, pod, other]))
     (tmp_path / "b.yaml").write_text("---\n".join([NODE.format("q"), pod]))
     loaded = read_files([str(tmp_path)])
-    assert loaded.warnings == (f"{tmp_path / 'a.yaml'}:10: Pod/default/p: is given 3 times, the last one counts",)
+    assert loaded.warnings == (
+        f"{tmp_path / 'a.yaml'}:10: Pod/default/p: is given 3 times, and only the last one counts",
+    )
     assert len(loaded.objects) == 6
 
 
@@ -70,7 +72,7 @@ QUEUE = "apiVersion: scheduling.volcano.sh/v1beta1\nkind: Queue\nmetadata: {{nam
 MISSED = {
     "a node that no file has": (
         [NODE.format("n"), POD.format("a", "ghost"), POD.format("b", "ghost"), POD.format("c", "n")],
-        ["Pod/a: spec.nodeName: node ghost is not there, so the pod takes no room (1 more)"],
+        ["Pod/a: spec.nodeName: node ghost is not in the input, so the pod uses no node's capacity (1 more)"],
     ),
     "a node that comes later": ([POD.format("a", "n"), NODE.format("n")], []),
     "a parent that no file has": ([QUEUE.format("q", "p")], ["Queue/q: spec.parent: queue p is not there"]),

@@ -174,7 +174,7 @@ CASES = (
     Case(
         "a queue's weight of 0 is not taken for nothing",
         queue(weight=0),
-        ("Queue/q: spec.weight: 0 counts as 1, as Volcano's admission makes it",),
+        ("Queue/q: spec.weight: 0 counts as 1, because Volcano's admission webhook changes it to 1",),
     ),
     Case("a queue without a weight has the default", queue()),
     Case(

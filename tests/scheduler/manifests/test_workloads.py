@@ -240,7 +240,7 @@ def test_what_was_read_from_a_cluster_is_not_expanded(mark: Mapping[str, Any]) -
     one["metadata"].update(mark)
     assert decoder.decode(one) == []
     assert decoder.warnings == [
-        "Job/sum: its pods are skipped: it was read from a cluster; add the pods, or remove its uid and owner to expand it"
+        "Job/sum: its pods are skipped: it was read from a cluster; add the pods, or remove its uid and owner to create pods from its template"
     ]
 
 

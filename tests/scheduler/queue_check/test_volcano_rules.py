@@ -28,7 +28,7 @@ def in_hierarchy(name, path):
     [
         ([queue("new", **GUARANTEED)], "spec.deserved must have at least as much nvidia.com/gpu"),
         ([queue("new", weight=65536)], "at most 65535"),
-        ([queue("child", weight=0)], "only a new Queue gets 1"),
+        ([queue("child", weight=0)], "replaces 0 with 1 only in a new Queue"),
         ([queue("new", priority=-1)], "at least 0"),
         ([queue("new", dequeueStrategy="FIFO")], "did you mean fifo?"),
         ([queue("new", capability={GPU: "500m"})], "a whole number"),

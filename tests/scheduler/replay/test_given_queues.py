@@ -242,7 +242,7 @@ def test_a_queue_whose_admission_check_is_misspelt_or_removed_admits_nothing():
 def test_the_cohort_field_of_the_other_version_draws_a_warning(version, field):
     queue, *rest = one_queue(**{field: "all"})
     change = [kueue.flavor(), queue | {"apiVersion": f"kueue.x-k8s.io/{version}"}, *rest]
-    assert f"spec.{field}: counts here, but a cluster drops or refuses it" in warnings(after_change(GOOD, change))
+    assert f"spec.{field}: is honoured here, but a cluster drops or refuses it" in warnings(after_change(GOOD, change))
 
 
 @pytest.mark.parametrize("is_file", [False, True])
@@ -368,7 +368,7 @@ def test_kueue_keeps_their_limits_and_so_does_the_export(queues, longest):
     for policy, given in (("volcano", queues), ("kueue", queues), ("kueue", exported)):
         run = replay_trace(rows(*"xxx"), "3x8gpu", policy=policy, queues=given, quiet=True)
         assert max(job["wait"] for job in run.jobs) == pytest.approx(longest, abs=10)
-        assert "not heeded" not in warnings(run)
+        assert "these are ignored" not in warnings(run)
 
 
 def test_the_quotas_keep_within_their_bounds_and_add_up_to_the_cluster():

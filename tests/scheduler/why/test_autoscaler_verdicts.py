@@ -127,7 +127,7 @@ OF_CLUSTER_AUTOSCALER = {
         (
             "at-limit",
             "",
-            f"cluster-autoscaler has reached a limit of the whole cluster, which no pool's maximum lifts:"
+            f"cluster-autoscaler has reached a limit of the whole cluster, so raising a pool's maximum does not help:"
             f" {BOTH_LIMITS}",
         ),
     ),
@@ -365,8 +365,9 @@ UNSEEN = {
     "priority -11, but it has reacted": (
         [*ROOMY, waiting("p", priority=-11), refused("no", "p")],
         no_pool(
-            "no. If the job is meant for the empty pool gpu, it may be right as it is: without a node, the autoscaler"
-            " knows a pool's labels, taints and GPUs only from the cloud's template or tags. Check those first."
+            "no. If the job is meant for the empty pool gpu, the job may need no change:"
+            " while a pool has no node, the autoscaler"
+            " knows its labels, taints and GPUs only from the cloud's template or tags. Check those first."
         ),
     ),
     "admitted by Volcano, without pods": ([*ROOMY, *admitted_by_volcano("Inqueue")], NO_PODS),
@@ -397,7 +398,7 @@ UNSEEN = {
     "all of it fits by now": ([node("gpu-1", 32), NOW, *PART_FITS, status(1, 1, 8)], None),
     "queue, with room": (
         [node("gpu-1"), NOW, *CAPPED, status(1, 1, 4)],
-        unseen("each pod has room by itself, and it knows no queue and no topology of a gang."),
+        unseen("each pod would fit on its own, and the autoscaler does not know about queues or a gang's topology."),
     ),
     "queue, without room": ([*busy("gpu-1"), NOW, *CAPPED, status(1, 1, 4)], None),
 }

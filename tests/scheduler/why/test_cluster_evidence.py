@@ -72,7 +72,7 @@ DOUBTS = {
     "one namespace": (
         [dumped(node("n")), node("added"), pending()],
         "",
-        f"{USUAL}; or pods that the input lacks take the room (it holds only those of namespace default)",
+        f"{USUAL}; or pods that the input lacks use the capacity (the input holds only those of namespace default)",
     ),
     "two namespaces": ([dumped(node("n")), DNS, pending()], "", USUAL),
     "one namespace of a snapshot": ([dumped(node("n")), pending(), snapshot()], "", USUAL),
@@ -376,7 +376,7 @@ def too_few(minimum):
         ("3", 16, pod, [too_few(3)]),
         ("3", 16, running, []),
         ("3", 16, lambda name, meta: pod(name, meta=meta, nodeName="n"), [too_few(3)]),
-        ("2", 8, pod, [f"A scheduler that heeds {MINIMUM} binds no pod: only 1 of the 2 fit."]),
+        ("2", 8, pod, [f"A scheduler that honours {MINIMUM} binds no pod: only 1 of the 2 fit."]),
         ("2", 4, pod, []),
         ("2", 16, running, []),
         *((unreadable, 16, pod, []) for unreadable in ("three", "³", "1000000000")),
@@ -394,7 +394,7 @@ KUEUE = "kueue.x-k8s.io/pod-group"
 @pytest.mark.parametrize(
     ("marks", "line"),
     [
-        ([labelled("3")] * 3, f"A scheduler that heeds {MINIMUM} binds no pod: only 1 of the 3 fit."),
+        ([labelled("3")] * 3, f"A scheduler that honours {MINIMUM} binds no pod: only 1 of the 3 fit."),
         ([labelled("1"), labelled("2")], None),
         ([{"annotations": {MINIMUM: "3"}}], None),
         ([{"annotations": {f"{KUEUE}-name": "g", f"{KUEUE}-total-count": "2"}}] * 2, None),

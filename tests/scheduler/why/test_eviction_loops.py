@@ -36,6 +36,7 @@ def test_only_the_jobs_of_a_loop_have_it_as_their_cause():
     bystander, *looping = loaded(node("a"), queue("red"), queue("blue"), *rivals, pod("p", 9), config=config).why()
     assert (bystander.cause, {each.cause for each in looping}) == ("pod-too-large", {"eviction-loop"})
     assert looping[-1].details == (
-        "Evicted each time: default/x-worker-0.",
-        "Volcano keeps no room for a preemptor, and the next session serves the victim's job first.",
+        "These pods are evicted each time: default/x-worker-0.",
+        "Volcano does not reserve the freed capacity for a preemptor,"
+        " and the next session serves the victim's job first.",
     )

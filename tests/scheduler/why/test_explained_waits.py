@@ -53,7 +53,7 @@ def test_a_session_names_the_plugin_that_refuses_the_job():
 
 def test_a_session_does_not_see_a_pod_whose_group_is_missing():
     found = loaded(node("n"), *volcano_pods("g", 1)).explain("g-0")
-    assert (found.nodes, found.chosen, found.message) == ((), "", "sessions do not see its job")
+    assert (found.nodes, found.chosen, found.message) == ((), "", "Volcano's sessions do not see its job")
 
 
 @pytest.mark.parametrize("meta", [{}, LEAVING])

@@ -43,7 +43,7 @@ def test_a_job_that_waits_for_its_own_workers_is_not_waited_for(kind, role):
     pods = started(meta={**owner, "labels": {"spark-role": role}}), waiting("worker", meta=owner)
     engine = loaded(node("n"), *pods, waiting())
     assert kinds(engine.why("p")) == ["add-nodes"]
-    assert "It is no gang" in engine.why("x").details[0]
+    assert "It is not a gang" in engine.why("x").details[0]
 
 
 def test_a_job_that_only_the_model_starts_is_named_and_not_waited_for():

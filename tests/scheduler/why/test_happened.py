@@ -388,7 +388,7 @@ def test_a_protection_is_compared_with_the_place_where_it_counts(on_job, on_temp
     ("key", "message", "words"),
     [
         ("do-not-disrupt", "Evicted pod: Underutilized", "already. Karpenter may have chosen the node before"),
-        ("do-not-evict", "Evicted pod", "today's Karpenter heeds only"),
+        ("do-not-evict", "Evicted pod", "today's Karpenter honours only"),
     ],
 )
 def test_a_pod_is_not_advised_the_protection_that_it_had(key, message, words):

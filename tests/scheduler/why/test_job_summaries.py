@@ -180,7 +180,7 @@ def test_a_failed_job_names_the_pods_that_keep_their_nodes():
     assert said("train", FAILED, *LEFT)[:3] == [
         "job/default/train finished 2/3",
         "Its status is Failed (late). That came after its deadline.",
-        "These pods of it still hold their nodes: a.",
+        "These of its pods still hold their nodes: a.",
     ]
 
 

@@ -259,7 +259,7 @@ RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
         (
             queue("x", 8, **policies(within="LowerPriority")),
             "x",
-            (PRIORITY, "So would withinClusterQueue: Never in ClusterQueue x."),
+            (PRIORITY, "Setting withinClusterQueue: Never in ClusterQueue x would also have protected it."),
         ),
     ],
 )

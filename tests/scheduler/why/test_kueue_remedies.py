@@ -365,7 +365,7 @@ def test_a_service_that_kueue_has_placed_is_scaled_down_for_its_room():
     places(engine)
     places(engine, asking(job("j", "x", 1, 2), required_topology=RACK))
     assert offered(engine, "scale-down") == [
-        "scale deployment/default/web from 4 to 2 to free the room",
+        "scale deployment/default/web from 4 to 2 to free the capacity",
         f"kubectl scale deployment/web {HERE} --current-replicas=4 --replicas=2",
     ]
 

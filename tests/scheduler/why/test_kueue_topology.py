@@ -25,7 +25,10 @@ def test_the_answer_names_the_best_rack_and_who_holds_it():
     places(engine, plain_pod("x", "b-r1-1", 4), plain_pod("y", "b-r1-2", 4), in_rack("holder", 1), in_rack("j", 2))
     answer = engine.why("job/j")
     assert answer.cause == "topology"
-    assert "the best one, b/r2, has room for 1 of 2 pods; room there is held by job/default/holder" in answer.summary
+    assert (
+        "the best one, b/r2, has free capacity for 1 of 2 pods; capacity there is held by job/default/holder"
+        in answer.summary
+    )
     assert [(each.cause, each.summary) for each in engine.why()] == [("topology", answer.summary)]
     found = remedies(engine)
     assert list(found) == ["add-nodes", "wait-for-jobs"]
@@ -37,14 +40,14 @@ def test_the_best_rack_is_one_that_is_large_enough():
     engine = hall({**TWO_RACKS, "b-r2-3": 4})
     places(engine, in_rack("holder", 3, seconds=60), in_rack("j", 3))
     answer = engine.why("job/j")
-    assert "b/r2, has room for 0 of 3 pods; room there is held by job/default/holder" in answer.summary
+    assert "b/r2, has free capacity for 0 of 3 pods; capacity there is held by job/default/holder" in answer.summary
     assert answer.forecast.starts_in_seconds == 40
 
 
 def test_no_job_is_worth_waiting_for_if_no_empty_rack_is_large_enough():
     engine = hall()
     places(engine, in_rack("holder", 1), in_rack("j", 3))
-    assert "has room for 2 of 3 pods, even if all other jobs end" in engine.why("job/j").summary
+    assert "has free capacity for 2 of 3 pods, even if all other jobs end" in engine.why("job/j").summary
     found = remedies(engine)
     assert list(found) == ["soften-topology", "add-nodes"]
     (edit,) = found["soften-topology"].change.workloads
@@ -55,7 +58,9 @@ def test_pods_outside_kueue_may_end():
     engine = hall()
     places(engine, plain_pod("x", "b-r1-1", 4), plain_pod("y", "b-r2-1", 4), in_rack("j", 2))
     summary = engine.why("job/j").summary
-    assert summary.endswith("has room for 1 of 2 pods; pods that Kueue has not placed take room there: pod/default/x.")
+    assert summary.endswith(
+        "has free capacity for 1 of 2 pods; pods that Kueue has not placed use capacity there: pod/default/x."
+    )
     assert remedies(engine)["wait-for-jobs"].text == "wait for pod/default/x to end"
 
 
@@ -92,7 +97,7 @@ def test_a_lack_of_quota_is_not_blamed_on_the_racks():
 def test_a_job_that_asks_for_nothing_is_told_what_the_flavor_holds():
     engine = hall()
     places(engine, job("j", "q", 5, 4))
-    assert "the nodes of flavor a have room for 4 of 5 pods" in engine.why("job/j").summary
+    assert "the nodes of flavor a have free capacity for 4 of 5 pods" in engine.why("job/j").summary
     assert remedies(engine)["add-nodes"].count == 1
 
 
@@ -108,7 +113,7 @@ def waiting_in_dump():
 def test_a_dumped_job_gets_remedies():
     engine = loaded(*objects(), *waiting_in_dump())
     answer = engine.why("job/j")
-    assert (answer.cause, "room for" in " ".join(answer.details)) == ("topology", False)
+    assert (answer.cause, "free capacity for" in " ".join(answer.details)) == ("topology", False)
     assert [remedy.kind for remedy in answer.remedies] == ["soften-topology", "add-nodes"]
     assert "delete the job and submit it again" in answer.remedies[0].text
 
@@ -120,7 +125,7 @@ def test_a_workload_without_its_job_gets_the_cause():
 
 def test_a_dump_without_nodes_does_not_blame_them():
     answer = loaded(*objects({}), *waiting_in_dump()).why("job/j")
-    assert (answer.cause, "the room in its Topology is unknown" in answer.summary) == ("queue", True)
+    assert (answer.cause, "the free capacity in its Topology is unknown" in answer.summary) == ("queue", True)
 
 
 @pytest.mark.parametrize("from_cluster", [False, True])

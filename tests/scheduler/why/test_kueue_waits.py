@@ -337,7 +337,9 @@ def down(manifest):
     return {**manifest, "status": {**manifest["status"], "conditions": [{"type": "Ready", "status": "False"}]}}
 
 
-ONE_OF_TWO = f"it requires one {RACK}, and the best one, b/r1, has room for 1 of 2 pods, even if all other jobs end"
+ONE_OF_TWO = (
+    f"it requires one {RACK}, and the best one, b/r1, has free capacity for 1 of 2 pods, even if all other jobs end"
+)
 
 
 @pytest.mark.parametrize(
@@ -367,10 +369,10 @@ def test_a_topology_without_hosts_checks_no_taint():
 def test_the_room_is_counted_in_the_slices_that_the_job_asks_for():
     sliced = in_rack(2, slice_required_topology=HOST, slice_size=2)
     (found,) = loaded(host("b-r1-1"), host("b-r1-2"), topology(), placing_flavor(), *queue("x", 99), sliced).why()
-    assert f"has room for 0 of 2 pods in slices of 2 within one {HOST}, even if" in found.summary
+    assert f"has free capacity for 0 of 2 pods in slices of 2 within one {HOST}, even if" in found.summary
 
 
 def test_a_strict_queue_of_another_cohort_competes_for_the_room_of_a_shared_topology():
     nodes = [host("b-r1-1", 8), topology(), placing_flavor()]
     found = answer(*X, *queue("y", 8, queueingStrategy="StrictFIFO"), *HEAD, *held(), nodes=nodes)
-    assert found.summary.endswith("the free quota or room is kept for job/default/head of a StrictFIFO queue.")
+    assert found.summary.endswith("the free quota or capacity is kept for job/default/head of a StrictFIFO queue.")

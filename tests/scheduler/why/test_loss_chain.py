@@ -465,6 +465,6 @@ def test_a_simulated_preemption_by_kueue_suspends_the_job():
         "In the simulation: Kueue evicted pod/low-00001 on n, for job/default/high. (1 more like it)",
         f"Then: {SUSPENDS}",
         "To prevent it: A priority of at least 9 would have protected it from job/default/high."
-        " So would withinClusterQueue: Never in ClusterQueue x.",
+        " Setting withinClusterQueue: Never in ClusterQueue x would also have protected it.",
     ]
     assert [loss.pod for loss in engine.why("pod/low-00000").happened.losses] == ["default/low-00000"]

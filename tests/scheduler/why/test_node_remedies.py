@@ -164,7 +164,7 @@ def test_a_hypernode_keeps_its_members_when_new_nodes_join_it():
     (found,) = (each for each in answer.remedies if each.kind == "add-nodes")
     member = {"type": "Node", "selector": {"exactMatch": {"name": "a0-new-2"}}}
     assert [found.text, *found.shell_lines()] == [
-        "add 2 nodes like a0 (1 CPU) to HyperNode a (put in the real names of the new nodes)",
+        "add 2 nodes like a0 (1 CPU) to HyperNode a (fill in the real names of the new nodes)",
         patches("hypernode.topology.volcano.sh/a", [add("/spec/members/-", member)]),
     ]
 

@@ -105,7 +105,7 @@ def test_a_job_that_its_owner_would_suspend_again_is_not_resumed():
     assert offer("resume", node("n"), owned) == []
 
 
-SMALL = " (small values; put in what it really needs)"
+SMALL = " (the values are placeholders; replace them with what it really needs)"
 
 
 @pytest.mark.parametrize(
@@ -239,14 +239,14 @@ def claim(name, **spec):
 def test_a_missing_claim_is_created_in_the_default_class_or_in_one_with_a_provisioner(classes, chosen, where):
     manifests = node("n"), *classes, claim("there", storageClassName="b"), pod("j", **mounts("there", "data"))
     assert offer("create-claim", *manifests) == [
-        f"create the claim data{where} (empty, 1Gi; put in the size it needs)",
+        f"create the claim data{where} (empty, 1Gi; replace that with the size it needs)",
         creates(claim("data", storageClassName=chosen)),
     ]
 
 
 def test_a_claim_of_several_pods_may_have_to_be_shared():
     assert texts(node("n"), storage_class("b", DEFAULT), job("j", 2, template(1, **mounts("data")))) == [
-        "create the claim data (empty, 1Gi; put in the size it needs)"
+        "create the claim data (empty, 1Gi; replace that with the size it needs)"
         "; pods on several nodes need it to be ReadWriteMany"
     ]
 

@@ -35,7 +35,7 @@ def with_tasks(*metas):
         ),
         (
             with_tasks({"annotations": {KEY: "True"}}),
-            f'Karpenter does not heed the spelling "True": {RIGHT} belongs in the annotations of the pod template.',
+            f'Karpenter does not honour the spelling "True": {RIGHT} belongs in the annotations of the pod template.',
         ),
         (
             pod("p", meta=LABELLED),
@@ -64,7 +64,7 @@ def test_the_advice_says_what_is_wrong_with_the_protection_that_a_job_has(manife
         (
             None,
             OUTDATED["annotations"],
-            f"""The pod had {OLD}: "true", but today's Karpenter heeds only {RIGHT}. An older {RACE}""",
+            f"""The pod had {OLD}: "true", but today's Karpenter honours only {RIGHT}. An older {RACE}""",
         ),
     ],
 )

@@ -138,7 +138,7 @@ def test_admitted_jobs_that_fill_the_cluster_on_paper_are_a_matter_of_the_queue(
     assert of_j(queue("a"), *stuck, *job("j", "a", 8, reserves=8), config=PROPORTION) == [
         "queue: needs 1 pod of 8 GPUs, which the nodes have free, but"
         f" proportion: queue a would need 6 + 8 {GPU}, above its realCapability limit of 8.",
-        "Admitted before it and still waiting: podgroup/default/stuck.",
+        "These jobs were admitted before it and still wait: podgroup/default/stuck.",
     ]
 
 
@@ -185,7 +185,7 @@ def test_min_resources_of_the_whole_cluster_are_refused_by_a_guarantee():
         "queue: needs 1 pod of 4 GPUs, which the nodes have free, but"
         f" proportion: queue a would need 0 + 8 {GPU}, above its realCapability limit of 6.",
         OVERSTATED,
-        "Guaranteed to others, even when unused: 2 GPUs to queue b.",
+        "These amounts are guaranteed to other queues, even when unused: 2 GPUs to queue b.",
     ]
 
 
@@ -209,7 +209,7 @@ def test_only_the_admitted_jobs_that_reserve_room_below_the_limit_are_named():
     empty = job("empty", "b", reserves=2, phase="Inqueue")
     assert of_j(*queues, *others, *empty, *job("j", "a", 4, reserves=4), config=TREE) == [
         "queue: needs 1 pod of 4 GPUs, but queue p would hold 8 GPUs, above its capability of 6.",
-        "Admitted before it and still waiting: podgroup/default/sibling.",
+        "These jobs were admitted before it and still wait: podgroup/default/sibling.",
         "Admitted PodGroups without pods still reserve their minResources: podgroup/default/empty.",
     ]
 
@@ -218,7 +218,7 @@ def test_only_the_guarantees_of_sibling_queues_are_named():
     parents = guaranteed("p", 3, parent="root", capability={GPU: 7}), guaranteed("q", 1, parent="root")
     children = guaranteed("a", 1, parent="p"), guaranteed("b", 2, parent="p"), guaranteed("c", 1, parent="q")
     assert of_j(*parents, *children, *job("j", "a", 6), config=TREE)[1:] == [
-        "Guaranteed to others, even when unused: 2 GPUs to queue b."
+        "These amounts are guaranteed to other queues, even when unused: 2 GPUs to queue b."
     ]
 
 

@@ -86,7 +86,7 @@ def test_a_remedy_names_the_job_whose_room_it_takes():
     (remedy,) = (
         each for each in loaded(*CLASSES, node("n"), *rivals).why("j").remedies if each.kind == "raise-priority"
     )
-    assert remedy.text == "raise its priority to 1 with priorityClassName low; it takes the room of pod/default/first"
+    assert remedy.text == "raise its priority to 1 with priorityClassName low; it takes the place of pod/default/first"
 
 
 def test_one_victim_with_a_disruption_budget_is_enough_to_name_it():

@@ -50,7 +50,7 @@ def test_a_pod_that_is_created_again_comes_after_those_that_wait_in_the_cluster(
     mine = {"nodeSelector": {"pool": "x"}, **GOES_FIRST}
     assert offer("remove-selector", node("a"), FIRST, waits("j", **mine), waits("rival")) == []
     assert offer("remove-selector", node("a"), FIRST, pod("j", **mine), pod("rival"))[0] == (
-        "remove the nodeSelector pool=x; it takes the room of pod/default/rival"
+        "remove the nodeSelector pool=x; it takes the place of pod/default/rival"
     )
 
 

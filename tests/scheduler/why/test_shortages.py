@@ -141,7 +141,8 @@ def test_room_that_is_kept_for_a_nominated_pod_is_not_free():
     leaving = pod("old", 4, meta={"deletionTimestamp": "2026-03-01T10:00:00Z"}, nodeName="a")
     answer = loaded(node("a"), leaving, nominated, pod("p", 4)).why()[1]
     assert lines(answer) == [
-        "capacity: needs 1 pod of 4 GPUs; 0 fit. What is free is kept for nominated pods, or for jobs ahead of it.",
+        "capacity: needs 1 pod of 4 GPUs; 0 fit. The free capacity is kept for nominated pods,"
+        " or for jobs ahead of it.",
         "Terminating pods still hold 4 GPUs: default/old.",
     ]
 
@@ -325,7 +326,7 @@ def test_a_group_may_fit_a_domain_alone_but_not_beside_its_sibling():
     first, second = (gang(8, 8, name=name, parent="root", label="rack") for name in ("x", "y"))
     assert diagnosis(*nodes, composite("root", 2), *first, *second) == [
         "topology: group y needs one rack domain, and none holds it beside the job's other pods.",
-        "Child y failed after placing 0 pods. Rolled back with it: x (2 pods).",
+        "Child y failed after placing 0 pods. These groups were rolled back with it: x (2 pods).",
     ]
 
 
@@ -353,7 +354,7 @@ def test_a_domain_with_room_is_not_blamed_for_a_sibling_that_lacks_room():
     tree = composite("root", 2), *gang(8, name="x", parent="root"), *gang(8, name="y", parent="root", label="rack")
     assert diagnosis(*rack("r1", "a"), *tree) == [
         "capacity: needs 2 pods of 8 GPUs; 1 fits. The cluster has 8 of 8 GPUs free, 8 too few.",
-        "Child y failed after placing 0 pods. Rolled back with it: x (1 pod).",
+        "Child y failed after placing 0 pods. These groups were rolled back with it: x (1 pod).",
     ]
 
 
@@ -394,5 +395,5 @@ def test_the_pods_of_a_sibling_that_is_rolled_back_count_as_fitting():
     tree = composite("root", 2), *gang(1, 1, name="f", **shy), *gang(1, 1, 1, **shy)
     assert diagnosis(*map(node, "abc"), *tree) == [
         f"constraint: needs 5 pods of 1 GPU; 3 fit. {REPELLED.replace('1 node', '3 node')}",
-        "Child g failed after placing 1 pod. Rolled back with it: f (2 pods).",
+        "Child g failed after placing 1 pod. These groups were rolled back with it: f (2 pods).",
     ]

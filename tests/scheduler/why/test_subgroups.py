@@ -66,7 +66,7 @@ def test_only_the_nodes_outside_the_allowed_tiers_that_would_take_a_pod_are_name
     others = spare("free"), spare("small", "500m"), spare("cordoned", unschedulable=True)
     (answer,) = after([*racks(a=1, b=1), *others, vcjob(2, RACK)]).why()
     assert answer.summary.endswith(
-        "has room for 1 of the 2 needed. Nodes with room that no such HyperNode selects: free."
+        "has room for 1 of the 2 needed. These nodes have free capacity, but no such HyperNode selects them: free."
     )
     assert answer.details == ("Without its networkTopology it would find nodes.",)
 

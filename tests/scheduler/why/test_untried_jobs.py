@@ -86,7 +86,7 @@ def test_arithmetic_says_nothing_on_a_resource_that_the_other_scheduler_may_gran
 
 def test_a_member_above_the_minimum_with_another_scheduler_makes_the_group_invalid():
     assert diagnosis(node("n"), *gang(9), *members("g", 1, first=1, **OTHER))[0] == (
-        "invalid: its pods name different schedulers: default-scheduler, other. Give them all the same."
+        "invalid: its pods name different schedulers: default-scheduler, other. Give them all the same schedulerName."
     )
 
 

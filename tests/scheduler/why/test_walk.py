@@ -21,7 +21,7 @@ def test_a_suspended_child_is_the_cause_in_text_and_in_json():
     assert answer.text(300).splitlines()[:2] == [
         "rayjob/default/j is partly running (2/2 pods bound): stalled",
         "  job/submit is suspended (suspend: true), although its owner rayjob/j is not."
-        " It has been the turn of whoever suspended it since 2026-03-02T11:36:00Z (24m).",
+        " It has been waiting for whoever suspended it since 2026-03-02T11:36:00Z (24m).",
     ]
     (step,) = answer.document()["steps"]
     assert [step[key] for key in ("subject", "state", "since", "seconds")] == [

@@ -26,7 +26,7 @@ def test_an_admitted_job_that_cannot_start_blocks_admission_on_an_idle_cluster()
     stuck = job("stuck", cpu=9, queue="b", min_resources=amounts(cpu=4), phase="Inqueue")
     answer = cluster(DEFAULT, *stuck, *job("j", 2, min_resources=amounts(cpu=2))).why("j")
     assert answer.cause == "queue"
-    assert answer.details == ("Admitted before it and still waiting: podgroup/default/stuck.",)
+    assert answer.details == ("These jobs were admitted before it and still wait: podgroup/default/stuck.",)
     assert answer.remedies[0].text == "delete podgroup/default/stuck (admitted, but cannot start)"
 
 
@@ -43,7 +43,7 @@ def test_a_cpu_capability_of_zero_is_no_limit():
 @pytest.mark.parametrize("config", [DEFAULT, RECLAIM])
 def test_an_unused_guarantee_is_named(config):
     answer = cluster(config, Queue("c", guarantee=amounts(cpu=3)), *job("j", 3)).why("j")
-    assert answer.details == ("Guaranteed to others, even when unused: 3 CPUs to queue c.",)
+    assert answer.details == ("These amounts are guaranteed to other queues, even when unused: 3 CPUs to queue c.",)
 
 
 @pytest.mark.parametrize(

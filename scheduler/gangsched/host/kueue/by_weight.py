@@ -52,7 +52,7 @@ def not_carried_over(queues: Iterable[Queue]) -> Iterator[str]:
     }
     for field, names in setters.items():
         if names:
-            yield f"Kueue's queues are made from Volcano's, without the {field} of Queue {listed(names)}"
+            yield f"Kueue's queues are converted from Volcano's, which drops the {field} of Queue {listed(names)}"
 
 
 def levels_of(labels: Iterable[str], nodes: Collection[Node]) -> tuple[str, ...]:

@@ -327,7 +327,7 @@ class Kueue(Gate):
         if self._checks.is_pending(workload):
             text = "Kueue has reserved its quota, and waits until a pool can add all nodes of its ProvisioningRequest"
         elif pod.key in workload.unready:
-            text = "Kueue has admitted its job, but gives no place to the pods beyond the last whole slice"
+            text = "Kueue has admitted its job, but assigns no node to the pods beyond the last whole slice"
         elif workload.admitted_by:
             text = f"Kueue has admitted its job with only {pod_set.admitted:,} of {pod_set.count:,} pods at a time"
         return Obstacle("kueue", text, waits_for=workload.key)

@@ -38,7 +38,7 @@ _FLAPPING = (
     f"the pools shrank and grew again {MOST_REGROWTHS} times while no pod arrived or ended, so the simulation stopped "
     "their growth until one did; raise scaleDownAfter, or a timeout that ends before the nodes have booted"
 )
-_NO_DEVICES = "a pool's new nodes have no ResourceSlices, so a pod with resourceClaims brings no node"
+_NO_DEVICES = "a pool's new nodes have no ResourceSlices, so the pool does not grow for a pod with resourceClaims"
 
 
 class Autoscaler(Controller):

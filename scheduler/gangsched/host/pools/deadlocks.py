@@ -21,13 +21,15 @@ from gangsched_framework.volcano.job_status import SCHEDULABLE
 Kind = Literal["at-maximum", "volcano-enqueue", "volcano-gang", "refused-room", "atomic-request", "kueue-topology"]
 
 _TEXTS: dict[Kind, str] = {
-    "at-maximum": "the pool is at its maximum, and its nodes idle for a gang that needs more; raise the maximum",
+    "at-maximum": "the pool is at its maximum, and its nodes sit idle for a gang that needs more nodes;"
+    " raise the maximum",
     "volcano-enqueue": "Volcano's enqueue waits for nodes before any pod is created, and the autoscaler waits for "
     "pods; drop the action enqueue, or raise the pool's minimum",
     "volcano-gang": "Volcano marks the pods that fit as Schedulable, so the autoscaler puts the others on the same "
     "nodes and adds none; raise the pool's minimum, or use kube-scheduler's gangs. If the gang needs more nodes than "
     "the pool's maximum, raise that too",
-    "refused-room": "the autoscaler keeps room for pods that the scheduler refuses by a rule of its own, such as a "
+    "refused-room": "the autoscaler counts on free capacity for pods that the scheduler refuses by a rule of its"
+    " own, such as a "
     "queue's limit or a topology; lift that rule, or hold the job with Kueue",
     "atomic-request": "no pool can add all the nodes of its ProvisioningRequest, and it keeps its Kueue quota "
     "meanwhile; raise the maximum",

@@ -66,7 +66,12 @@ class Informer:
                     forbidden.setdefault(consequence, []).append(str(reflector.resource))
         for consequence, resources in forbidden.items():
             names = ", ".join(resources)
-            self._tell(as_warning(f"forbidden to list {names}; {consequence} (deploy/rbac.yaml has the role)"))
+            self._tell(
+                as_warning(
+                    f"gangsched is forbidden to list {names};"
+                    f" {consequence} (deploy/rbac.yaml has the role that allows it)"
+                )
+            )
 
     def start(self, inbox: Inbox, handle: Callable[[Change], None]) -> None:
         """Watch from where ``listed`` ended. ``handle`` runs in the inbox's thread, and gets a relist as one batch.

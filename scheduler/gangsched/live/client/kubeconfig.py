@@ -85,7 +85,9 @@ def _merged(paths: list[str]) -> tuple[str, dict[str, _Entries]]:
             mark = getattr(problem, "problem_mark", None)
             raise GangschedError(f"{path}{f':{mark.line + 1}' if mark else ''}: is not valid YAML") from None
         except (AttributeError, KeyError, TypeError, ValueError):
-            raise GangschedError(f"{path}: is no kubeconfig, which lists named clusters, contexts and users") from None
+            raise GangschedError(
+                f"{path}: is not a kubeconfig, which lists named clusters, contexts and users"
+            ) from None
     return current, sections
 
 

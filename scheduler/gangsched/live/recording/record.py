@@ -38,7 +38,9 @@ class Recorder:
         try:
             self._file = path.open("x", encoding="ascii", buffering=1)
         except FileExistsError:
-            raise GangschedError(f"{path}: exists; a recording cannot be made again, so choose another name") from None
+            raise GangschedError(
+                f"{path}: exists already, and a recording is never overwritten; choose another name"
+            ) from None
         except OSError as problem:
             raise GangschedError(f"{path}: cannot be written: {problem.strerror}") from None
         self._append({"gangsched_trace": VERSION, "name": name, "start": start, "recorded": True})

@@ -80,7 +80,10 @@ class Evictor:
         guard = self._guard
         if guard.refusal(plan.by_uid) or not guard.protected().isdisjoint(each.pod.uid for each in plan.victims):
             self._tell(
-                as_warning(f"a plugin's preemption is skipped: {plan.by} is at its limit or names a spared victim")
+                as_warning(
+                    f"a plugin's preemption is skipped: {plan.by} has reached its limit of preemptions,"
+                    " or names a victim that is being spared"
+                )
             )
             return
         # The engine sees the victims of other open preemptions as terminating, so this plan may rely on their room.

@@ -198,7 +198,7 @@ class LiveHost:
             name = self._contested.pop()
             if (node := self._cache.engine.cluster.nodes.get(name)) is not None and negative(node.free):
                 for bind in self._binder.heading_for(name):
-                    self._binder.withdraw(bind.uid, f"another pod took the room on node {name}")
+                    self._binder.withdraw(bind.uid, f"another pod took the free capacity on node {name}")
 
     def _cycle(self, entity: EntityKey, out_of_turn: bool = False) -> bool:
         began, cache = self._clock.now(), self._cache
@@ -210,7 +210,7 @@ class LiveHost:
         if report is None:
             return False
         if binds := [decision for decision in report.decisions if isinstance(decision, Bind)]:
-            self._evictor.withdraw(key_of(report.entity), "it has found room")
+            self._evictor.withdraw(key_of(report.entity), "it has found free capacity")
             self._unheeded.check(cache.objects[Key("Pod", binds[0].pod)])
             uid = cache.refs[key_of(report.entity)].uid
             self._attempts |= {bind.uid: (uid, began) for bind in binds}

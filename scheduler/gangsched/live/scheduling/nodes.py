@@ -59,7 +59,8 @@ def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement
     if shared:
         yield (
             f"{len(shared)} of {len(own)} nodes, such as {shared[0]}, have no taint and are shared with other "
-            "schedulers, which can book the same room twice; taint dedicated nodes and name them with --node-selector"
+            "schedulers, which can allocate the same capacity twice;"
+            " taint dedicated nodes and name them with --node-selector"
         )
     tainted = {node.name for node in own}.difference(shared)
     for pod in objects:
@@ -68,7 +69,7 @@ def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement
             if not belongs_to_node(pod):
                 yield (
                     f"node {pod.node_name} is shared in spite of its taint, as pod {pod.key} of {pod.scheduler_name} "
-                    "runs there; two schedulers can book the same room twice, so use a taint of your own"
+                    "runs there; two schedulers can allocate the same capacity twice, so use a taint of your own"
                 )
                 return
 

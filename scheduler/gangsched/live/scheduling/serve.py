@@ -115,7 +115,7 @@ def _lead(
                 paused_since = None
                 setup.tell("scheduling resumes")
             elif paused_since is not None and time.monotonic() > paused_since + _LONGEST_PAUSE:
-                setup.tell(as_warning(f"starting again, as these watches stay broken: {stale}"))
+                setup.tell(as_warning(f"the scheduler is starting again, because these watches stay broken: {stale}"))
                 return
             setup.health.report(stale and f"these watches are broken: {stale}")
             setup.metrics.stale_watches.set(len(informer.stale()))

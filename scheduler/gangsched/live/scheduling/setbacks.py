@@ -100,7 +100,7 @@ class Setbacks:
     def return_instead_of_evicting(self, preemptor: EntityKey, uid: str, accepting_node: str) -> None:
         self._trusted_dry_run.add(uid)
         self._stop_avoiding(preemptor, uid, set(self._refused_bindings.get(preemptor, ())))
-        note = f"node {accepting_node} accepts its bindings again; it tries that before it evicts"
+        note = f"node {accepting_node} accepts its bindings again; it tries that node before it evicts pods"
         self.report(preemptor, Reason.PREEMPTION, f"{preemptor} changes its plan: {note}")
 
     def spare_victims(self, entity: EntityKey, victims: Collection[Ref], cause: str) -> None:
@@ -124,7 +124,7 @@ class Setbacks:
     def hold_back(self, entity: EntityKey, uid: str, cause: str) -> None:
         """Keep the entity from evicting any pod for a while."""
         self._guard.held_back[uid] = cause
-        text = f"{cause}; it evicts nobody"
+        text = f"{cause}; it evicts no pod"
         self._begin(entity, Reason.PREEMPTION, text, self._next_pause(uid), lambda: self._guard.held_back.pop(uid, ""))
 
     def forget(self, uid: str) -> None:

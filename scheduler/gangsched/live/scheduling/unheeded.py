@@ -50,10 +50,13 @@ class Unheeded:
         if not queues and name != DEFAULT_QUEUE:
             yield "is absent or unreadable, and its jobs are scheduled without its limits"
         if queues and (affinity := queues[0].affinity) and (affinity.required or affinity.forbidden):
-            yield "spec.affinity: is not heeded, as schedule runs no Volcano sessions"
+            yield "spec.affinity: is ignored, because gangsched schedule runs no Volcano sessions"
         hierarchical = self._setup.config.profiles[0].args.get("Capacity", {}).get("hierarchical")
         for parent in queues[1:]:
             if parent.state != "Open":
-                yield f"its parent {parent.name} is {parent.state}, which is not heeded"
+                yield f"its parent {parent.name} is {parent.state}, but gangsched schedule ignores a parent's state"
             if parent.capability and parent.name != "root" and not hierarchical:  # Volcano gives root the whole cluster
-                yield f"the capability of its parent {parent.name} is not heeded; that needs Capacity with hierarchical"
+                yield (
+                    f"the capability of its parent {parent.name} is ignored; to enforce it,"
+                    " enable the plugin Capacity with hierarchical: true"
+                )

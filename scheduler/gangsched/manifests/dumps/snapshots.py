@@ -80,12 +80,12 @@ def _item(spec: Raw) -> dict[str, Any]:
 def unread_warnings(unread: Sequence[Unread]) -> Iterator[str]:
     unlisted = [each for each in unread if not each.namespace]
     if names := ", ".join(each.resource for each in unlisted if each.is_forbidden):
-        yield f"forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)"
+        yield f"gangsched was forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)"
     if names := ", ".join(each.resource for each in unlisted if not each.is_forbidden):
         yield f"the snapshot lacks {names}, which were not listed"
     if limited := [each for each in unread if each.namespace]:
         kinds = ", ".join(dict.fromkeys(each.kind for each in limited))
-        yield f"read in namespace {limited[0].namespace} only: {kinds}"
+        yield f"these kinds were read in namespace {limited[0].namespace} only: {kinds}"
 
 
 class Snapshots:

@@ -263,7 +263,7 @@ def _quotas(spec: Raw, *, has_parent: bool) -> dict[FlavorResource, Quota]:
 
 def _add_once(seen: set[str], name: str) -> None:
     if name in seen:
-        raise invalid(f"{name} is listed twice; it may stand in only one resource group, once")
+        raise invalid(f"{name} is listed twice; it may appear only once, in one resource group")
     seen.add(name)
 
 

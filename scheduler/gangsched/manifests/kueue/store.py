@@ -128,7 +128,7 @@ def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
         _refuse_cycle(context, read)
     elif kind == "ResourceFlavor" and lacks_node_labels(spec) and not context.from_server:
         text = "spec.nodeLabels: a cluster refuses a flavor with a topologyName and no node label"
-        context.warn_once("flavor without labels", f"{text}; here it has all nodes")
+        context.warn_once("flavor without labels", f"{text}; here the flavor selects all nodes")
     for text in getattr(read, "not_modelled", ()):
         context.warn_once(text, text)
 
@@ -138,7 +138,7 @@ def _warn_of_other_versions_cohort(context: Context, queue: Raw) -> None:
     version = version_of(queue)
     own, other = cohort_fields(version)
     if dig(queue, "spec", other) and not dig(queue, "spec", own):
-        text = f"spec.{other}: counts here, but a cluster drops or refuses it; {version} calls it {own}"
+        text = f"spec.{other}: is honoured here, but a cluster drops or refuses it; {version} calls it {own}"
         context.warn_once(f"{other} in {version}", text)
 
 

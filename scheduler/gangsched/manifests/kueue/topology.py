@@ -63,7 +63,7 @@ def _read(values: tuple[str | None, ...]) -> TopologyRequest:
     given = {key: value for key, value in zip(ANNOTATIONS, values, strict=True) if value is not None}
     modes = [mode for mode, key in MODE_KEYS.items() if key in given]
     if len(modes) > 1:
-        raise invalid(f"cannot stand beside {MODE_KEYS[modes[0]]}; keep one of them", MODE_KEYS[modes[1]])
+        raise invalid(f"cannot be combined with {MODE_KEYS[modes[0]]}; keep one of them", MODE_KEYS[modes[1]])
     mode, level, slices = (modes or [UNCONSTRAINED])[0], "", _slices(given)
     key = MODE_KEYS[mode]
     if mode != UNCONSTRAINED:
@@ -81,7 +81,7 @@ def _read(values: tuple[str | None, ...]) -> TopologyRequest:
 def _slices(given: Mapping[str, str]) -> tuple[tuple[str, int], ...]:
     if SLICE_LAYERS in given:
         if other := next((key for key in (SLICE_LEVEL, SLICE_SIZE) if key in given), ""):
-            raise invalid(f"cannot stand beside {other}; keep one of them", SLICE_LAYERS)
+            raise invalid(f"cannot be combined with {other}; keep one of them", SLICE_LAYERS)
         return _layers(given[SLICE_LAYERS])
     if SLICE_LEVEL not in given and SLICE_SIZE not in given:
         return ()
@@ -119,7 +119,7 @@ def _check_group_name(name: str, *, has_level: bool, has_slices: bool) -> None:
     if name.isdecimal():
         raise found(describe(name), "a name that is not a number", GROUP_NAME)
     if has_slices:
-        raise invalid("cannot stand beside slices. Kueue 0.20 allows that, but it is not modelled", GROUP_NAME)
+        raise invalid("cannot be combined with slices. Kueue 0.20 allows that, but it is not modelled", GROUP_NAME)
     if not has_level:
         raise invalid(f"needs {MODE_KEYS[REQUIRED]} or {MODE_KEYS[PREFERRED]} beside it", GROUP_NAME)
 
@@ -177,7 +177,8 @@ def _check_slice_size(context: Context, pod_set: _PodSet) -> None:
         raise found(f"slices of {size} pods", f"at most the {count} of the pod set", *path, key)
     if count % size:
         text = (
-            f"{path_text(path)}: {count} pods make no whole number of slices of {size}. The rest get no place, as in "
+            f"{path_text(path)}: {count} pods do not divide evenly into slices of {size}."
+            " The remaining pods are not placed, as in "
             "Kueue 0.19; the partial slices of Kueue 0.20 are not modelled"
         )
         context.warn_once("partial slices", text)

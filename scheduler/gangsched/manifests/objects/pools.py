@@ -26,7 +26,7 @@ _SPOT_LABELS = {
     "cloud.google.com/gke-preemptible": "true",
     "kubernetes.azure.com/scalesetpriority": "spot",
 }
-SPOT = "spot nodes and prices are not modelled: every ordered node comes, and none is taken away"
+SPOT = "spot nodes and prices are not modelled: every requested node is assumed to arrive, and none is reclaimed"
 
 
 def read_pool(context: Context, manifest: Raw, meta: Metadata) -> Pool:
@@ -82,7 +82,7 @@ def _template(context: Context, raw: Raw) -> Node:
             context, raw, Metadata("", name, "", labels, texts(metadata, "annotations"), UNSET, None, 1, None)
         )
         if not node.allocatable.pods:
-            raise missing("pods", "a number such as 110, or the nodes take no pod").under("status", "allocatable")
+            raise missing("pods", "a number such as 110, or no pod can run on the nodes").under("status", "allocatable")
     except InputError as error:
         raise error.under("template") from None
     return node

@@ -27,7 +27,7 @@ from gangsched_framework.policies import NodeGroupAffinity
 
 HIERARCHY = "volcano.sh/hierarchy"
 HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
-ZERO_WEIGHT = "found 0, but expected at least 1; only a new Queue gets 1 in its place"
+ZERO_WEIGHT = "found 0, but expected at least 1; Volcano replaces 0 with 1 only in a new Queue"
 _STATES = ("Open", "Closed", "Closing", "Unknown")
 _ROOT = "root"
 _MOST_WEIGHT = 65535
@@ -45,7 +45,9 @@ def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
             raise error.under("spec") from None
         part(manifest, "status", lambda raw: one_of(raw, "state", _STATES))
     if spec.get("weight") == 0:
-        context.warn_once("Queue weight", "spec.weight: 0 counts as 1, as Volcano's admission makes it")
+        context.warn_once(
+            "Queue weight", "spec.weight: 0 counts as 1, because Volcano's admission webhook changes it to 1"
+        )
     amounts = {name: _amounts(spec, name) for name in ("capability", "deserved")}
     guarantee = _amounts(spec.get("guarantee") or {}, "resource")
     if devices := [name for each in (*amounts.values(), guarantee) for name in each or () if _DEVICES.match(name)]:

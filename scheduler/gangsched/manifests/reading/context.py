@@ -212,7 +212,7 @@ class Context:
         if marks:
             self._warned[missing] = (f"{self._warned[missing][0]}, {mark}", 1)
         else:
-            self.warn_once(missing, f"{missing}; not heeded: {mark}")
+            self.warn_once(missing, f"{missing}; these are ignored: {mark}")
 
     def skip_workload(self, manifest: Raw, reason: str) -> None:
         """Record that the pods of ``manifest`` are missing from the result.
@@ -261,7 +261,7 @@ class Context:
         if is_of_workload or owner.name.endswith(("Spec", "Task", "Policy")):
             self.note_caveat(f"{self.label}: the field {printable(name)} is not known, and is ignored")
         self.warn_per_object(
-            f"field {owner.name} {name}", f"{printable(name)}: is no field of {owner.name} that we know, and is ignored"
+            f"field {owner.name} {name}", f"{printable(name)}: is not a known field of {owner.name}, and is ignored"
         )
 
     def tell(self, warning: str) -> None:

@@ -390,7 +390,9 @@ class Decoder:
         if manifest["metadata"].get("uid") or meta.owner or (context.from_server and context.has_cluster_pods):
             if not context.has_cluster_pods and wants_pods(manifest):
                 context.skip_workload(
-                    manifest, "it was read from a cluster; add the pods, or remove its uid and owner to expand it"
+                    manifest,
+                    "it was read from a cluster; add the pods,"
+                    " or remove its uid and owner to create pods from its template",
                 )
             return False
         return self._context.strict or kind.read is None or "template" in (manifest.get("spec") or {})

@@ -56,7 +56,7 @@ _PROJECTS = {
     ),
     "Armada's gangs are not modelled": ("armadaproject.io/gang",),
     "gangs without a PodGroup object are not modelled": ("pod-group.scheduling.sigs.k8s.io/",),
-    "some of Volcano's marks are not modelled": (
+    "some of Volcano's labels and annotations are not modelled": (
         *("volcano.sh/network-topology", "volcano.sh/task-topology", "volcano.sh/numa-", "volcano.sh/jdb-"),
         *("volcano.sh/revocable-zone", "volcano.sh/cooldown-time", "scheduling.volcano.sh/group-name"),
     ),

@@ -60,14 +60,17 @@ class ReferenceChecks:
         """
         for identity, where in self._again.items():
             name = "/".join(filter(None, identity))
-            yield f"{where}: {name}: is given {self._given[identity]} times, the last one counts"
+            yield f"{where}: {name}: is given {self._given[identity]} times, and only the last one counts"
         absent = [(node, reference) for node, reference in self._named_nodes.items() if node not in self._nodes]
         for node, reference in absent[:_MOST_NODES]:
             more = f" ({reference.count - 1} more)" if reference.count > 1 else ""
-            text = f"node {node} is not there, so the pod takes no room"
+            text = f"node {node} is not in the input, so the pod uses no node's capacity"
             yield f"{reference.where}: {reference.label}: spec.nodeName: {text}{more}"
         if len(absent) > _MOST_NODES:
-            yield f"pods name {len(absent) - _MOST_NODES} more nodes that are not there; add kubectl get nodes -o yaml"
+            yield (
+                f"pods name {len(absent) - _MOST_NODES} more nodes that are not in the input;"
+                " add the output of kubectl get nodes -o yaml"
+            )
         for queue, (parent, where) in self._queues.items():
             if parent and (wrong := self._wrong_parent(queue, parent)):
                 yield f"{where}: Queue/{queue}: spec.parent: {wrong}"

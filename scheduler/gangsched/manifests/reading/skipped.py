@@ -41,7 +41,7 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     elif not warn_of_project(context, api, name) and name in _DECIDING:
         lacks_plugin = name == "ElasticQuota" and name not in context.kinds.custom
         because = ": no profile of the configuration enables the plugin CapacityScheduling" if lacks_plugin else ""
-        context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, its objects are skipped{because}")
+        context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, so its objects are skipped{because}")
 
 
 def _holds_pod_template(manifest: Raw) -> bool:

@@ -57,10 +57,16 @@ def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Clu
         evidence = f"schedulerName {scheduler}" if scheduler else gang.evidence
         if not evidence:
             if len(pods) > 1:
-                text = "assumed no gang, as it names no gang scheduler or policy; override with --operator-gangs always"
+                text = (
+                    "gangsched has assumed no gang, as it names no gang scheduler or policy;"
+                    " override with --operator-gangs always"
+                )
                 context.warn_per_object(f"no gang {kind}", text)
             return [*pods]
-        text = f"assumed that its operator creates a gang, as it has {evidence}; override with --operator-gangs never"
+        text = (
+            f"gangsched has assumed that its operator creates a gang, as it has {evidence};"
+            " override with --operator-gangs never"
+        )
         context.warn_per_object(f"gang {kind}", text)
     return as_gang(workload, pods, gang)
 
@@ -128,7 +134,7 @@ def with_min_member(
         warn(MIN_MEMBER, f"{MIN_MEMBER}: creates no gang, as the pods lack schedulerName: volcano")
         return [*pods]
     if not (text.isascii() and text.isdigit() and len(text) < 10):
-        warn(f"{MIN_MEMBER} value", f'{MIN_MEMBER}: "{printable(text)}" is no count of pods, so Volcano takes 1')
+        warn(f"{MIN_MEMBER} value", f'{MIN_MEMBER}: "{printable(text)}" is not a number of pods, so Volcano uses 1')
         text = "1"
     gang = Gang(
         name,

@@ -79,7 +79,9 @@ def for_either_signal(rule: Callable[[LostPod], Reaction], loss: LostPod) -> Rea
     reaction = rule(loss)
     if loss.exit_code != SIGTERM_EXIT or not loss.is_deleted or reaction == rule(evolve(loss, exit_code=_SIGKILL_EXIT)):
         return reaction
-    caveat = f"an evicted container is assumed to exit with {SIGTERM_EXIT}; with {_SIGKILL_EXIT}, another rule acts"
+    caveat = (
+        f"an evicted container is assumed to exit with {SIGTERM_EXIT}; with {_SIGKILL_EXIT}, another rule would apply"
+    )
     return evolve(reaction, caveat=caveat)
 
 

@@ -53,7 +53,7 @@ def with_happened(case: Case, answer: Answer) -> Answer:
         if happened.after and (happened.outcome or is_gone) and case.workload not in _failed_in_model(case):
             summary += f" That came after {happened.after}."
         if left := _still_on_nodes(case):
-            details = (f"These pods of it still hold their nodes: {listed(left)}.", *details)
+            details = (f"These of its pods still hold their nodes: {listed(left)}.", *details)
     happened = evolve(happened, outcome=happened.outcome or state)
     if any(loss.cause in ("preemption", "volcano", "kueue") for loss in happened.losses):
         answer = evolve(answer, remedies=after_preemption(answer.remedies))

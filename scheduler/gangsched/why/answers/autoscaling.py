@@ -50,7 +50,7 @@ def by_evidence(autoscalers: Autoscalers, goal: Goal, answer: Answer) -> Answer:
     if verdict.state != "coming":
         return evolve(answer, autoscaler=verdict)
     if answer.cause not in (*OF_ROOM, "unknown", "provisioning"):
-        return evolve(answer, autoscaler=evolve(verdict, text=f"{verdict.text} New nodes may not lift this cause."))
+        return evolve(answer, autoscaler=evolve(verdict, text=f"{verdict.text} New nodes may not remove this cause."))
     details = ("The autoscaler does not know the gang's topology, so the new nodes may not be in one domain.",)
     return evolve(_instead(answer, "provisioning", verdict), details=details if answer.cause == "topology" else ())
 

@@ -103,4 +103,4 @@ def _scope_lines(case: Case, goal: Goal, waiting: list[Job]) -> Iterator[str]:
     elif case.part is not None and goal.job.root not in (None, case.part):
         yield f"It is scheduled as part of {goal.job.name}."
     if goal.job.root is None and case.after_run.jobs.is_stalled(goal.job):
-        yield "It is no gang, so its bound pods keep their resources while the others wait."
+        yield "It is not a gang, so its bound pods keep their resources while the others wait."

@@ -90,7 +90,10 @@ def broken_group(cluster: Cluster, goal: Goal) -> Finding | None:
     if root is None:
         return None
     if len(schedulers := sorted({pod.scheduler_name for pod in goal.pending})) > 1:
-        return Finding("invalid", f"its pods name different schedulers: {listed(schedulers)}. Give them all the same.")
+        return Finding(
+            "invalid",
+            f"its pods name different schedulers: {listed(schedulers)}. Give them all the same schedulerName.",
+        )
     in_sessions = any(map(jobs.in_sessions, goal.pending))
     if jobs.forest.group(root) is not None and (in_sessions or jobs.forest.root(root) is not None):
         return None

@@ -85,4 +85,4 @@ def _failed_child(shortage: Shortage) -> str:
         return f"Child {failed.name} has its minimum; its other pods wait."
     text = f"Child {failed.name} failed after placing {counted(shortage.attempt.placed, 'pod')}."
     groups = listed(f"{key.name} ({counted(count, 'pod')})" for key, count in undone.items())
-    return f"{text} Rolled back with it: {groups}." if undone else text
+    return f"{text} These groups were rolled back with it: {groups}." if undone else text

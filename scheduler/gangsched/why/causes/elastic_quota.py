@@ -36,5 +36,8 @@ def _text(namespace: str, excess: Excess) -> str:
     total, allowed = amount(excess.resource, excess.wanted), number(excess.resource, excess.allowed)
     zero = "" if excess.allowed else " A resource that is not listed counts as 0."
     if excess.limit == "max":
-        return f"with it, namespace {namespace} would use {total}, but the max of its ElasticQuota is {allowed}.{zero}"
-    return f"with it, all ElasticQuotas would use {total}, but their minimums add up to {allowed}.{zero}"
+        return (
+            f"with this job, namespace {namespace} would use {total},"
+            f" but the max of its ElasticQuota is {allowed}.{zero}"
+        )
+    return f"with this job, all ElasticQuotas would use {total}, but their minimums add up to {allowed}.{zero}"

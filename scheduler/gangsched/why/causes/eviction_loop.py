@@ -18,8 +18,11 @@ def in_eviction_loop(cluster: Cluster, goal: Goal) -> Finding | None:
         return None
     attempt = cluster.attempt(goal)
     shortage = Shortage(cluster, goal, attempt)
-    details = [f"Evicted each time: {listed(pod for _, _, pod in loop.evictions)}."]
+    details = [f"These pods are evicted each time: {listed(pod for _, _, pod in loop.evictions)}."]
     if goal.pending and cluster.jobs.in_sessions(goal.pending[0]):
-        details.append("Volcano keeps no room for a preemptor, and the next session serves the victim's job first.")
+        details.append(
+            "Volcano does not reserve the freed capacity for a preemptor,"
+            " and the next session serves the victim's job first."
+        )
     left = shortage.left or shortage.needed
     return Finding("eviction-loop", f"{loop}.", details, attempt.group, shortage.needed, left, attempt)

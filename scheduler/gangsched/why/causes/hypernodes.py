@@ -53,7 +53,7 @@ def _outside(cluster: Cluster, pod: Pod, highest: int) -> str:
         if tier <= highest:
             outside &= holders < 0
     names = [cluster.nodes.infos[row].node.name for row in np.flatnonzero(outside).tolist()]
-    return f" Nodes with room that no such HyperNode selects: {listed(names)}." if names else ""
+    return f" These nodes have free capacity, but no such HyperNode selects them: {listed(names)}." if names else ""
 
 
 def topology_limit(cluster: Cluster, goal: Goal) -> str:

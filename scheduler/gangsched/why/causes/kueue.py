@@ -43,7 +43,7 @@ def held_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
 def _flawed_group(cluster: Cluster, goal: Goal, queued: Queued, gates: str) -> Finding | None:
     if queued.workload is not None or not (flaw := discord(cluster, goal.job) or too_few_pods(cluster, goal.job)):
         return None
-    summary = f"Kueue holds it with the scheduling gate {gates}, and makes no Workload of it. {flaw}"
+    summary = f"Kueue holds it with the scheduling gate {gates}, and creates no Workload for it. {flaw}"
     return Finding("gated", summary, row="kueue")
 
 
@@ -72,7 +72,7 @@ def _gated(queued: Queued, gates: str) -> Finding:
     if queued.is_admitted:
         summary = f"{holds}, although it has admitted the job. See the log of Kueue's controller."
         return Finding("gated", summary, row="kueue")
-    until = f"{holds}, and removes that when it admits the job."
+    until = f"{holds}, and removes the gate when it admits the job."
     if queued.workload is None and queued.wait is None and not (queued.simulated and queued.simulated.is_dumped):
         return Finding("gated", until, [*queued.doubts(), *queued.quota_lines()], row="kueue")
     return Finding("gated", queued.held_text("gated"), [until, *queued.doubts(), *queued.quota_lines()], row="kueue")

@@ -246,7 +246,7 @@ class Shortage:
         if self.attempt.pipelined and (action := self.cluster.evicts_first) and not self.cluster.terminating:
             return "no-scheduler", f"{action} runs before allocate and pipelines it in each session, so none binds it."
         if not placed:
-            return "capacity", f"{self._fit()} What is free is kept for nominated pods, or for jobs ahead of it."
+            return "capacity", f"{self._fit()} The free capacity is kept for nominated pods, or for jobs ahead of it."
         return "fragmentation", f"{self._fit()} The pods that are placed first leave no node for {self.pod.name}."
 
     # --- sentences --------------------------------------------------------------------------------------------------

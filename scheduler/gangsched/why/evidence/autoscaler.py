@@ -63,7 +63,8 @@ class Autoscalers:
             return "Kueue holds the job, so the quota caps the pool."
         if cause in ("queue", *OF_ROOM) and not pods and any(group.phase == "Pending" for group in goal.job.groups):
             return (
-                "Volcano's enqueue holds the job, so it has no pods to see. If the job waits for nodes, drop the "
+                "Volcano's enqueue holds the job, so the autoscaler sees no pods of it."
+                " If the job waits for nodes, drop the "
                 "action enqueue, or grow the pool by hand."
             )
         if not pods:
@@ -84,7 +85,9 @@ class Autoscalers:
             )
             return Autoscaling("unseen", pool, text)
         if cause in ("queue", "topology") and demand.seems_to_fit:
-            return _unseen("each pod has room by itself, and it knows no queue and no topology of a gang.")
+            return _unseen(
+                "each pod would fit on its own, and the autoscaler does not know about queues or a gang's topology."
+            )
         return None
 
     def idle_nodes(self, goal: Goal, pool: str) -> int:

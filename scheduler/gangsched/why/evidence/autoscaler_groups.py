@@ -26,7 +26,9 @@ _AT_MAXIMUM = re.compile(r"max node group size reached|max limit reached")  # th
 _POOL_FAILS = re.compile(r"in backoff after failed scale-up|not ready for scale-up")
 _NO_REASON = re.compile(r"pod didn't trigger scale-up( \(it wouldn't fit if a new node is added\))?:?\s*")
 _CLUSTER_LIMIT = re.compile(r"max cluster .*limit reached|max total nodes|exceeded quota")
-_AT_CLUSTER_LIMIT = "cluster-autoscaler has reached a limit of the whole cluster, which no pool's maximum lifts: "
+_AT_CLUSTER_LIMIT = (
+    "cluster-autoscaler has reached a limit of the whole cluster, so raising a pool's maximum does not help: "
+)
 _OF_EKS = re.compile(
     r"eks-(.+)-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
     r"|eks-(.+?)-[0-9a-f]{8}[0-9a-f-]*"  # a UUID that somebody has cut short
@@ -47,7 +49,7 @@ def _stem(group: str) -> str:
 
 
 def limits_cluster(verdict: Autoscaling) -> bool:
-    """Whether the limit is one on the whole cluster, which no pool's maximum lifts."""
+    """Whether the limit is one on the whole cluster, so raising a pool's maximum does not help."""
     return verdict.text.startswith(_AT_CLUSTER_LIMIT)
 
 
@@ -202,8 +204,9 @@ class ScaleUp:
         empty = [pool for pool in self._groups.by_name.values() if pool.max and not pool.target]
         if empty and not self._demand.usable:
             text = (
-                f"{text.removesuffix('.')}. If the job is meant for the empty pool {_names(empty)}, it may be right as"
-                " it is: without a node, the autoscaler knows a pool's labels, taints and GPUs only from the cloud's"
+                f"{text.removesuffix('.')}. If the job is meant for the empty pool {_names(empty)}, the job may need"
+                " no change: while a pool has no node, the autoscaler knows its labels,"
+                " taints and GPUs only from the cloud's"
                 " template or tags. Check those first."
             )
         return Autoscaling("no-pool-fits", "", text)

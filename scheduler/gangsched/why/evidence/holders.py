@@ -30,5 +30,6 @@ def stalled_holders(cluster: Cluster, goal: Goal) -> str:
     if not stalled:
         return ""
     return (
-        f"Jobs that themselves wait for more pods hold room on its nodes, which may be a deadlock: {listed(stalled)}."
+        "Jobs that themselves wait for more pods hold capacity on its nodes, which may be a deadlock:"
+        f" {listed(stalled)}."
     )

@@ -105,7 +105,7 @@ def _rule_text(rule: Protection, holders: Sequence[Workload], workload: Workload
         )
         why = f"it must borrow {borrowed} even if its queue is empty, and {policies} Never"
     elif rule is Protection.FAIR_SHARE:
-        why = "fair sharing does not allow it: with this job, its own side would have too high a share"
+        why = "fair sharing does not allow it: with this job, its own queue or cohort would have too high a share"
     elif rule is Protection.WHILE_BORROWING:
         policy = "is Never"
         if spec.preempts_while_borrowing:
@@ -119,5 +119,5 @@ def _rule_text(rule: Protection, holders: Sequence[Workload], workload: Workload
         why = f"{'withinClusterQueue' if is_own else 'reclaimWithinCohort'} is {policy}"
         if policy != NEVER:
             why += f", and its own priority ({workload.priority}) is not higher"
-            why += ", nor is it older at an equal one" if policy == LOWER_OR_NEWER else ""
+            why += ", nor is it an older job of equal priority" if policy == LOWER_OR_NEWER else ""
     return f"it cannot preempt {names}, because {why}"

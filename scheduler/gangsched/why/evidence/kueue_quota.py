@@ -98,7 +98,7 @@ class Waits:
         strict = (each for root in roots for each in root.queues() if each.spec.is_strict and each is not queue)
         if heads := tuple(filter(None, (each.line.head() for each in strict))):
             names = listed(head.name for head in heads)
-            kept = "quota" if queue.ledger is None else "quota or room"
+            kept = "quota" if queue.ledger is None else "quota or capacity"
             return Wait(f"the free {kept} is kept for {names} of a StrictFIFO queue", ahead=heads)
         return None
 
@@ -128,7 +128,9 @@ class Waits:
         if queue.ledger is None:
             return None
         if not self._knows_nodes:
-            text = "its quota is free, but without all nodes and their pods, the room in its Topology is unknown"
+            text = (
+                "its quota is free, but without all nodes and their pods, the free capacity in its Topology is unknown"
+            )
             return None if lacks else Wait(text)
         if (unplaced := why_unplaced(self._kueue.assigner, workload, queue, self._emptied)) is None:
             return None
@@ -170,7 +172,10 @@ def beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
                 return f"it needs {amount(resource, total[resource])}, more than {whole}"
             if each * count > queue.capacity(largest):
                 needs = amount(resource, each * count)
-                return f"it needs {needs} of one flavor, and ClusterQueue {queue.name} has none so large that suits it"
+                return (
+                    f"it needs {needs} of one flavor,"
+                    f" and ClusterQueue {queue.name} has no suitable flavor with that much quota"
+                )
     return (
         f"ClusterQueue {queue.name} has no quota for {listed(uncovered)}, which the job requests" if uncovered else ""
     )

@@ -23,9 +23,9 @@ def unplaced_text(unplaced: Unplaced, nodes: Iterable[Node]) -> str:
         return unplaced.refusal
     clauses = [_room_text(unplaced, ask)]
     if holders := listed(each.name for each in unplaced.holders):
-        clauses.append(f"room there is held by {holders}")
+        clauses.append(f"capacity there is held by {holders}")
     if others := listed(f"pod/{pod.key}" for pod in unplaced.other_pods):
-        clauses.append(f"pods that Kueue has not placed take room there: {others}")
+        clauses.append(f"pods that Kueue has not placed use capacity there: {others}")
     spec = with_flavors(ask.pod_set.spec, [ask.flavor])
     of_flavor = (node for node in nodes if ask.flavor.node_labels.items() <= node.labels.items())
     if reasons := Counter(filter(None, (_why_unusable(node, ask, spec) for node in of_flavor))):
@@ -46,9 +46,9 @@ def _room_text(unplaced: Unplaced, ask: Ask) -> str:
     if unplaced.is_final:
         fitting += ", even if all other jobs end"
     if not unplaced.domain:
-        return f"the nodes of flavor {ask.flavor.name} have room for {fitting}"
+        return f"the nodes of flavor {ask.flavor.name} have free capacity for {fitting}"
     best = printable("/".join(value for _, value in unplaced.domain))
-    return f"it requires one {ask.request.level}, and the best one, {best}, has room for {fitting}"
+    return f"it requires one {ask.request.level}, and the best one, {best}, has free capacity for {fitting}"
 
 
 def _why_unusable(node: Node, ask: Ask, spec: PodSpec) -> str:

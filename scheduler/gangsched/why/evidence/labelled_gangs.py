@@ -82,4 +82,4 @@ def too_few_bound(given: Cluster, after_run: Cluster, job: Job) -> str:
     bound = sum(pod.key in after_run.engine.bindings for pod in gang.pods)
     if not 0 < bound < gang.minimum or any(pod.node_name for pod in gang.pods):
         return ""
-    return f"A scheduler that heeds {gang.key} binds no pod: only {bound:,} of the {gang.minimum:,} fit."
+    return f"A scheduler that honours {gang.key} binds no pod: only {bound:,} of the {gang.minimum:,} fit."

@@ -136,7 +136,9 @@ def disagreement(given: Cluster, goal: Goal, victims: Sequence[str]) -> Finding:
     namespaces = {pod.namespace for pod in given.view.pods.values() if has_server_uid(pod)}
     real_nodes = any(map(has_server_uid, given.view.nodes.values()))
     if len(namespaces) == 1 and real_nodes and not given.facts.is_snapshot:  # a full dump would include kube-system
-        reasons.append(f"pods that the input lacks take the room (it holds only those of namespace {min(namespaces)})")
+        reasons.append(
+            f"pods that the input lacks use the capacity (the input holds only those of namespace {min(namespaces)})"
+        )
     return Finding("unknown", summary, [f"Likely reasons: {'; or '.join(reasons)}."])
 
 

@@ -54,7 +54,7 @@ def _misplaced(manifest: Raw, autoscaler: str) -> str:
     if any(protection.written_on(each, "labels").lower() == protection.value for each in bare):
         return f"Its pods have the protection as a label, which {autoscaler} does not read: {fix}"
     if wrong := next((text for each in bare if (text := protection.written_on(each)).lower() == protection.value), ""):
-        return f'{autoscaler} does not heed the spelling "{wrong}": {fix}'
+        return f'{autoscaler} does not honour the spelling "{wrong}": {fix}'
     return ""
 
 
@@ -70,7 +70,7 @@ def vain_protection(manifest: Raw | None, own: Raw | None, autoscaler: str) -> s
         older = " Or the pod was older than that annotation." if own is None else ""
         return f"{whose} {protection} already. {race}{older}"
     if holders and autoscaler == "Karpenter" and all(map(_OF_OLD_KARPENTER.protects, holders)):
-        return f"{whose} {_OF_OLD_KARPENTER}, but today's Karpenter heeds only {protection}. An older {race}"
+        return f"{whose} {_OF_OLD_KARPENTER}, but today's Karpenter honours only {protection}. An older {race}"
     return ""
 
 

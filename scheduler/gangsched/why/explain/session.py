@@ -25,7 +25,9 @@ def explain_in_session(core: Scheduler, pod: Pod) -> Explanation:
     key, node = job_key(pod), view.node_of(pod)
     with view.dry_session() as session:
         task = session.tasks.get(pod.key)
-        nodes, chosen, message = ((), "", "sessions do not see its job") if task is None else _look(session, task)
+        nodes, chosen, message = (
+            ((), "", "Volcano's sessions do not see its job") if task is None else _look(session, task)
+        )
     by_nodes = view.why_no_columns(pod)
     if node:
         return Explanation(pod.key, key, node, nodes, chosen, message, by_nodes, None)

@@ -35,7 +35,7 @@ def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple
         where = f"ClusterQueue {own.name}" if own else "its ClusterQueue"
         priority = _priority(own.spec.within_queue, preemptor) if own and preemptor else ""
         priority = priority or "A higher priority than the preemptor's would have protected it."
-        return priority, f"So would withinClusterQueue: Never in {where}."
+        return priority, f"Setting withinClusterQueue: Never in {where} would also have protected it."
     quota = _quota(kueue, queued.simulated, own, preemptor) if kueue and own and queued.simulated else ""
     sentences = [quota or "Kueue preempts for another queue only in a ClusterQueue that exceeds its nominal quota."]
     is_fair = "Fair Sharing" in loss.text or (not has_reason and kueue is not None and kueue.config.fair_strategies)

@@ -79,7 +79,8 @@ def spent_retries(manifest: Raw) -> tuple[str, str] | None:
     if isinstance(used, int) and isinstance(most, int) and 0 < most <= used:
         return (
             "maxRetry",
-            f"Each restart by its policies counts, also after an eviction. It reached its maxRetry of {most}.",
+            "Every restart that its policies cause counts, even one after an eviction."
+            f" It reached its maxRetry of {most}.",
         )
     return None
 

@@ -69,7 +69,7 @@ def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[tuple[Command
         return (), [clause for _, clause in deletions if clause]
     steps: list[_Step] = [(_create(obj), "") for obj in change.add]
     names_new_nodes = any(isinstance(obj, HyperNode) for obj in change.put)
-    steps += [*deletions, (_patches(given, change), "put in the real names of the new nodes" * names_new_nodes)]
+    steps += [*deletions, (_patches(given, change), "fill in the real names of the new nodes" * names_new_nodes)]
     steps += (step for edit in edits if not needs_new_workload(given, edit) for step in _edit_workload(given, edit))
     if not edits and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
         steps += _retry_now(given, job)

@@ -48,7 +48,7 @@ def set_resources(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
         steps.append(f"{', '.join(values)} in container {name}")
     text = f"set {' and '.join(steps)}"
     if any(_has_placeholder(each, edits.get(each.name, {})) for each in containers):
-        text += " (small values; put in what it really needs)"
+        text += " (the values are placeholders; replace them with what it really needs)"
     change = Change(patch=tuple((pod, {"spec": {CONTAINER_RESOURCES: edits}}) for pod in pods))
     yield prover.proved(Remedy("set-resources", text, change))
 
@@ -91,7 +91,7 @@ def create_claims(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterat
     claims = tuple(claim for key in missing for claim in decoder.decode(claim_manifest(*key, chosen.name)))
     where = "" if chosen.is_default else f" in StorageClass {chosen.name}"
     text = f"create the claim {listed(name for _, name in missing)}{where}"
-    text += f" (empty, {NEW_CLAIM_SIZE}; put in the size it needs)"
+    text += f" (empty, {NEW_CLAIM_SIZE}; replace that with the size it needs)"
     if len(prover.goal.job.pods) > 1:
         text += "; pods on several nodes need it to be ReadWriteMany"
     yield prover.proved(Remedy("create-claim", text, Change(add=claims)))

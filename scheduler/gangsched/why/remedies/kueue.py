@@ -42,7 +42,7 @@ def wait_for_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
     holders = _of_others(cluster, prover, wait.holders)
     holders.sort(key=lambda each: any(pod.node_name and not prover.runs_now(pod) for pod in _pods(cluster, [each])))
     purpose = (
-        "to unblock admission" if wait.is_blocked else "to free the room" if wait.unplaced else "to free the quota"
+        "to unblock admission" if wait.is_blocked else "to free the capacity" if wait.unplaced else "to free the quota"
     )
 
     def remedy(count: int) -> Remedy:

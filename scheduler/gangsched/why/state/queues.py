@@ -106,7 +106,7 @@ def budget_holders(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[str]:
     lines = (
         _overstated_text(cluster, goal, attempt),
         guarantees(cluster, attempt),
-        waiting and f"Admitted before it and still waiting: {waiting}.",
+        waiting and f"These jobs were admitted before it and still wait: {waiting}.",
         empty and f"Admitted PodGroups without pods still reserve their minResources: {empty}.",
     )
     return list(filter(None, lines))
@@ -151,7 +151,7 @@ def guarantees(cluster: Cluster, attempt: Attempt) -> str:
         if name not in (limit.queue, "root") and (share.parent or "root") == parent
         if (value := share.guarantee.get(limit.resource))
     ]
-    return f"Guaranteed to others, even when unused: {listed(texts)}." if texts else ""
+    return f"These amounts are guaranteed to other queues, even when unused: {listed(texts)}." if texts else ""
 
 
 def borrowers(cluster: Cluster, pod: Pod, resource: str) -> str:

@@ -29,7 +29,7 @@ from gangsched_framework.volcano.infos import PENDING
 from gangsched_framework.volcano.tiers import VOLCANO
 
 STRANDED_HEADER = "STRANDED", "WHY, ON THE EMPTIED CLUSTER"
-_NO_NODES = "the input has no nodes, so only a queue or a quota can strand a job"
+_NO_NODES = "the input has no nodes, so the check finds only jobs that a queue or a quota would never admit"
 _WITHOUT_NODES = ("queue", "quota")
 """The causes that can be judged without nodes."""
 

@@ -57,7 +57,7 @@ def topology_mismatch(flavor: Flavor, request: TopologyRequest | None, *, is_imp
     if flavor.unknown_topology:
         return ""
     if not flavor.topology:
-        return "it has no topologyName, and the pods ask for a place in a Topology"
+        return "it has no topologyName, and the pods ask for topology-aware placement"
     if not request.mode:
         return f"{MODE_KEYS[UNCONSTRAINED]} is false, so the pods name no level"
     absent = next((label for label in request.levels if label not in flavor.levels), "")
@@ -94,7 +94,9 @@ class Placer:
                 (flavor,) = own.values()
                 self._asks.append((Ask(workers, count, request, flavor, *leaders), indexes))
             elif own:
-                self._refusal = f"its pods would need one place in the Topologies of the flavors {' and '.join(own)}"
+                self._refusal = (
+                    f"its pods would need a single placement across the Topologies of the flavors {' and '.join(own)}"
+                )
             else:
                 role = f"{printable(workers.role)} " if workers.role and len(workload.pod_sets) > 1 else ""
                 self._refusal = f"its {role}pods request nothing, so they get no flavor with a Topology"

@@ -33,7 +33,10 @@ def _reaction(loss: LostPod) -> Reaction:
         return _by_failure_policy(loss, policy, verdict)
     caveat = ""
     if verdict.fails_index:
-        caveat = "the victim is replaced, but really its index fails, and the failurePolicy acts when its Job has ended"
+        caveat = (
+            "the victim is replaced here, but in a real cluster its index fails,"
+            " and the failurePolicy acts when its Job has ended"
+        )
     elif text_at(policy, "restartStrategy") == "InPlaceRestart":
         caveat = "its other pods restart in place and count against maxRestarts, which is not simulated"
     return Reaction(rule=verdict.rule, text=verdict.text, uses=verdict.uses, caveat=caveat)

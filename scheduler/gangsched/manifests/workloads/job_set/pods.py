@@ -164,7 +164,10 @@ def _job(
         spec["completionMode"] = "Indexed"
         if spec.get("completions") is None and spec.get("parallelism") is not None:
             spec["completions"] = spec["parallelism"]
-            text = "a job lacks completions: taken from parallelism, but an API server refuses such an Indexed Job"
+            text = (
+                "a job lacks completions, so the value is taken from parallelism,"
+                " but an API server refuses such an Indexed Job"
+            )
             workload.context.warn_per_object("JobSet completions", text)
     placement = annotations if _EXCLUSIVE in annotations else inherited
     topology_key = placement.get(_EXCLUSIVE)

@@ -79,6 +79,6 @@ def _failure(loss: LostPod, rule: str, text: str) -> Reaction:
     if dig(spec, "deletionStrategy"):
         caveat = "its deletionStrategy is not read, and decides which of its pods stay"
     elif shuts_down and dig(spec, "ttlSecondsAfterFinished"):
-        caveat = "its pods go at once here, but really only after its ttlSecondsAfterFinished"
+        caveat = "its pods are deleted at once here, but in a real cluster only after its ttlSecondsAfterFinished"
     text += "" if shuts_down else " Without shutdownAfterJobFinishes, its cluster stays."
     return Reaction(rule=rule, text=text, fails=True, keeps_pods=not shuts_down, uses=(_FAILURES,), caveat=caveat)
