@@ -133,6 +133,36 @@ def test_a_filter_that_writes_the_cycle_state_is_called_for_every_pod():
     assert len(engine.bindings) == 4
 
 
+class KeepsWantedNodeAtPreFilter:
+    stateless = True
+
+    def pre_filter(self, state, pod, nodes):
+        self.wanted = pod.labels["wants"]
+        return None, None
+
+    def filter(self, state, pod, node):
+        return None if node.name == self.wanted else unresolvable("not here")
+
+
+class KeepsWantedNodeAtPreScore:
+    stateless = True
+
+    def pre_score(self, state, pod, nodes):
+        self.wanted = pod.labels["wants"]
+
+    def score(self, state, pod, node):
+        return 100 * (node.name == self.wanted)
+
+
+@pytest.mark.parametrize("plugin", [KeepsWantedNodeAtPreFilter, KeepsWantedNodeAtPreScore])
+def test_pods_get_their_own_answers_if_the_plugin_keeps_what_it_prepared_in_an_attribute(plugin):
+    engine = engine_with(plugin)
+    engine.apply(make_pod(f"p{at}").label("wants", f"n{3 - at}").obj() for at in range(4))
+    engine.run()
+
+    assert engine.bindings == {f"default/p{at}": f"n{3 - at}" for at in range(4)}
+
+
 def test_a_change_of_a_custom_object_drops_the_answers():
     kind = CustomKind("example.com/v1", "Favourite", namespaced=False)
 

@@ -6,7 +6,7 @@ DynamicResources are cached too, by what the claims ask for.
 
 from __future__ import annotations
 
-from collections import OrderedDict, defaultdict
+from collections import OrderedDict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
@@ -188,7 +188,7 @@ class AnswerCache:
         self._version: object = None
         self._kept: OrderedDict[tuple[int, Hashable], _CachedAnswers | _DeviceAnswers] = OrderedDict()
         self._readers: set[str] = set()
-        self._pod_reads: defaultdict[str, PodReads] = defaultdict(PodReads)
+        self._pod_reads: dict[int, PodReads] = {}  # by the id of the plugin
 
     def of(self, each: NodePlugin, pod: Pod) -> Answers:
         """The current answers for this pod; empty ones if the plugin allows no cache."""
@@ -207,7 +207,7 @@ class AnswerCache:
         key = (id(plugin), signature)
         answers = self._kept.get(key)
         if answers is None:
-            reads = self._pod_reads[plugin.name] if each.sign_pod is None else None
+            reads = self._reads_of(each) if each.sign_pod is None else None
             answers = (
                 _CachedAnswers(plugin, table, self._readers, reads) if cacheable else _DeviceAnswers(plugin, world)
             )
@@ -222,11 +222,16 @@ class AnswerCache:
         """Return what a cacheable plugin reads of the pod; None if its answers must not be cached after all."""
         if each.sign_pod is not None:
             return (each.sign_pod(pod),)  # the plugin's own signature may be None
-        return self._pod_reads[each.plugin.name].signature(pod)
+        return self._reads_of(each).signature(pod)
+
+    def _reads_of(self, each: NodePlugin) -> PodReads:
+        if (reads := self._pod_reads.get(id(each.plugin))) is None:
+            reads = self._pod_reads[id(each.plugin)] = PodReads(prepares=prepares_state(each))
+        return reads
 
     def reads_status(self, each: NodePlugin) -> bool:
         """Return whether a stateless plugin has read a pod's status."""
-        return "status" in self._pod_reads[each.plugin.name].fields
+        return "status" in self._reads_of(each).fields
 
     def signature(self, plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
         """A cache key for what the plugins' answers depend on besides the Node object; None if that is unknown.

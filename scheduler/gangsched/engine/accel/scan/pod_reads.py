@@ -25,10 +25,13 @@ class PodReads:
 
     ``writes_state`` is True once it has changed the cycle state. Its answers are then not cached, because a later call
     may expect to find what the earlier one wrote.
+
+    A plugin that ``prepares`` with a PreFilter or PreScore counts as reading every field. Those methods get the real
+    pod, and may pass what they read to Filter or Score in an attribute of the plugin.
     """
 
-    def __init__(self) -> None:
-        self.fields: tuple[str, ...] = ()
+    def __init__(self, *, prepares: bool) -> None:
+        self.fields: tuple[str, ...] = _FIELDS if prepares else ()
         self.writes_state = False
 
     def signature(self, pod: Pod) -> Hashable:
