@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched_framework.objects import Pod
 from gangsched_framework.status import unschedulable
 from gangsched_framework.testing import check_declarations, make_node, make_pod
 
@@ -60,9 +61,51 @@ def test_a_stateless_plugin_may_read_the_pod_and_the_node_with_its_pods():
     assert check_declarations(Stateless, NODES, PODS) is None
 
 
+def test_a_stateless_plugin_may_normalize_and_may_count_a_nodes_pods_at_reserve():
+    class Counts(Stateless):
+        def score(self, state, pod, node):
+            return self.calls.count(node.name) + (node.name == "a")
+
+        def normalize_score(self, state, pod, nodes, scores):
+            scores[:] = [100 * score // (1 + sum(scores)) for score in scores]
+
+        def reserve(self, state, pod, node_name):
+            self.calls.append(node_name)
+
+        def unreserve(self, state, pod, node_name):
+            self.calls.remove(node_name)
+
+    assert check_declarations(Counts, NODES, [*PODS, make_pod("running").node("a").obj()]) is None
+
+
+def note_call(self, *_):
+    self.calls.append(1)
+
+
+def number_of_calls(self, *_):
+    return len(self.calls)
+
+
+def normalize_by_calls(self, state, pod, nodes, scores):
+    note_call(self)
+    scores[0] = number_of_calls(self)
+
+
 @pytest.mark.parametrize(
     ("lie", "message"),
     [
+        ({"score": lambda self, *_: len(self.handle.snapshot.nodes)}, "without the other nodes"),
+        (
+            {
+                "pre_score": lambda self, state, pod, nodes: state.write("feasible", len(nodes)),
+                "score": lambda self, state, *_: state.read("feasible"),
+            },
+            "without the other nodes",
+        ),
+        ({"score": number_of_calls, "reserve": note_call, "unreserve": lambda *_: None}, "binding a pod to a changes"),
+        ({"score": number_of_calls, "post_bind": note_call}, "binding a pod to a changes"),
+        ({"score": lambda self, *_: len(list(self.handle.lister(Pod).all()))}, "the pending pods"),
+        ({"normalize_score": normalize_by_calls}, "a later call for default/b differs: normalize_score on a"),
         ({"score": lambda self, *_: self.calls.append(1) or len(self.calls)}, "a later call for default/b differs"),
         ({"score": lambda self, state, pod, node: len(pod.name)}, "with the name and UID of default/renamed"),
         ({"score": lambda self, state, pod, node: int(pod.uid == PODS[1].uid)}, "with the name and UID of default/b"),

@@ -16,7 +16,7 @@ from gangsched_framework.runtime.stateless import is_stateless
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status
-from gangsched_framework.testing.fakes import FakeClock, FakeHandle, make_snapshot
+from gangsched_framework.testing.fakes import FakeHandle, make_snapshot
 
 Answers = dict[tuple[str, str], object]
 """What a plugin answers for one pod, by method and node name. None is success."""
@@ -41,21 +41,32 @@ def check_declarations(
         raise ValueError("check_declarations needs at least two nodes and two pods without a node")
     name, registry = getattr(plugin_class, "name", plugin_class.__name__), Registry()
     registry.supply(plugin_class)
-    handle = FakeHandle(snapshot)
-    check = _Check(registry.build(name, args or {}, handle), snapshot)
-    check.statelessness(waiting, handle.clock)
+
+    def check_in(cluster: Snapshot) -> _Check:
+        handle = FakeHandle(cluster)
+        return _Check(registry.build(name, args or {}, handle), handle)
+
+    check = check_in(snapshot)
+    check.statelessness(waiting)
     check.signatures(waiting)
     for pod in waiting:
         check.idleness(pod)
         check.locality(pod, waiting)
+    if check.stateless:
+        for node in snapshot.nodes:
+            alone = make_snapshot([node.node], [pod for pod in pods if pod.node_name in ("", node.name)])
+            check_in(snapshot).node_alone(check_in(alone), waiting)
+            for pod in waiting:
+                check_in(make_snapshot(snapshot.table.nodes, pods)).binding(pod, node.name, waiting)
 
 
 class _Check:
-    def __init__(self, plugin: Any, snapshot: Snapshot) -> None:
+    def __init__(self, plugin: Any, handle: FakeHandle) -> None:
         self._plugin = plugin
-        self._snapshot = snapshot
+        self._handle = handle
+        self._snapshot = handle.snapshot
         self._local = getattr(plugin, "locality", "") == "node"
-        self._stateless = is_stateless(plugin)
+        self.stateless = is_stateless(plugin)
 
     def _fail(self, text: str) -> None:
         raise AssertionError(f"plugin {self._plugin.name}: {text}")
@@ -63,9 +74,23 @@ class _Check:
     def _at(self, method: str) -> list[Any]:
         return [self._plugin] if hasattr(self._plugin, method) else []
 
-    def _answers(self, pod: Pod, passed: Callable[[CycleState, NodeInfo], None] | None = None) -> Answers:
+    def _final_answers(self, pod: Pod) -> Answers:
+        """Return the answers together with the normalised scores, which may depend on the other nodes."""
+        state = CycleState()
+        answers = self._answers(pod, state=state)
+        scored = [node for node in self._snapshot.nodes if isinstance(answers.get(("score", node.name)), int)]
+        if scored and self._at("normalize_score"):
+            scores = [answers["score", node.name] for node in scored]
+            broken = _text(self._plugin.normalize_score(state, pod, scored, scores))
+            for node, score in zip(scored, scores, strict=True):
+                answers["normalize_score", node.name] = broken or score
+        return answers
+
+    def _answers(
+        self, pod: Pod, passed: Callable[[CycleState, NodeInfo], None] | None = None, state: CycleState | None = None
+    ) -> Answers:
         """Filter and Score of every node. ``passed`` is called for each feasible one."""
-        state, nodes = CycleState(), self._snapshot.nodes
+        state, nodes = state or CycleState(), self._snapshot.nodes
         outcome = run_pod.run_pre_filter(self._at("pre_filter"), state, pod, nodes)
         answers: Answers = {}
         for node in nodes:
@@ -88,29 +113,59 @@ class _Check:
             if key[1] != ignored and one.get(key) != other.get(key):
                 self._fail(f"{claim}: {key[0]} on {key[1]} gave {one.get(key)!r}, then {other.get(key)!r}")
 
-    def statelessness(self, pods: Sequence[Pod], clock: FakeClock) -> None:
-        """Check that no answer depends on earlier calls, on the pod's name or UID, or on the time."""
-        if getattr(self._plugin, "stateless", None) is True and not self._stateless:
+    def statelessness(self, pods: Sequence[Pod]) -> None:
+        """Check that no answer depends on earlier calls, the pod's name or UID, the time, or other pending pods."""
+        if getattr(self._plugin, "stateless", None) is True and not self.stateless:
             self._fail(f"stateless has no effect beside locality = {self._plugin.locality!r}")
-        if not self._stateless:
+        if not self.stateless:
             return
-        first = {pod: self._answers(pod) for pod in pods}
+        first = {pod: self._final_answers(pod) for pod in pods}
         for pod in (*reversed(pods), *pods):
-            self._same(first[pod], self._answers(pod), f"stateless is True, but a later call for {pod.key} differs")
+            claim = f"stateless is True, but a later call for {pod.key} differs"
+            self._same(first[pod], self._final_answers(pod), claim)
         for pod in pods:
             for other in (*pods, evolve(pod, name="renamed", uid="renamed")):
                 claim = f"stateless is True, but {pod.key} gets another answer with the name and UID of {other.key}"
-                self._same(first[pod], self._answers(evolve(pod, name=other.name, uid=other.uid)), claim)
+                self._same(first[pod], self._final_answers(evolve(pod, name=other.name, uid=other.uid)), claim)
         for step in _CLOCK_STEPS:
-            clock.advance(step)
+            self._handle.clock.advance(step)
             for pod in pods:
                 claim = f"stateless is True, but the time changes the answer for {pod.key}"
-                self._same(first[pod], self._answers(pod), claim)
+                self._same(first[pod], self._final_answers(pod), claim)
+        self._handle.add_to_listers(*pods)
+        for pod in pods:
+            claim = f"stateless is True, but the pending pods in lister(Pod) change the answer for {pod.key}"
+            self._same(first[pod], self._final_answers(pod), claim)
+
+    def node_alone(self, alone: _Check, pods: Sequence[Pod]) -> None:
+        """Check that a node gets the same answers in ``alone``, whose cluster has only that node."""
+        (node,) = alone._snapshot.nodes
+        for pod in pods:
+            of_node = {key: said for key, said in self._answers(pod).items() if key[1] == node.name}
+            claim = f"stateless is True, but {pod.key} gets another answer without the other nodes"
+            self._same(of_node, alone._answers(pod), claim)
+
+    def binding(self, bound: Pod, node_name: str, pods: Sequence[Pod]) -> None:
+        """Check that what the plugin notes while a pod is bound changes no answer for another node."""
+        before = {pod: self._answers(pod) for pod in pods}
+        copy = evolve(bound, name=f"{bound.name}-copy", uid=f"{bound.uid}-copy")
+
+        def bind(state: CycleState, node: NodeInfo) -> None:
+            if node.name == node_name:
+                self._snapshot.assume(copy, node_name)
+                for method in filter(self._at, ("reserve", "permit", "pre_bind", "post_bind")):
+                    if _text(getattr(self._plugin, method)(state, copy, node_name)):
+                        break
+
+        self._answers(copy, bind)
+        for pod in pods:
+            claim = f"stateless is True, but binding a pod to {node_name} changes the answer for {pod.key}"
+            self._same(before[pod], self._answers(pod), claim, node_name)
 
     def signatures(self, pods: Sequence[Pod]) -> None:
         if not self._at("sign_pod"):
             return
-        if not self._local and not self._stateless:
+        if not self._local and not self.stateless:
             self._fail('sign_pod has no effect without locality = "node"')
         first: dict[Hashable, Pod] = {}
         for pod in pods:
@@ -118,9 +173,9 @@ class _Check:
             self._same(self._answers(like), self._answers(pod), f"sign_pod is equal for {like.key} and {pod.key}")
 
     def locality(self, pod: Pod, others: Sequence[Pod]) -> None:
-        if not self._local and not self._stateless:
+        if not self._local and not self.stateless:
             return
-        declared = "stateless is True" if self._stateless else 'locality is "node"'
+        declared = "stateless is True" if self.stateless else 'locality is "node"'
         snapshot, before = self._snapshot, self._answers(pod)
         for node in snapshot.nodes:
             claim = f"{declared}, but a pod on {node.name} changes the answer for {pod.key}"
