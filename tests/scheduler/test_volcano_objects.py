@@ -105,8 +105,17 @@ def test_nobody_is_evicted_for_a_job_above_the_capability():
 @pytest.mark.parametrize(
     "sort, want",
     [
-        ((), ["Queue/team: is ignored, because profile volcano has no fair sharing; enable Proportion at queueSort"]),
-        (("DRF",), ["Queue/team: spec.capability: is ignored, because profile volcano lacks Proportion or Capacity"]),
+        (
+            (),
+            [
+                "Queue/team: is not honoured, because profile volcano has no fair sharing;"
+                " enable Proportion at queueSort"
+            ],
+        ),
+        (
+            ("DRF",),
+            ["Queue/team: spec.capability: is not honoured, because profile volcano lacks Proportion or Capacity"],
+        ),
         (("Proportion",), []),
     ],
 )
@@ -120,8 +129,8 @@ def test_a_queue_that_the_profile_ignores_is_named(sort, want):
     "spec, want",
     [
         ({}, []),
-        ({"minResources": {"cpu": 1}}, ["spec.minResources: is ignored"]),
-        ({"networkTopology": {"highestTierAllowed": 1}}, ["networkTopology and subgroups are ignored"]),
+        ({"minResources": {"cpu": 1}}, ["spec.minResources: is not honoured"]),
+        ({"networkTopology": {"highestTierAllowed": 1}}, ["networkTopology and subgroups are not honoured"]),
     ],
 )
 def test_a_field_of_a_pod_group_that_a_kube_profile_ignores_is_named(spec, want):

@@ -259,7 +259,7 @@ class Caveats:
             roles, field = self._context.kinds.of_key(key).late_roles(self._facts.manifest(key))
             if roles:
                 kind, _, name = key.split("/", 2)
-                yield f"{real_kind(kind)}/{name}: {field}: is not modelled and decides nothing here"
+                yield f"{real_kind(kind)}/{name}: {field}: is not modelled, so it has no effect here"
 
     def _is_held(self, pod: Pod) -> bool:
         return workload_key(pod) in self._context.holds.suspended or bool(pod.scheduling_gates)

@@ -99,7 +99,7 @@ def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
 def _unheeded_minimums(jobs: Sequence[tuple[str, Pod | PodGroup]]) -> Iterator[str]:
     for profile, job in jobs:
         if isinstance(job, PodGroup) and job.min_resources and job.workload is None and job.api_group == VOLCANO_API:
-            yield f"PodGroup/{job.name}: spec.minResources: is ignored by the kube profile {profile}"
+            yield f"PodGroup/{job.name}: spec.minResources: is not honoured by the kube profile {profile}"
 
 
 def _queues_by_profile(
@@ -119,15 +119,17 @@ def _unheeded_fields(profile: str, framework: Framework, queues: Mapping[str, Qu
     if framework.fair_order is None:
         more = f" ({len(queues) - 1} more)" if len(queues) > 1 else ""
         cause = f"profile {profile} has no fair sharing; enable Proportion at queueSort"
-        yield f"Queue/{first}: is ignored, because {cause}{more}"
+        yield f"Queue/{first}: is not honoured, because {cause}{more}"
         return
     enabled = {plugin.name for plugin in framework.fair_order.plugins}
     if len({queue.weight for queue in queues.values()}) > 1 and enabled.isdisjoint(_READ_WEIGHT):
-        yield f"Queue/{first}: spec.weight: is ignored, because profile {profile} lacks Proportion"
+        yield f"Queue/{first}: spec.weight: is not honoured, because profile {profile} lacks Proportion"
     for field, plugins in _READ_BY.items():
         setter = next((name for name, queue in queues.items() if getattr(queue, field)), None)
         if setter and enabled.isdisjoint(plugins):
-            yield f"Queue/{setter}: spec.{field}: is ignored, because profile {profile} lacks {' or '.join(plugins)}"
+            yield (
+                f"Queue/{setter}: spec.{field}: is not honoured, because profile {profile} lacks {' or '.join(plugins)}"
+            )
 
 
 def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
@@ -146,7 +148,7 @@ def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
     wishing = {obj.key for obj in objects if isinstance(obj, PodGroup) and (obj.network_topology or obj.sub_groups)}
     for pod in objects if wishing else ():
         if isinstance(pod, Pod) and pod.group_key in wishing and pod.scheduler_name in Inspector(engine.core).profiles:
-            fields = "networkTopology and subgroups are ignored"
+            fields = "networkTopology and subgroups are not honoured"
             yield f"PodGroup/{pod.group_name}: {fields} by the kube profile {pod.scheduler_name}"
             break
     if VOLCANO in Inspector(engine.core).profiles:
@@ -156,4 +158,4 @@ def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
     for field, what in (("parent_name", "parent group"), ("topology_key", "topology constraint")):
         if names := [group.name for group in groups if getattr(group, field)]:
             more = f" ({len(names) - 1} more)" if len(names) > 1 else ""
-            yield f"PodGroup/{names[0]}: its {what} is ignored by Volcano sessions{more}"
+            yield f"PodGroup/{names[0]}: its {what} is not honoured by Volcano sessions{more}"

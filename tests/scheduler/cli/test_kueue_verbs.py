@@ -72,7 +72,7 @@ def test_a_trace_says_that_it_skips_kueues_objects_even_if_they_are_invalid(tmp_
     result = gangsched("replay", str(tmp_path / "t.jsonl"))
     assert result.exit_code == 0
     assert "Kueue's objects are skipped here" in result.stderr
-    assert "those objects in its trace or in --queues; these are ignored: Cohort, ClusterQueue" in result.stderr
+    assert "those objects in its trace or in --queues; these are not honoured: Cohort, ClusterQueue" in result.stderr
 
 
 def test_queues_that_replace_those_of_a_trace_draw_no_warning(tmp_path, written):

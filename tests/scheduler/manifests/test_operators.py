@@ -196,7 +196,7 @@ def test_exclusive_topology_gives_each_part_a_rack(workload, annotation, label):
         (
             marked(job(suspend=True), labels={"kueue.x-k8s.io/queue-name": "q", "kueue.x-k8s.io/priority-class": "p"}),
             1,
-            "these are ignored: kueue.x-k8s.io/queue-name, kueue.x-k8s.io/priority-class",
+            "these are not honoured: kueue.x-k8s.io/queue-name, kueue.x-k8s.io/priority-class",
         ),
         (job(template=template({"kai.scheduler/queue": "q"}, restartPolicy="Never")), 1, "KAI's"),
         (marked(job(), annotations={"armadaproject.io/gangId": "g"}), 1, "Armada's"),

@@ -66,7 +66,7 @@ TREE: dict[str, Any] = {"parentCompositePodGroupName": "c", "workloadRef": {"wor
 TOPOLOGY: dict[str, Any] = {"schedulingConstraints": {"topology": [{"key": "zone"}]}}
 NO_GROUPS = "CompositePodGroup=false,TopologyAwareWorkloadScheduling=false,GenericWorkload=false"
 GROUP_NAME = "scheduling.k8s.io/group-name"
-OFF = "decides nothing while the feature gate"
+OFF = "has no effect while the feature gate"
 CASES = (
     Case(
         "a group's preemption policy needs its gate",
@@ -151,23 +151,23 @@ CASES = (
     Case(
         "a misspelt annotation is told from the one that was meant",
         pod({"gangsched.dev/duratio": "5s"}),
-        (f'Pod/p: metadata.annotations["gangsched.dev/duratio"]: decides nothing; did you mean {DURATION}?',),
+        (f'Pod/p: metadata.annotations["gangsched.dev/duratio"]: has no effect; did you mean {DURATION}?',),
     ),
     Case(
         "of a queue, too, which reads none",
         queue({"gangsched.dev/colour": "5s"}),
-        ('Queue/q: metadata.annotations["gangsched.dev/colour"]: decides nothing',),
+        ('Queue/q: metadata.annotations["gangsched.dev/colour"]: has no effect',),
     ),
     Case(
         "an annotation of another kind decides nothing",
         pod({FINISHED: "true"}),
-        (f'Pod/p: metadata.annotations["{FINISHED}"]: decides nothing, only that of a PodGroup is read',),
+        (f'Pod/p: metadata.annotations["{FINISHED}"]: has no effect, because it is read only on a PodGroup',),
     ),
     Case("a group's duration is its job's", group({DURATION: "5s"}), ()),
     Case(
         "a workload's stands in its template",
         job({DURATION: "5s"}, {DURATION: "5s"}),
-        (f'Job/j: metadata.annotations["{DURATION}"]: decides nothing, only that of a Pod is read',),
+        (f'Job/j: metadata.annotations["{DURATION}"]: has no effect, because it is read only on a Pod',),
     ),
     Case("an annotation where it is read is no matter", pod({DURATION: "5s", "example.com/duratio": "1"})),
     Case("nor is one of a group", group({FINISHED: "true"})),

@@ -368,7 +368,7 @@ def test_kueue_keeps_their_limits_and_so_does_the_export(queues, longest):
     for policy, given in (("volcano", queues), ("kueue", queues), ("kueue", exported)):
         run = replay_trace(rows(*"xxx"), "3x8gpu", policy=policy, queues=given, quiet=True)
         assert max(job["wait"] for job in run.jobs) == pytest.approx(longest, abs=10)
-        assert "these are ignored" not in warnings(run)
+        assert "these are not honoured" not in warnings(run)
 
 
 def test_the_quotas_keep_within_their_bounds_and_add_up_to_the_cluster():

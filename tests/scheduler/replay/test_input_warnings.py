@@ -184,7 +184,7 @@ def test_a_capability_of_the_traces_own_queue_that_the_policy_ignores_draws_a_wa
     member = marked(pod("a"), annotations={"scheduling.volcano.sh/queue-name": "lab"})
     events = [add(0, node("n1")), add(0, volcano_queue("lab", capability={"cpu": 1})), add(0, member)]
     (warning,) = replayed(tmp_path, events).warnings
-    assert "is ignored, because" in warning
+    assert "is not honoured, because" in warning
 
 
 class Counts:

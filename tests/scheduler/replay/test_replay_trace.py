@@ -139,7 +139,7 @@ def test_a_capability_is_enforced_or_draws_a_warning(capsys, policy, enforced):
     queue = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "metadata": {"name": "a"}}
     run = replay_trace(ROWS, "2x8gpu", policy=policy, queues=[queue | {"spec": {"capability": {"nvidia.com/gpu": 4}}}])
     assert run.summary["gangs"]["never_placed"] == enforced
-    assert capsys.readouterr().err.count("is ignored, because") == 1 - enforced
+    assert capsys.readouterr().err.count("is not honoured, because") == 1 - enforced
 
 
 def test_the_stored_configuration_has_a_profiles_own_percentage_of_placements(tmp_path):

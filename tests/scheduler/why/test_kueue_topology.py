@@ -120,7 +120,7 @@ def test_a_dumped_job_gets_remedies():
 
 def test_a_workload_without_its_job_gets_the_cause():
     (answer,) = loaded(*objects(), waiting_in_dump()[0]).why()
-    assert (answer.cause, "room for 2 of 3 pods" in answer.summary) == ("topology", True)
+    assert (answer.cause, "free capacity for 2 of 3 pods" in answer.summary) == ("topology", True)
 
 
 def test_a_dump_without_nodes_does_not_blame_them():

@@ -50,13 +50,16 @@ class Unheeded:
         if not queues and name != DEFAULT_QUEUE:
             yield "is absent or unreadable, and its jobs are scheduled without its limits"
         if queues and (affinity := queues[0].affinity) and (affinity.required or affinity.forbidden):
-            yield "spec.affinity: is ignored, because gangsched schedule runs no Volcano sessions"
+            yield "spec.affinity: is not honoured, because gangsched schedule runs no Volcano sessions"
         hierarchical = self._setup.config.profiles[0].args.get("Capacity", {}).get("hierarchical")
         for parent in queues[1:]:
             if parent.state != "Open":
-                yield f"its parent {parent.name} is {parent.state}, but gangsched schedule ignores a parent's state"
+                yield (
+                    f"its parent {parent.name} is {parent.state},"
+                    " but gangsched schedule does not honour a parent's state"
+                )
             if parent.capability and parent.name != "root" and not hierarchical:  # Volcano gives root the whole cluster
                 yield (
-                    f"the capability of its parent {parent.name} is ignored; to enforce it,"
+                    f"the capability of its parent {parent.name} is not honoured; to enforce it,"
                     " enable the plugin Capacity with hierarchical: true"
                 )

@@ -161,7 +161,7 @@ def read_csi_node(_context: Context, manifest: Raw, meta: Metadata) -> CSINode:
 def read_csi_driver(context: Context, manifest: Raw, meta: Metadata) -> CSIDriver:
     spec = manifest.get("spec") or {}
     if spec.get(name := "preventPodSchedulingIfMissing"):
-        context.warn_once(name, f"spec.{name}: is not modelled and decides nothing here")
+        context.warn_once(name, f"spec.{name}: is not modelled, so it has no effect here")
     return CSIDriver(**identity(meta), storage_capacity=bool(spec.get("storageCapacity")))
 
 

@@ -160,7 +160,7 @@ def _keep_configuration(context: Context, manifest: Raw) -> None:
     context.label = f"{manifest.get('kind')}/{text_at(manifest, 'metadata', 'name')}".rstrip("/")
     for document in _configurations(manifest):
         for field in read_kueue_configuration(document).not_modelled:
-            context.warn_once(f"kueue {field}", f"{field}: is not modelled and decides nothing here")
+            context.warn_once(f"kueue {field}", f"{field}: is not modelled, so it has no effect here")
         _store(context, manifest, document)
 
 

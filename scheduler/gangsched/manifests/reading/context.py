@@ -212,7 +212,7 @@ class Context:
         if marks:
             self._warned[missing] = (f"{self._warned[missing][0]}, {mark}", 1)
         else:
-            self.warn_once(missing, f"{missing}; these are ignored: {mark}")
+            self.warn_once(missing, f"{missing}; these are not honoured: {mark}")
 
     def skip_workload(self, manifest: Raw, reason: str) -> None:
         """Record that the pods of ``manifest`` are missing from the result.
@@ -282,7 +282,7 @@ class Context:
         if not self.gates.get(gate, True):
             field = f"{path}: " if path else ""
             kind = self.label.partition("/")[0]
-            self.warn_once(f"{gate} {kind} {path}", f"{field}decides nothing while the feature gate {gate} is off")
+            self.warn_once(f"{gate} {kind} {path}", f"{field}has no effect while the feature gate {gate} is off")
 
     @property
     def warnings(self) -> list[str]:

@@ -84,12 +84,12 @@ def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object
         if not key.startswith(PREFIX) or kind in _READ_ON.get(key, ()):
             continue
         if key in _READ_ON:
-            why = f", only that of a {_READ_ON[key][0]} is read"
+            why = f", because it is read only on a {_READ_ON[key][0]}"
         else:
             meant = closest(key.removeprefix(PREFIX), [known.removeprefix(PREFIX) for known in _READ_ON])
             why = f"; did you mean {PREFIX}{meant}?" if meant else ""
         where = path_text((*path, "metadata", "annotations", printable(key)))
-        context.warn_once(f"annotation {kind} {key}", f"{where}: decides nothing{why}")
+        context.warn_once(f"annotation {kind} {key}", f"{where}: has no effect{why}")
 
 
 def not_handed_on(annotations: Mapping[str, str], made: Iterable[ClusterObject]) -> Mapping[str, str]:

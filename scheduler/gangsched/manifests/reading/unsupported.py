@@ -13,7 +13,7 @@ def consequence(path: str) -> str:
         return f"spec.{path}: in-tree volumes do not count towards CSI attach limits"
     if path == "runtimeClassName":
         return "spec.runtimeClassName: the RuntimeClass is not given, so no overhead is added"
-    return f"spec.{path}: is not modelled and decides nothing here"
+    return f"spec.{path}: is not modelled, so it has no effect here"
 
 
 def unsupported_fields(spec: Raw) -> tuple[str, ...]:

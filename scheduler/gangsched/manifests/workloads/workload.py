@@ -293,7 +293,7 @@ class Workload:
     def unmodelled(self, field_path: str) -> None:
         """Warn about a field that affects scheduling in a real cluster but is not modelled here."""
         self.context.warn_once(
-            f"{self.manifest['kind']} {field_path}", f"{field_path}: is not modelled and decides nothing here"
+            f"{self.manifest['kind']} {field_path}", f"{field_path}: is not modelled, so it has no effect here"
         )
 
     def suspended(self, raw: Raw, *path: Step, name: str = "suspend") -> bool:

@@ -197,7 +197,7 @@ def test_what_sessions_do_not_heed_gets_a_warning():
     engine = cluster(RECLAIM)
     assert list(unheeded_by_volcano(engine, job("j"))) == []
     assert "no pod has schedulerName volcano" in next(unheeded_by_volcano(engine, [make_pod("p").obj()]))
-    assert "topology constraint is ignored" in next(unheeded_by_volcano(engine, job("j", topology_key="rack")))
+    assert "topology constraint is not honoured" in next(unheeded_by_volcano(engine, job("j", topology_key="rack")))
 
 
 def test_run_says_once_that_it_uses_the_default_configuration():
