@@ -19,7 +19,9 @@ DEFAULT_PORT = 8737
 
 
 @click.command()
-@click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help="Manifests or a folder to start from.")
+@click.option(
+    "-f", "--filename", "files", multiple=True, metavar="FILE", help="Start from the manifests in this file or folder."
+)
 @click.argument("more", nargs=-1, metavar="[FILE]…")
 @click.option(
     "--port",
@@ -27,9 +29,9 @@ DEFAULT_PORT = 8737
     type=click.IntRange(0, 65535),
     default=DEFAULT_PORT,
     show_default=True,
-    help="0 takes any free port.",
+    help="The port to listen on; 0 takes any free port.",
 )
-@click.option("--no-browser", is_flag=True, help="Only print the address.")
+@click.option("--no-browser", is_flag=True, help="Print the address, but do not open a browser.")
 def builder(files: tuple[str, ...], more: tuple[str, ...], port: int, no_browser: bool) -> None:
     """Build a scenario in a browser and step through it.
 

@@ -44,13 +44,13 @@ class ClusterCommand(GroupedHelp):
 
 def plugin_args_option(command: Command) -> Command:
     """``--plugin-arg``, any number of times, as a tuple for ``Engine(plugin_args=…)``."""
-    text = "An argument of a plugin or controller, such as DecayedUsage.halfLife=24h. May be repeated."
+    text = "Set an argument of a plugin or controller, such as DecayedUsage.halfLife=24h. May be repeated."
     return click.option("--plugin-arg", "plugin_args", multiple=True, metavar="PLUGIN.NAME=VALUE", help=text)(command)
 
 
 def cluster_options(command: Command) -> Command:
     """Adds a parameter for each field of ``ClusterOptions``."""
-    text = "File, directory or - (standard input)."
+    text = "Read manifests from this file or directory, or from standard input (-)."
     files = click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help=text)
     more = click.argument("more", nargs=-1, metavar="[FILE]…")
     inputs = (gangs_option, nodes_option, kubeconfig_options, more, files)

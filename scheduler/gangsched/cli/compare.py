@@ -69,9 +69,11 @@ class _Experiment(Grouped):
 def _shared_options(
     *left_out: str, outputs: Sequence[str] = ("table", "json", "csv", "markdown")
 ) -> list[click.Parameter]:
-    policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack or "
+    policy = (
+        f"A policy to replay: one of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack or "
+    )
     policy += "kueue+queues=new.yaml. May be repeated."
-    config = "A configuration under every policy. Repeat it to compare configurations."
+    config = "Use this scheduler configuration under every policy. Repeat it to compare configurations."
     parallel = "How many replays run at once.  [default: about one for each CPU]"
     return [
         click.Option(["--policy", "policies"], multiple=True, metavar="POLICY", help=policy),
@@ -123,31 +125,37 @@ def _csv_rows(result: comparison.Comparison) -> list[Row]:
 
 
 @click.command(cls=_Experiment, params=_shared_options(outputs=("table", "wide", "json", "csv", "markdown")))
-@click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="The cluster: manifests, a table, or such as 80x8gpu.")
+@click.option(
+    "--nodes",
+    metavar="FILE|COUNTxSHAPE",
+    help="The cluster's nodes: a file of manifests, a table, or a count and shape such as 80x8gpu.",
+)
 @click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1)
 @click.option("--by", metavar="COLUMN", help="Add a row for each queue, or each value of another column of the trace.")
 @click.option(
     "--seeds",
     type=click.IntRange(min=1),
     metavar="N",
-    help="Also replay each policy on the same N resamples, and say whether an effect would hold on other days. They "
-    "reorder whole days, unless --resample is given.",
+    help="Also replay each policy on the same N random resamples of the trace, and say whether a difference would "
+    "hold on other days. A resample reorders whole days, unless --resample is given.",
 )
 @click.option(
     "--require",
     multiple=True,
     metavar="'METRIC<=VALUE'",
-    help="A goal for the last run and each row of --by, such as 'queued_p90<=2h' or 'goodput>=60%'. "
-    "'queued_p90<=1.2x+5m' allows 1.2 times the first run's value, plus 5 minutes. May be repeated.",
+    help="Set a goal that the last run, and each row of --by, must meet, such as 'queued_p90<=2h' or "
+    "'goodput>=60%'. 'queued_p90<=1.2x+5m' allows 1.2 times the first run's value, plus 5 minutes. May be "
+    "repeated.",
 )
 @report_option
 @click.pass_context
 @reporting_refused_queues
 def compare(context: click.Context, /, sources: tuple[str, ...], output: str, report: str | None, **asked: Any) -> int:
-    """Compare policies on one TRACE, or run folders that replay --out wrote.
+    """Compare policies on one TRACE, or compare the folders that replay --out wrote.
 
-    Prints a finding and a short table; -o wide has every row, and -o markdown is a comment for a pull request. Exit
-    code 0, 1 if a goal is missed or the last run's queues fail their check, 2 for bad input.
+    Prints a conclusion and a short table. -o wide shows every row, and -o markdown prints a comment for a pull request.
+
+    Exit code 1 if a goal is missed or the last run's queues fail their check, 2 for bad input, and otherwise 0.
 
     \b
     Examples:
@@ -219,7 +227,7 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
     "--nodes",
     multiple=True,
     metavar="FILE|COUNTxSHAPE",
-    help="A cluster, such as 80x8gpu, or sizes with a step: 32..64:8x8gpu. May be repeated.",
+    help="A cluster to try, such as 80x8gpu, or a range of sizes with a step, such as 32..64:8x8gpu. May be repeated.",
 )
 @click.option(
     "--load",
@@ -227,7 +235,7 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
     multiple=True,
     callback=_factors,
     metavar="FACTOR,…",
-    help="Factors on the arrival rate, such as 0.8,1,1.2.",
+    help="Multiply the rate at which jobs arrive by each of these factors, such as 0.8,1,1.2.",
 )
 @click.option(
     "--seeds",
@@ -237,17 +245,26 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
 )
 @click.option("--scheduler", metavar="ADDRESS", help="Run on the Dask cluster of this scheduler.")
 @click.option(
-    "--cache", metavar="DIR", default=".gangsched-sweep", show_default=True, help="Where finished runs are kept."
+    "--cache",
+    metavar="DIR",
+    default=".gangsched-sweep",
+    show_default=True,
+    help="Keep finished runs in this folder, so that a repeated sweep reuses them.",
 )
-@click.option("--no-cache", is_flag=True, help="Neither read nor keep finished runs.")
-@click.option("--per-run", is_flag=True, help="With -o csv: one row for each run, in place of the means.")
+@click.option("--no-cache", is_flag=True, help="Do not read or write the cache of finished runs.")
+@click.option("--per-run", is_flag=True, help="With -o csv, print one row for each run instead of the means.")
 @click.option(
     "--require",
     multiple=True,
     metavar="'METRIC<=VALUE'",
-    help="A goal, such as 'queued_p90<=1h'. The sweep names the cheapest setting that meets all. May be repeated.",
+    help="Set a goal, such as 'queued_p90<=1h'. The sweep names the cheapest setting that meets all goals. May be "
+    "repeated.",
 )
-@click.option("--by", metavar="COLUMN", help="Each queue, or each value of another column, must meet the goals.")
+@click.option(
+    "--by",
+    metavar="COLUMN",
+    help="Require the goals to be met for each queue, or for each value of another column of the trace.",
+)
 @report_option
 @reporting_refused_queues
 def sweep(output: str, cache: str, no_cache: bool, per_run: bool, report: str | None, **asked: Any) -> int:

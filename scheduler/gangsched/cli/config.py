@@ -56,9 +56,17 @@ def config(context: click.Context) -> None:
 @plugin_args_option
 @gates_option
 @groups_option
-@click.option("--nodes", metavar="SHAPE|FILE", help="With --policy kueue: the nodes whose resources the queues share.")
-@click.option("--queues", metavar="FILE", help="With --policy kueue: the Queue objects that give the weights.")
-@click.option("--topology", metavar="LABEL", help="With --policy kueue-topology: the node label that jobs require.")
+@click.option(
+    "--nodes", metavar="SHAPE|FILE", help="With --policy kueue, give the nodes whose resources the queues share."
+)
+@click.option(
+    "--queues", metavar="FILE", help="With --policy kueue, read the queues' weights from these Queue objects."
+)
+@click.option(
+    "--topology",
+    metavar="LABEL",
+    help="With --policy kueue-topology, name the node label whose value all nodes of a job must share.",
+)
 @click.option("-o", "--output", type=Words(["table", "json", "yaml"]), default="table", show_default=True)
 def view(
     config: str | None,

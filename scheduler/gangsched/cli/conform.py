@@ -21,7 +21,11 @@ from gangsched.conform.scenario import Difference, Options, Outcome
 @click.command()
 @click.argument("paths", nargs=-1, required=True, metavar="PATH…", type=click.Path(path_type=Path))
 @click.option(
-    "-k", "pattern", default="", metavar="PATTERN", help="Only names that contain PATTERN, or match it (* ? [)."
+    "-k",
+    "pattern",
+    default="",
+    metavar="PATTERN",
+    help="Run only the scenarios whose names contain PATTERN, or match it as a glob (* ? [).",
 )
 @click.option("--list", "list_only", is_flag=True, help="List the scenarios without running them.")
 @config_option

@@ -72,7 +72,9 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
     if key in admission.held and (obstacle := admission.rules().obstacle(admission.held[key])) is not None:
         if not obstacle.waits_for:
-            raise GangschedError(f"pod {key} is not created, so no node is asked; see gangsched why pod/{key}")
+            raise GangschedError(
+                f"pod {key} is not created, so the scheduler tries no node for it; see gangsched why pod/{key}"
+            )
         warn([f"pod {key} is explained as if it existed, but it is not created: {obstacle.text}"])
     explanation = engine.explain(key)
     if output == "table":

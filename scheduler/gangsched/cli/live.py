@@ -42,7 +42,9 @@ _output_option = click.option("-o", "--output", type=Words(("text", "json")), de
 @click.command()
 @kubeconfig_options
 @click.option("--out", required=True, metavar="FILE", help="The trace to create, such as trace.jsonl.")
-@click.option("--duration", metavar="TIME", help="Stop after that long, such as 90s or 1d12h.  [default: at Ctrl-C]")
+@click.option(
+    "--duration", metavar="TIME", help="Stop recording after this long, such as 90s or 1d12h.  [default: at Ctrl-C]"
+)
 @plugin_option
 @keep_option
 @_output_option
@@ -55,7 +57,7 @@ def record(
     keep: tuple[str, ...],
     output: str,
 ) -> None:
-    """Watch a cluster and write a trace that replay plays under any policy.
+    """Watch a cluster and record a trace that you can replay under any policy.
 
     Writes nothing to the cluster and never reads Secrets. It keeps only the fields that a replay reads, so no
     environment variables and no commands. Of the annotations that gangsched does not read, it keeps only short plain
@@ -73,7 +75,10 @@ def record(
     from gangsched.replay.run import nanoseconds
 
     if out == "-" or out.endswith(".gz"):
-        raise click.UsageError("--out needs a plain file, so that a kill loses only the last line; gzip it afterwards")
+        raise click.UsageError(
+            "--out needs an uncompressed file, so that only the last line is lost if the process is killed; gzip "
+            "it afterwards"
+        )
     limit = None if duration is None else nanoseconds(duration, "--duration")
     kinds = Engine(plugins=plugins).decoder.context.kinds
     with _stop_on_signal(on_hangup=True) as stop:
@@ -101,19 +106,43 @@ class _Service(GroupedHelp):
 @click.option("--in-cluster", is_flag=True, help="Use the cluster and the ServiceAccount of the pod that this runs in.")
 @click.option("--node-selector", metavar="SELECTOR", help="Bind only to nodes with these labels, such as pool=gpu.")
 @click.option("--scheduler-name", metavar="NAME", help="Bind the pods with this schedulerName.  [default: gangsched]")
-@click.option("--allow-preemption", is_flag=True, help="Evict pods, of any scheduler, for more important ones.")
+@click.option(
+    "--allow-preemption",
+    is_flag=True,
+    help="Allow evicting pods, including those of other schedulers, for pods of higher priority.",
+)
 @click.option("--dry-run", is_flag=True, help="Print the decisions and write nothing, not even the Lease.")
-@click.option("--lease-namespace", default="kube-system", show_default=True, metavar="NAME", help="Where the Lease is.")
+@click.option(
+    "--lease-namespace",
+    default="kube-system",
+    show_default=True,
+    metavar="NAME",
+    help="The namespace of the Lease that elects the leader.",
+)
 @click.option(
     "--lease-seconds",
     type=click.IntRange(3, 3600),
     default=15,
     show_default=True,
     metavar="N",
-    help="How long a second copy waits after this one has died.",
+    help="How long a standby replica waits before it takes over from a leader that has died.",
 )
-@click.option("--qps", type=float, default=200, show_default=True, metavar="N", help="The most writes a second.")
-@click.option("--burst", type=int, default=400, show_default=True, metavar="N", help="Writes that may exceed --qps.")
+@click.option(
+    "--qps",
+    type=float,
+    default=200,
+    show_default=True,
+    metavar="N",
+    help="Send at most this many writes a second to the API server.",
+)
+@click.option(
+    "--burst",
+    type=int,
+    default=400,
+    show_default=True,
+    metavar="N",
+    help="Allow bursts of this many writes above --qps.",
+)
 @click.option("--metrics-address", metavar="HOST:PORT", help="Serve /healthz, /readyz and /metrics.  [default: off]")
 @config_option
 @policy_option

@@ -49,7 +49,7 @@ SUMMARIES = {
     "Replay traces": {
         "replay": "Replay a trace and report waits and utilisation.",
         "compare": "Compare policies on one trace.",
-        "sweep": "Replay every mix of policies, clusters, loads and seeds.",
+        "sweep": "Replay combinations of policies, clusters, loads and seeds.",
     },
     "Work with a real cluster": {
         "dump": "Print a cluster's objects, for why, whatif and run.",

@@ -47,15 +47,15 @@ def one_or_all(_context: click.Context, _option: click.Parameter, values: tuple[
 def config_option(command: Command) -> Command:
     """``-c FILE``, once for each scheduler, as a value for ``Engine(config=…)``: None, a name, or a tuple of names."""
     text = (
-        "KubeSchedulerConfiguration, volcano-scheduler.conf or Kueue's Configuration, plain or in a ConfigMap. "
-        "May be given once for each."
+        "Read a KubeSchedulerConfiguration, a volcano-scheduler.conf or Kueue's Configuration, plain or in a "
+        "ConfigMap. May be given once for each of the three."
     )
     return click.option("-c", "--config", metavar="FILE", multiple=True, callback=one_or_all, help=text)(command)
 
 
 def plugin_option(command: Command) -> Command:
     """``--plugin FILE.py:CLASS``, any number of times, as a tuple for ``Engine(plugins=…)``."""
-    text = "Your own plugin, enabled at every extension point it serves. May be repeated."
+    text = "Load your own plugin, and enable it at every extension point that it implements. May be repeated."
     return click.option("--plugin", "plugins", multiple=True, metavar="FILE.py:CLASS", help=text)(command)
 
 
@@ -70,7 +70,7 @@ def gates_option(command: Command) -> Command:
 def groups_option(command: Command) -> Command:
     """``--group-scheduling NAME=VALUE,…``, as text for ``parse_choices``."""
     names = "evaluation, childOrder, preCheck, extraPodPreemption or victimRanking"
-    text = f"How groups are scheduled: set {names}, as in preCheck=false."
+    text = f"Change how groups are scheduled, by setting {names}, as in preCheck=false."
     return click.option("--group-scheduling", "groups", cls=Assignments, default="", metavar="NAME=VALUE,…", help=text)(
         command
     )
@@ -84,20 +84,28 @@ def nodes_option(command: Command) -> Command:
 
 def gangs_option(command: Command) -> Command:
     """``--operator-gangs auto|always|never``."""
-    text = "Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs; auto: if the job asks for one."
+    text = (
+        "Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs. With auto, they do so if the job "
+        "asks for a gang."
+    )
     words = Words(("auto", "always", "never"))
     return click.option("--operator-gangs", "gangs", type=words, default="auto", help=text)(command)
 
 
 def kubeconfig_options(command: Command) -> Command:
     """``--kubeconfig FILE`` and ``--context NAME``. Without one of them, no command talks to a cluster."""
-    text = "Use the cluster of this context: in --kubeconfig, else in $KUBECONFIG or ~/.kube/config."
+    text = (
+        "Use the cluster of this context, which is looked up in --kubeconfig, or else in $KUBECONFIG or ~/.kube/config."
+    )
     command = click.option("--context", "kube_context", metavar="NAME", help=text)(command)
     return click.option("--kubeconfig", metavar="FILE", help="Use the current cluster of this kubeconfig.")(command)
 
 
 def keep_option(command: Command) -> Command:
-    text = "Keep this annotation, or this field of your own kind, whatever its value. * matches any text. Repeatable."
+    text = (
+        "Keep this annotation, or this field of your own kind, in the output whatever its value. * matches any text. "
+        "May be repeated."
+    )
     return click.option("--keep", multiple=True, metavar="KEY", help=text)(command)
 
 
@@ -111,11 +119,11 @@ policy_option = click.option(
     "--policy",
     type=Words(tuple(POLICIES)),
     metavar="NAME",
-    help=f"A preset, applied on top of the configuration: {', '.join(POLICIES)}.  [default: kube]",
+    help=f"Apply this preset on top of the configuration: {', '.join(POLICIES)}.  [default: kube]",
 )
 retry_option = click.option(
     "--retry",
     type=Words(RETRIES),
-    help="When a rejected job is tried again: when its timer fires, or in queue order as soon as resources are freed.  "
-    "[default: backoff, or as the policy says]",
+    help="Choose when a rejected job is tried again: when its backoff ends (backoff), or in queue order as soon as "
+    "resources are freed (on-release).  [default: backoff, or as the policy says]",
 )

@@ -90,7 +90,7 @@ def replay_keywords(gates: str, groups: str, gangs: str, job_gangs: str, **same:
     type=Words(("auto", *FORMATS)),
     default="auto",
     metavar="NAME",
-    help=f"One of {', '.join(FORMATS)}. By default the content decides.",
+    help=f"The trace's format, one of {', '.join(FORMATS)}. By default it is detected from the content.",
 )
 @nodes_option
 @gangs_option
@@ -113,7 +113,7 @@ def replay_keywords(gates: str, groups: str, gangs: str, job_gangs: str, **same:
     "--explain",
     type=PodKey(),
     metavar="POD",
-    help="Explain a pod when it is tried first and when it gets a node: each node's refusal or scores.",
+    help="Show each node's rejection or scores for this pod, when it is first tried and when it gets a node.",
 )
 @click.option("--why", multiple=True, metavar="JOB", help="Split the waiting time of a job by cause. May be repeated.")
 @click.option("--trace", "traced", is_flag=True, help="Show every cycle step by step (on stderr with -o json).")

@@ -34,7 +34,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml")
 @click.command(cls=ClusterCommand)
 @cluster_options
 @click.option("-n", "--namespace", help="Show only this namespace. The others are still scheduled.  [default: all]")
-@click.option("--once", is_flag=True, help="One scheduling cycle only.")
+@click.option("--once", is_flag=True, help="Run only one scheduling cycle.")
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 @click.option("--trace", is_flag=True, help="Show every cycle step by step (on stderr with -o json or yaml).")
 @verbose_option

@@ -28,20 +28,27 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
 @click.command(cls=ClusterCommand)
 @cluster_options
 @click.option("--add", multiple=True, metavar="FILE", help="Create or update these objects.")
-@click.option("--add-nodes", multiple=True, metavar="N|NxNODE|NxSHAPE|FILE", help="Like 2, 2xgpu-7 or 2x8gpu.")
+@click.option(
+    "--add-nodes",
+    multiple=True,
+    metavar="N|NxNODE|NxSHAPE|FILE",
+    help="Add copies of an existing node (2, or 2xgpu-7 to name it), nodes of a shape (2x8gpu), or those in a file.",
+)
 @click.option("--delete", multiple=True, metavar="KIND/NAME|FILE", help="Delete a workload or any other object.")
 @click.option("--drain", multiple=True, metavar="NODE", help="Cordon the node and evict its pods.")
 @click.option("--with-config", multiple=True, metavar="FILE", help="Use this configuration instead of -c.")
-@click.option("--fit", "workload", metavar="FILE", help="Count the copies of this workload that fit, after any change.")
+@click.option(
+    "--fit", "workload", metavar="FILE", help="Count how many copies of this workload fit, after the other changes."
+)
 @click.option(
     "--fail-on",
     multiple=True,
     callback=_checks,
     metavar=",".join(CHECKS),
-    help="Exit with 1 if the change evicts a job, ends one for good, or leaves one unable ever to start. Each check "
-    "also fails if the change breaks a queue.",
+    help="Exit with 1 if the change evicts a job, ends one permanently, or leaves one unable ever to start. Each "
+    "check also fails if the change makes a queue invalid.",
 )
-@click.option("-n", "--namespace", help="Namespace of what --delete names.")
+@click.option("-n", "--namespace", help="The namespace of the objects that --delete names.")
 @click.option("-o", "--output", type=Words(("table", "json", "yaml", "markdown")), default="table", show_default=True)
 @reporting_refused_queues
 @calm_collector()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import textwrap
 from collections.abc import Iterable, Sequence
 
@@ -11,6 +12,7 @@ from gangsched_framework.errors import on_one_line
 _GAP = 3
 _LEAST_TEXT = 30
 _UNITS = (("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1))
+_ONE_OR_MANY = re.compile(r"\[([^][|]*)\|([^][|]*)\]")
 
 
 def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
@@ -69,6 +71,16 @@ def duration(nanoseconds: int) -> str:
 def grouped(number: int) -> str:
     """``12,345``."""
     return f"{number:,}"
+
+
+def counted(count: int, words: str) -> str:
+    """Return ``count`` followed by ``words`` in the singular or the plural, such as ``1 job`` or ``1,200 jobs``.
+
+    A plain noun gets an s. A longer text gives both forms wherever they differ: ``"[job has|jobs have] no pods"``.
+    """
+    is_one = count == 1
+    text, choices = _ONE_OR_MANY.subn(r"\1" if is_one else r"\2", words)
+    return f"{count:,} {text}{'' if choices or is_one else 's'}"
 
 
 def listed(names: Iterable[str], most: int = 3) -> str:

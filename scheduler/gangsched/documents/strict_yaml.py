@@ -63,7 +63,9 @@ def read_text(path: str | Path) -> str:
     except (OSError, ValueError) as error:
         raise InputError(str(path), None, unreadable(error)) from None
     if len(data) > MAX_BYTES:
-        raise InputError(str(path), None, f"found more than {MAX_BYTES} bytes, a configuration has far less")
+        raise InputError(
+            str(path), None, f"the file has more than {MAX_BYTES} bytes, which is too large for a configuration"
+        )
     return decode(data, str(path))
 
 

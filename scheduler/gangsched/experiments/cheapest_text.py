@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.experiments.cheapest import Candidate, Choice, Judged
 from gangsched.experiments.figures import value_text
 from gangsched.experiments.goals import Goal, Verdict, may_be_noise
@@ -83,9 +83,11 @@ def sentences(choice: Choice) -> list[str]:
     if len(lines) > 1:
         every = " and ".join(axis for axis in ("trace", "load") if axis in names.axes)
         if choice.cheapest is None:
-            lines.append(Missed(f"None that was tried is enough for every {every}."))
+            lines.append(Missed(f"No setting that was tried is enough for every {every}."))
         else:
-            lines.append(f"The first that is enough for every {every} is {names.of(choice.cheapest.candidate)}.")
+            lines.append(
+                f"The first setting that is enough for every {every} is {names.of(choice.cheapest.candidate)}."
+            )
     return lines
 
 
@@ -95,7 +97,7 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
     best = next((each for each in rivals if each.is_met), None)
     if any(goal.factor is not None for goal in choice.goals):
         first = next(each for each in choice.candidates if each.demand == rivals[0].candidate.demand)
-        yield f"The factors refer to the first setting, {names.of(first)}."
+        yield f"The factors in the goals refer to the first setting, {names.of(first)}."
     if best is None:
         yield f"No {what} meets {goals}."
         if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
@@ -130,12 +132,12 @@ def _doubts(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names
         others = listed(f'"{names.of(each.candidate)}"' for each in ties)
         yield f"It ties with {others}."
     if choice.cost_metric != "cost_per_day" and len(names.shapes) > 1:
-        yield "An hour of any node counts the same; --price tells them apart."
+        yield "An hour of any node counts the same; give --price to rank the settings by cost."
     if any(verdict["stuck_in_both"] for verdict in best.verdicts) and best.candidate.on_trace is not None:
         jobs = named_jobs(best.candidate.on_trace.whole.unserved_jobs)
-        yield f"There and in the first setting, {jobs}, which misses no relative goal."
+        yield f"In this setting and in the first, {jobs}, which does not count against a relative goal."
     if failed := sum(not each.verdicts for each in rivals):
-        yield f"Settings whose replay failed may be cheaper: {failed:,}."
+        yield f"The replay failed for {counted(failed, 'setting')}, which may be cheaper."
 
 
 def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
@@ -152,9 +154,12 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
     if not best.is_always_met:
         safe = next((each for each in rivals if each.is_always_met), None)
         if safe is None:
-            yield "None that was tried does so in all."
+            yield "No setting that was tried does so in all resamples."
         else:
-            yield f"The first to do so in all is {names.of(safe.candidate)}: {_cost(safe, rivals, choice)}."
+            yield (
+                f"The first setting to do so in all resamples is {names.of(safe.candidate)}: "
+                f"{_cost(safe, rivals, choice)}."
+            )
 
 
 def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:

@@ -45,7 +45,10 @@ _TRACES_DIFFER = "these runs did not replay the same trace, or not the same part
 
 
 class Comparison(ShownAsText):
-    """Runs side by side. Each table is a list of dicts for ``pandas.DataFrame``, and times are seconds."""
+    """The results of several replays, side by side, as ``compare`` returns them.
+
+    Each table is a list of dicts that ``pandas.DataFrame`` accepts. All times are in seconds.
+    """
 
     def __init__(
         self,
@@ -79,15 +82,16 @@ class Comparison(ShownAsText):
 
     @cached_property
     def finding(self) -> Finding:
-        """The ``sentences`` that open the text, further ``details``, and the ``winner`` in ``metric``, if it is clear.
+        """Return the comparison's conclusion in words.
 
-        The first sentence is the verdict.
+        ``sentences`` open the printed text, and the first of them is the verdict. ``details`` holds further sentences.
+        ``winner`` names the run that is best in ``metric``, if one clearly is.
         """
         return finding(self._outcome, self.recorded, Estimated.in_summary(self.runs[-1].summary))
 
     @cached_property
     def by(self) -> list[Row]:
-        """One row per ``value`` of the column ``by`` and run, with the metrics of those jobs."""
+        """Return one row for each run and each ``value`` of the column ``by``, with the metrics of those jobs."""
         outcome = self._outcome
         return [
             {"run": name, "by": self._by, "value": value, **run.by[value].metrics}
@@ -98,7 +102,7 @@ class Comparison(ShownAsText):
 
     @cached_property
     def resamples(self) -> list[Row]:
-        """One row per run and seed, with every metric."""
+        """Return one row for each run and seed, with every metric."""
         return [
             {"run": run.name, "seed": seed, "resample": self._resamples.resample, **figures.whole.metrics}
             for run, own in zip(self.runs, self._outcome.resamples, strict=True)
@@ -107,10 +111,11 @@ class Comparison(ShownAsText):
 
     @cached_property
     def effects(self) -> list[Row]:
-        """How each later run differs from the first, with a 95 % interval for other days like those of the trace.
+        """Return how each later run differs from the first, with a 95 % confidence interval.
 
-        There is a row per run and metric. The rows for each ``value`` of ``by`` follow, for time queued, lost work
-        and the goals.
+        The interval says what to expect on other days like those of the trace. There is one row for each run and
+        metric. Rows for each ``value`` of ``by`` follow, and cover the time queued, the lost work and the metrics of
+        the goals.
         """
         outcome = self._outcome
         of_goals = (goal.metric for goal in self._goals if has_rows(goal.metric))
@@ -126,31 +131,40 @@ class Comparison(ShownAsText):
 
     @property
     def goals(self) -> list[Verdict]:
-        """One row per goal of ``require`` and ``value`` of ``by``, judged on the last run."""
+        """Return whether the last run meets the goals, in one row for each goal and each ``value`` of ``by``."""
         return self._outcome.verdicts
 
     @property
     def goals_met(self) -> bool:
-        """False if a goal is missed, or if there are goals and ``queue_check`` has failures. That gives exit code 1."""
+        """Whether the last run meets every goal. If not, the command exits with 1.
+
+        It is also False if there are goals and ``queue_check`` has failures.
+        """
         return self._outcome.passes
 
     @property
     def queue_check(self) -> dict[str, Any]:
-        """The ``failures`` and ``doubts`` that the last run's queues introduce (docs/reference/queue-check.md)."""
+        """Return the ``failures`` and ``doubts`` that the last run's queues introduce.
+
+        docs/reference/queue-check.md describes the checks.
+        """
         return self._queue_checks[-1].document()
 
     @cached_property
     def not_judged(self) -> list[str]:
-        """What the runs leave out, estimate or do not model, as sentences. It misses no goal."""
+        """Return sentences that say what the runs leave out, estimate or do not model. They never fail a goal."""
         outcome = self._outcome
         texts = of_all_runs(outcome.labels, [not_judged_in(run) for run in self.runs])
         if self._goals and (absent := [value_text(each) for each in self._values if each not in outcome.runs[-1].by]):
-            texts.append(f"rows that have no job under {outcome.labels[-1]}: {columns.listed(absent)}")
+            texts.append(f"these rows have no job under {outcome.labels[-1]}: {columns.listed(absent)}")
         return [_TRACES_DIFFER, *texts] if self._traces_differ else texts
 
     @cached_property
     def causes(self) -> list[Row]:
-        """One row per run and cause of time queued. The rows for each ``queue`` follow. It needs ``causes=True``."""
+        """Return one row for each run and cause of time queued, followed by the same rows for each ``queue``.
+
+        The runs must have been replayed with ``causes=True``.
+        """
         splits: list[tuple[Run, str | None, Row]] = [(run, None, run.summary.get("causes", {})) for run in self.runs]
         splits += [
             (run, queue, own) for run in self.runs for queue, own in run.summary.get("causes_by_queue", {}).items()
@@ -163,13 +177,13 @@ class Comparison(ShownAsText):
 
     @cached_property
     def by_size(self) -> list[Row]:
-        """One row per class of gang sizes and run."""
+        """Return one row for each run and each class of gang sizes."""
         rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.jobs, self._unit)]
         return sorted(rows, key=lambda row: row["up_to"])
 
     @cached_property
     def table(self) -> list[Row]:
-        """One row per run, with every metric."""
+        """Return one row for each run, with every metric."""
         every_run = [run.jobs for run in self.runs]
         parts = [with_sizes(run.metrics, run.jobs, every_run) for run in self.runs]
         unit = gpus_or_pods(every_run)
@@ -185,7 +199,10 @@ class Comparison(ShownAsText):
 
     @cached_property
     def recorded(self) -> Row | None:
-        """The metrics of the start times that the trace records. None without them, or if the runs' traces differ."""
+        """Return the metrics of what really happened, computed from the start times that the trace records.
+
+        Return None if the trace records no start times, or if the runs replayed different traces.
+        """
         if self._recorded_jobs:
             return measure_recorded(self._recorded_jobs, self._unit)
         summaries = [run.summary["recorded"] for run in self.runs if run.summary.get("recorded")]
@@ -217,11 +234,14 @@ class Comparison(ShownAsText):
 
     @cached_property
     def first_difference(self) -> Row | None:
-        """None unless there are exactly two runs and they differ."""
+        """Return the first decision in which two runs differ.
+
+        Return None if they do not differ, or if there are not exactly two runs.
+        """
         return first_difference(*self.runs) if len(self.runs) == 2 else None
 
     def document(self) -> dict[str, Any]:
-        """What ``gangsched compare -o json`` prints."""
+        """Return the document that ``gangsched compare -o json`` prints."""
         causes = [{key: run.summary[key] for key in _OF_CAUSES if key in run.summary} for run in self.runs]
         runs = [row | own for row, own in zip(self.table, causes, strict=True)]
         tables = {"runs": runs, "by_size": self.by_size, "first_difference": self.first_difference}
@@ -233,7 +253,7 @@ class Comparison(ShownAsText):
 
     @property
     def seed_warnings(self) -> Sequence[str]:
-        """Those of ``warnings`` that say what the seeds could not vary."""
+        """Return those of the ``warnings`` that say what the seeds could not vary."""
         return self._resamples.warnings
 
     @property
@@ -250,7 +270,7 @@ class Comparison(ShownAsText):
         return [f"under {label}: {problem.message}" for label, check in of_runs for problem in check.problems]
 
     def write_report(self, path: File, command: str = "") -> None:
-        """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
+        """Write the report as one self-contained HTML file, which shows ``command`` as the way to reproduce it."""
         check_report(path)
         report = Report(
             runs=self.runs,
@@ -271,7 +291,9 @@ class Comparison(ShownAsText):
         write_whole(os.fspath(path), page.encode())
 
     def chart(self, name: str = "time_in_line") -> Figure:
-        """A chart of the report as a matplotlib figure. Raises GangschedError if these runs have no such chart.
+        """Return one chart of the report as a matplotlib figure.
+
+        Raise GangschedError if these runs have no such chart.
 
         The names are ``time_in_line``, ``waiting``, ``waiting_by_size``, ``causes``, ``utilisation``, ``gpu_time``,
         ``timeline`` and ``queues``.
@@ -300,14 +322,14 @@ class Comparison(ShownAsText):
         return [*asked, queues] if len(queues.values) > 1 else asked
 
     def text(self, width: int = 120, *, wide: bool = False) -> str:
-        """The finding and a short table, for people. ``wide`` adds every metric and every value of ``by``.
+        """Return the finding and a short table as text. ``wide`` adds every metric and every value of ``by``.
 
         Runs that do not fit in ``width`` continue in another block.
         """
         return as_text(self._shown(), width, wide=wide)
 
     def markdown(self) -> str:
-        """A comment for a pull request: the finding, short tables, the goals, and what was not judged."""
+        """Return a comment for a pull request, with the finding, short tables, the goals and what was not judged."""
         return as_markdown(self._shown())
 
     def _shown(self) -> Shown:
@@ -363,7 +385,9 @@ def compare(
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
 ) -> Comparison:
-    """Replay ``trace`` under each policy, and put the results beside finished ``runs`` (docs/reference/comparisons.md).
+    """Replay ``trace`` under each policy, and compare the results with each other and with any finished ``runs``.
+
+    See docs/reference/comparisons.md.
 
     ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
     under ``policy``. ``causes=True`` splits the time queued by cause, for ``causes`` and the report.

@@ -199,7 +199,9 @@ class Packer:
 
         for callback in _CALLBACKS:
             if getattr(options, callback) is not None:
-                raise invalid("a run in another process cannot call back; use compare or replay_trace", callback)
+                raise invalid(
+                    "a run in another process cannot call your callback; use compare or replay_trace", callback
+                )
         sent = _map_files(options, as_file).keywords()
         sources = plugin_sources(options.plugins)
         instances = {at: each for at, each in enumerate(sources) if is_instance(each)}

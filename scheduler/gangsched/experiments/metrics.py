@@ -252,33 +252,35 @@ METRICS = {metric.name: metric for metric in COLUMNS if metric.title}
 
 DEFINITIONS = {
     "job": "A tree of groups, a PodGroup by itself, or a pod without one.",
-    "wait": "From a job's arrival until its minimum number of pods runs. Jobs that were never placed are counted "
-    "separately, so read the two together.",
-    "time queued": "All time between a job's arrival and its end in which it lacks its minimum, so also after an "
-    "eviction or a failure. For a job that never starts, it lasts until the replay ends. Its keys begin with queued.",
+    "wait": "The time from a job's arrival until its minimum number of pods runs. Jobs that were never placed are "
+    "counted separately, so read the two figures together.",
+    "time queued": "All time between a job's arrival and its end in which it lacks its minimum number of pods, "
+    "including time after an eviction or a failure. For a job that never starts, it lasts until the replay ends. Its "
+    "JSON keys begin with queued.",
     "causes": f"They split {DEFINITION}.",
-    "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
+    "completion": "The time from a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
     "Completion and slowdown leave them out.",
     "failed": "Jobs that an eviction or a node's failure ended for good. They lighten the load for all others.",
     "p50, p90, p99": "The smallest value that this percentage of the jobs does not exceed.",
     "bounded slowdown": f"max(1, completion / max(duration, {SLOWDOWN_BOUND} s)), for jobs that finished.",
-    "utilisation": "What running pods request, divided by what the nodes offer, over the whole run. The figure to the "
-    "last arrival leaves out the tail in which the cluster empties.",
+    "utilisation": "What running pods request, divided by what the nodes offer, over the whole run. The figure up to "
+    "the last arrival leaves out the end of the run, in which the cluster empties.",
     "goodput": "The part of the GPU time that went into progress that was kept. The rest was idle, held by jobs that "
     "lacked their minimum, or lost to restarts and slowdown.",
     "GPU hours lost": "GPU time that jobs used without keeping progress: work that an eviction or a failure threw "
     "away, the cost of restarts, and slowdown.",
-    "node hours": "The time of all nodes together until the replay ends. A pool's node counts from its order.",
+    "node hours": "The sum of the time that each node exists, until the replay ends. A pool's node counts from the "
+    "moment at which the autoscaler requests it.",
     "cost per day": f"It has {cost.DEFINITION}.",
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
     "fairness of shares": "Jain's index of each queue's allocated / deserved while it asked for more than it held. "
     "1 is even; 1/n means that one of n queues got everything.",
     "fairness of waits": "Jain's index of the queues' mean waits.",
     "evictions": "How often a running pod was evicted.",
-    "stopped by outages": "How often a node went down under a running job. That is no eviction.",
-    "gang size": "The GPUs of a job; its CPUs if under a tenth of the jobs ask for GPUs; "
-    "its pods if a run records neither.",
+    "stopped by outages": "How often a node went down under a running job. This does not count as an eviction.",
+    "gang size": "The number of GPUs of a job. CPUs are counted instead if under a tenth of the jobs ask for GPUs, and "
+    "pods if a run records neither.",
     "recorded": "What happened on the real cluster, for the jobs whose start the trace records. Its distance from the "
     "run under that cluster's own policy shows how far to trust the replay.",
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.experiments.effects import NEGLIGIBLE_SECONDS
 from gangsched.experiments.figures import value_text
 from gangsched.experiments.goals import Verdict, may_be_luck, may_be_noise
@@ -13,7 +13,7 @@ from gangsched.experiments.lost_work import hours_text, more_lost
 from gangsched.experiments.metrics import HEADLINE, LOST_WORK, has_rows
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.tables import verdict_evidence
-from gangsched.experiments.wording import counted, joined
+from gangsched.experiments.wording import joined
 from gangsched.queue_check import Problem
 
 _LOSS_METRICS = (LOST_WORK, "gpu_lost")

@@ -217,7 +217,7 @@ def _breakdown(outcome: Outcome, runs: Sequence[Run], most: int) -> Iterator[str
     yield tag("h2", "Queues" if outcome.by == "queue" else f"By {outcome.by}")
     text = few.title[0].upper() + few.title[1:].removesuffix(":") + "."
     if outcome.by == "queue" and splits and len(runs) > 1:
-        text += f" The main cause is that under {outcome.labels[-1]}."
+        text += f" The main cause is the one under {outcome.labels[-1]}."
     if few.footnote:
         which = "miss a goal or change most" if outcome.goals else "change most" if len(runs) > 1 else "wait longest"
         text += f" These {_FEW_ROWS} of {len(outcome.values):,} {which}."
@@ -265,7 +265,11 @@ def _commands(runs: Sequence[Run], command: str) -> Iterator[str]:
     from importlib.metadata import version
 
     yield tag("pre", command) if command else ""
-    yield tag("p", f"Written by gangsched {version('gangsched')}. Each run by itself, with the hash of its decisions:")
+    yield tag(
+        "p",
+        f"This report was written by gangsched {version('gangsched')}. The commands below repeat each run by "
+        "itself, and give the hash of its decisions:",
+    )
     for run in runs:
         yield tag("pre", f"# {run.name}: {run.summary['decisions_hash']}", replay_command(run.options))
 

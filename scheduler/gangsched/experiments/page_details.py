@@ -40,7 +40,9 @@ def details(
         charts.svg(charts.waiting_by_size, runs, by_size),
     )
     yield folded_chart(
-        "Utilisation and backlog", "Equal curves hide each other.", charts.svg(charts.over_time, runs, start, end)
+        "Utilisation and backlog",
+        "Where curves are equal, one hides the other.",
+        charts.svg(charts.over_time, runs, start, end),
     )
     yield from _gpu_time(runs)
     yield from _timeline(runs)
@@ -125,7 +127,7 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
         return
     names = [name for name, _ in sizes.most_common(MOST_ROWS)]
     drawn = names[: charts.MOST_QUEUES]
-    text = "Solid: what each queue held. Dotted: what it deserved."
+    text = "A solid line shows what a queue held, and a dotted line what it deserved."
     text += f" The {len(drawn)} largest of {len(sizes):,} queues are drawn." if len(drawn) < len(sizes) else ""
     chart = charts.svg(charts.queue_shares, runs, drawn, resource, start, end)
 
@@ -136,7 +138,7 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
         waits = queue["waiting_seconds"]
         return f"{held:,.1f} / {deserved:,.1f} ({shown(waits['mean'] if waits['count'] else None, 'seconds')})"
 
-    legend = tag("p", "Means over the whole run: allocated / deserved (wait).")
+    legend = tag("p", "Each cell shows means over the whole run, as allocated / deserved (wait).")
     rows = ([name, *(means_of(queues.get(name)) for queues in means)] for name in names)
     yield folded_chart(title, text, chart, legend, table([["queue", *(run.name for run in runs)], *rows]))
 

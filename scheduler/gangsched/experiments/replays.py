@@ -8,6 +8,7 @@ from contextlib import closing
 
 from attrs import evolve, frozen
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import found
 from gangsched.experiments.figures import Figures
 from gangsched.experiments.inputs import rereadable, with_distinct_files, with_own_plugins
@@ -110,7 +111,12 @@ def _look_ahead(every: Sequence[ReplayOptions], plan: Plan, log: NoteLog) -> tup
     resample = preview.resample(plan.resample, len(plan.seeds), has_outages, log)
     if resample == "none" and not has_outages:
         # Equal resamples would give an interval of no width, which would pass for certainty.
-        log(as_warning("without --mtbf no outages are drawn, so the seeds change nothing and there is no interval"))
+        log(
+            as_warning(
+                "without --mtbf there are no random outages, so the seeds change nothing and there is no confidence "
+                "interval"
+            )
+        )
         return column, resample, ()
     return column, resample, plan.seeds
 
@@ -167,7 +173,11 @@ def replayed(name: str, options: ReplayOptions, *, only_figures: bool) -> tuple[
     run = Run.of(name, {}, replay, only_figures=only_figures)
     run.load, run.warnings = float(options.load), warnings_in(map(Note.from_line, notes))
     trace = replay.summary["trace"]
-    skipped = [f"skipped lines: {trace['skipped']:,}; the first: {trace['first_skipped']}"] if trace["skipped"] else []
+    skipped = (
+        [f"the replay skipped {counted(trace['skipped'], 'line')}; the first: {trace['first_skipped']}"]
+        if trace["skipped"]
+        else []
+    )
     return run, notes + skipped
 
 

@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, cast
 
 from gangsched.documents import markdown
+from gangsched.documents.columns import counted
 from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
@@ -79,16 +80,18 @@ class Sweep(ShownAsText):
 
     @cached_property
     def settings(self) -> list[Row]:
-        """With ``require``, one row per setting: its metrics on the unchanged trace, and whether it meets the goals."""
+        """Return one row per setting, with its metrics on the unchanged trace and whether it meets the goals.
+
+        The sweep must have been given ``require``.
+        """
         return [each.row() for each in self._choice.judged] if self._choice.goals else []
 
     @cached_property
     def cheapest(self) -> Row | None:
-        """The cheapest of the ``settings`` that meet the goals, or None.
+        """Return the cheapest of the ``settings`` that meet the goals, or None if none does.
 
-        Without prices, fewer node hours count as cheaper.
-
-        With several traces or loads, its cluster and policy meet the goals for all of them.
+        Without prices, the setting with fewer node hours counts as cheaper. With several traces or loads, its cluster
+        and policy must meet the goals for all of them.
         """
         return None if self._choice.cheapest is None else self._choice.cheapest.row()
 
@@ -99,14 +102,14 @@ class Sweep(ShownAsText):
 
     @cached_property
     def verdict(self) -> list[str]:
-        """With ``require``, the sentences that name the cheapest setting for each trace and load."""
+        """Return the sentences that name the cheapest setting for each trace and load, if ``require`` was given."""
         return (
             [*cheapest_text.sentences(self._choice), *map(as_sentence, self._own_advice)] if self._choice.goals else []
         )
 
     @cached_property
     def table(self) -> list[Row]:
-        """The mean over the seeds and its 95 % confidence interval.
+        """Return each metric's mean over the seeds, with its 95 % confidence interval.
 
         There is one row for each trace, policy, cluster, load and metric.
         """
@@ -119,7 +122,7 @@ class Sweep(ShownAsText):
 
     @cached_property
     def effects(self) -> list[Row]:
-        """How each setting differs from its baseline, as in ``Comparison.effects``.
+        """Return how each setting differs from its baseline, in rows like those of ``Comparison.effects``.
 
         The key ``against`` names the baseline.
 
@@ -194,7 +197,7 @@ class Sweep(ShownAsText):
             hidden = len(self._choice.candidates) - len(cells[1:])
             parts = [markdown.bold(line) if isinstance(line, Missed) else markdown.text(line) for line in self.verdict]
             parts += [markdown_table(cells, len(cheapest_text.Names(self._choice.candidates).header()))]
-            parts += [f"Settings that are not shown: {hidden:,}" if hidden else ""]
+            parts += [counted(hidden, "[more setting is|more settings are] not shown.") if hidden else ""]
             return "\n\n".join(filter(None, [*parts, not_judged_markdown(self.not_judged)]))
         effects = self._effects()
         parts = [markdown.table(effects) if effects else "", *map(markdown.text, self._advice())]

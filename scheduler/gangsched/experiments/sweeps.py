@@ -18,6 +18,7 @@ from typing import Any, Unpack
 from attrs import evolve, frozen
 
 from gangsched.config.policies import KUEUE, KUEUE_TOPOLOGY
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.cheapest import Candidate, Choice
@@ -67,7 +68,9 @@ def sweep(
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
 ) -> Sweep:
-    """Replay every combination (docs/reference/sweeps.md). ``seeds=5`` means 1 to 5.
+    """Replay every combination of the given traces, policies, clusters, loads and seeds, and return a ``Sweep``.
+
+    ``seeds=5`` means the seeds 1 to 5. See docs/reference/sweeps.md.
 
     ``traces`` and ``nodes`` each take what ``replay_trace`` takes, a list of those, or a dict that names them.
     ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, every run uses
@@ -94,8 +97,10 @@ def sweep(
     reused = sum(run.key in results for run in runs)
     options.note(f"runs: {len(runs):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
     if len(every) > len(runs):
-        purpose = "the goals" if goals else "the intervals of the effects"
-        options.note(f"replays of the unchanged trace, for {purpose}: {len(every) - len(runs):,}")
+        purpose = "the goals" if goals else "the confidence intervals of the effects"
+        options.note(
+            f"the sweep adds {counted(len(every) - len(runs), 'replay')} of the unchanged trace, for {purpose}"
+        )
     early_warnings = [*store.warnings(runs), *([] if goals else _queue_warnings(runs))]
     for warning in early_warnings:
         options.note(warning)
@@ -141,7 +146,7 @@ def _check_goals(goals: Sequence[Goal], by: object, points: Sequence[Point]) -> 
     if not isinstance(by, str | None):
         raise found(describe(by), "the name of one column", "by")
     if by is not None and not goals:
-        raise invalid("a sweep has rows only for goals; add --require, or use compare", "--by")
+        raise invalid("a sweep uses --by only to judge goals; add --require, or use compare", "--by")
     check_baseline(goals, len({(point.labels["policy"], point.labels["nodes"]) for point in points}))
 
 
@@ -172,8 +177,8 @@ def _waits_for_quota(ended: Sequence[tuple[Point, Row]]) -> Iterator[str]:
     point, result = max(ended, key=lambda each: each[1].get("for_quota", 0))
     if point.options.policy in (KUEUE, KUEUE_TOPOLOGY) and result.get("for_quota", 0) >= _NOTABLE_SHARE:
         yield (
-            f"under Kueue, new nodes bring no quota, and up to {result['for_quota']:.0%} of the time queued is for "
-            f"quota; try larger quotas with --policy {point.options.policy}+queues=FILE"
+            f"under Kueue, new nodes bring no quota, and up to {result['for_quota']:.0%} of the time queued is spent "
+            f"waiting for quota; try larger quotas with --policy {point.options.policy}+queues=FILE"
         )
 
 
@@ -349,7 +354,9 @@ class _Cache:
             return []
         counts = Counter("; ".join(run.packed.uncovered) for run in runs if run.packed.uncovered)
         return [
-            as_warning(f"runs that are not cached: {count:,}, because the cache would miss a change to {causes}")
+            as_warning(
+                f"{counted(count, '[run is|runs are]')} not cached, because the cache would miss a change to {causes}"
+            )
             for causes, count in counts.items()
         ]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gangsched.documents.columns import columns, listed, shortened
+from gangsched.documents.columns import columns, counted, listed, shortened
 from gangsched.documents.narrow import blocks
 from gangsched.experiments.effect_text import change_text
 from gangsched.experiments.effects import Effect
@@ -15,7 +15,6 @@ from gangsched.experiments.lost_work import rows_that_differ
 from gangsched.experiments.metrics import LOST_WORK, METRICS, has_rows, metric_named, shown
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.sizes import SIZE_UNITS
-from gangsched.experiments.wording import counted
 from gangsched.replay.results.causes.text import SplitDocument, cell, hours, present, total_of
 from gangsched.replay.results.tables import Row
 

@@ -7,11 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.experiments.figures import Unserved, value_text
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.pairing import Pair
-from gangsched.experiments.wording import counted
 
 
 def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
@@ -40,7 +39,7 @@ def always_unserved_sentence(outcome: Outcome) -> str:
         return ""
     runs = outcome.labels[0] if len(outcome.runs) == 1 else f"both {outcome.labels[0]} and {outcome.labels[-1]}"
     is_left_out = any(verdict["stuck_in_both"] for verdict in outcome.verdicts)
-    result = "which misses no relative goal" if is_left_out else "which skews the times"
+    result = "which does not count against a relative goal" if is_left_out else "which skews the times"
     return f"Under {runs}, {named_jobs(jobs)}, {result}."
 
 

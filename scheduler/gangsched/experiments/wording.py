@@ -16,8 +16,3 @@ def joined(items: Sequence[str]) -> str:
 def as_sentence(clause: str) -> str:
     """The clause with a capital and a full stop. It must not begin with a name, whose spelling would change."""
     return f"{clause[:1].upper()}{clause[1:]}."
-
-
-def counted(count: int, noun: str) -> str:
-    """``1 job`` or ``1,200 jobs``."""
-    return f"{count:,} {noun}{'s' * (count != 1)}"

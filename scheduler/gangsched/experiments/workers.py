@@ -81,7 +81,9 @@ def _receive(receiver: Any, process: multiprocessing.Process) -> Any:
             outcome = receiver.recv()
         except (EOFError, OSError):
             process.join()
-            return GangschedError(f"the run's process ended with code {process.exitcode} (-9 is often lack of memory)")
+            return GangschedError(
+                f"the run's process ended with code {process.exitcode} (-9 often means that it ran out of memory)"
+            )
     process.join()
     return outcome
 

@@ -8,7 +8,7 @@ from fractions import Fraction
 
 from attrs import evolve
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.documents.errors import invalid, printable
 from gangsched.host.pools.members import grown_to
 from gangsched.notes import Tell, as_advice, as_warning
@@ -64,7 +64,10 @@ class Fleet:
 
     def with_added(self, nodes: Sequence[Node]) -> list[Node]:
         if taken := self.added_names.intersection(node.name for node in nodes):
-            raise invalid(f"an added node would be named {min(taken)}, as another is; rename that one", "--add-nodes")
+            raise invalid(
+                f"an added node would be named {min(taken)}, but another node has that name; rename the other node",
+                "--add-nodes",
+            )
         return [*nodes, *self._added]
 
     def _with_columns_of(self, table: TableTrace) -> list[SpeedRow]:
@@ -206,8 +209,8 @@ class Fleet:
             used = {run.node for run in summary.records.pods.runs()}
             if used.isdisjoint(self.added_names):
                 yield (
-                    "jobs waited, but no pod ran on an added node; give it the size, the partition and the labels that "
-                    "the jobs ask for, or raise their quota"
+                    "jobs waited, but no pod ran on an added node; give the added nodes the size, the partition and "
+                    "the labels that the jobs ask for, or raise the jobs' quota"
                 )
 
     def warnings(self, ledger: Ledger) -> Iterator[str]:
@@ -229,7 +232,12 @@ class Fleet:
             or (NO_GPU not in models_of(node) and self.speeds.on(record.pod, node) != NORMAL)
         }
         if affected:
-            yield f"jobs with a pod that uses no GPU, whose node's speed counts all the same: {len(affected):,}"
+            yield (
+                counted(
+                    len(affected),
+                    "[job has|jobs have] a pod that uses no GPU. The replay still applies the speed of that pod's node",
+                )
+            )
 
 
 def _possible_nodes(objects: Sequence[object]) -> list[Node]:

@@ -70,23 +70,24 @@ class ReplayOptions:
     """
 
     trace: File | Iterable[Any] | None = None
-    """A path, a DataFrame or rows."""
+    """The trace to replay, as a path, a DataFrame or rows."""
     nodes: File | Iterable[Any] | None = field(
         default=None, metadata=row(CLUSTER, "several", reads_files=True, varied=True)
     )
-    """A path, a shape such as ``"80x8gpu"``, a list of those, manifests, Node objects, or a node table."""
+    """The cluster: a path, a shape such as ``"80x8gpu"``, a list of those, manifests, Node objects or a node table."""
     queues: File | Iterable[Queue | Mapping[str, Any]] | None = field(
         default=None,
         metadata=row(
             CLUSTER,
             "text",
             "FILE",
-            "Volcano's Queues, or Kueue's queues and flavors. The replay then reports each queue's share.",
+            "Read Volcano's Queues, or Kueue's queues and flavors, from this file. The replay then reports each "
+            "queue's share.",
             reads_files=True,
             varied=True,
         ),
     )
-    """A path, manifests or Queue objects. Any value, even ``[]``, makes the replay measure shares."""
+    """The queues, as a path, manifests or Queue objects. Any value, even ``[]``, makes the replay measure shares."""
     removed_objects: Sequence[str] = field(
         default=(),
         converter=_object_keys,
@@ -94,11 +95,11 @@ class ReplayOptions:
             CLUSTER,
             "several",
             "KIND/NAMESPACE/NAME",
-            "An object of Kueue that a change has removed from --queues, so that the replay does not assume it. "
-            "compare and sweep find these themselves. May be repeated.",
+            "Name a Kueue object that a change has removed from --queues, so that the replay does not assume that it "
+            "still exists. compare and sweep find such objects themselves. May be repeated.",
         ),
     )
-    """The objects of Kueue that a change has removed from ``queues``, so that none is assumed.
+    """Kueue objects that a change has removed from ``queues``, so that the replay does not assume they still exist.
 
     ``compare`` and ``sweep`` find them in the other runs' files. Each is like ``"LocalQueue/NAMESPACE/NAME"``. A kind
     without namespaces has ``default``.
@@ -122,8 +123,8 @@ class ReplayOptions:
             CLUSTER,
             "by model",
             "MODEL=FACTOR|FILE",
-            "Jobs run so many times as fast on this GPU model, such as H100=2.2; or a table with the columns model and "
-            "speed. May be repeated.",
+            "Make jobs run FACTOR times as fast on a GPU model, such as H100=2.2, or read the factors from a table "
+            "with the columns model and speed. May be repeated.",
             reads_files=True,
             varied=True,
         ),
@@ -135,8 +136,8 @@ class ReplayOptions:
             CLUSTER,
             "by model",
             "MODEL=AMOUNT",
-            "The price of one node of this GPU model for an hour, such as H100=25; cpu is a node without GPUs. "
-            "May be repeated.",
+            "Set the hourly price of one node with this GPU model, such as H100=25. Use the model cpu for nodes "
+            "without GPUs. May be repeated.",
             varied=True,
         ),
     )
@@ -148,55 +149,72 @@ class ReplayOptions:
             CLUSTER,
             "several",
             "FILE|MIN..MAXxSHAPE",
-            "Add nodes that an autoscaler brings and removes, such as 0..64x8gpu. May be repeated.",
+            "Add a node pool that an autoscaler grows and shrinks, such as 0..64x8gpu. May be repeated.",
             reads_files=True,
             varied=True,
         ),
     )
-    """Nodes that come and go: a shape such as ``"0..64x8gpu"``, a path, a manifest or a Pool, or a list of those."""
+    """Autoscaled node pools: a shape such as ``"0..64x8gpu"``, a path, a manifest or a Pool, or a list of those."""
     boot: Time | None = field(
         default=None,
-        metadata=row(CLUSTER, "time", "DURATION", "How long a pool's node boots.  [default: 5m]", varied=True),
+        metadata=row(
+            CLUSTER, "time", "DURATION", "How long a new node of a pool takes to boot.  [default: 5m]", varied=True
+        ),
     )
     """How long a new node of ``pool`` takes to become ready; by default 5 minutes."""
     scale_down_after: Time | None = field(
         default=None,
         metadata=row(
-            CLUSTER, "time", "DURATION", "How long a pool keeps an unneeded node.  [default: 10m]", varied=True
+            CLUSTER,
+            "time",
+            "DURATION",
+            "How long a pool keeps an unneeded node before it removes it.  [default: 10m]",
+            varied=True,
         ),
     )
     """How long a node of ``pool`` stays when it is unneeded; by default 10 minutes."""
 
     format: str | None = field(default=None, metadata=row(READING))
-    """The format of the trace. By default its content decides."""
+    """The format of the trace. By default it is detected from the content."""
     columns: str | Mapping[str, str] | None = field(
         default=None,
         metadata=row(
             READING,
             "assignments",
             "FIELD=NAME,…",
-            "Job tables: the column and unit of each field, such as submit=arrival,duration=took:min,gpus=cards.",
+            "For a job table, name the column and unit of each field, such as "
+            "submit=arrival,duration=took:min,gpus=cards.",
         ),
     )
     """The column of a job table that holds each field, such as ``{"submit": "arrival"}``."""
-    pod_per_gpu: bool = field(default=False, metadata=row(READING, "switch", text="Job tables: one pod for each GPU."))
+    pod_per_gpu: bool = field(
+        default=False, metadata=row(READING, "switch", text="For a job table, give each job one pod for each GPU.")
+    )
     """Give the jobs of a table one pod for each GPU."""
     operator_gangs: OperatorGangs = field(default="auto", metadata=row(READING, get_args(OperatorGangs)))
     """Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs."""
     load: float = field(
-        default=1, metadata=row(READING, "number", "FACTOR", "Job tables: jobs arrive this many times as fast.")
+        default=1,
+        metadata=row(
+            READING, "number", "FACTOR", "For a job table, multiply the rate at which jobs arrive by this factor."
+        ),
     )
-    """The jobs of a table arrive this many times as fast."""
-    seed: int | None = field(default=None, metadata=row(READING, "count", "N", "Replay one resample, as sweep does."))
-    """Replay the resample of this seed."""
+    """The factor by which the arrival rate of a table's jobs is multiplied."""
+    seed: int | None = field(
+        default=None,
+        metadata=row(
+            READING, "count", "N", "Replay the random resample of the trace that has this seed, as sweep does."
+        ),
+    )
+    """Replay the random resample of the trace that has this seed."""
     resample: Resample = field(
         default="jobs",
         metadata=row(
             READING,
             get_args(Resample),
-            text="What a seed does: draw jobs with replacement, reorder whole weeks or days, which keeps the load, "
-            "or vary only the outages (none). chance draws the order of tied nodes, and delays each arrival by under "
-            "a second; it works on every trace.",
+            text="Choose what a seed varies. jobs draws jobs with replacement. weeks and days reorder whole weeks "
+            "or days, which keeps the load. none varies only the outages. chance breaks ties between nodes at "
+            "random and delays each arrival by under a second; it works on every trace.",
         ),
     )
     """Whether a seed draws ``jobs`` with replacement, reorders whole ``weeks`` or ``days``, or changes ``none``.
@@ -207,32 +225,37 @@ class ReplayOptions:
         default=False,
         metadata=row(READING, "switch", text="Skip and count bad lines instead of stopping at the first."),
     )
-    """Skip and count bad lines."""
+    """Skip and count bad lines of the trace, instead of raising an error at the first."""
 
     gangs: Gangs = field(
         default="tree",
         metadata=row(
             STUDIES,
             get_args(Gangs),
-            text="Job tables: a gang for each role and a gang of those, one flat gang, or no gang.",
+            text="For a job table, choose how pods form gangs: a gang for each role inside a gang for the job "
+            "(tree), one gang for the job (flat), or no gang (none).",
             varied=True,
         ),
     )
-    """A table's job is a ``tree`` with a gang for each role, one ``flat`` gang, or ``none``."""
+    """How a table's job forms gangs: a ``tree`` with a gang for each role, one ``flat`` gang, or ``none``."""
     topology: str | None = field(
         default=None,
         metadata=row(
-            STUDIES, "text", "LABEL", "Job tables: keep each job in one domain of this node label.", varied=True
+            STUDIES,
+            "text",
+            "LABEL",
+            "For a job table, keep all pods of a job on nodes that have the same value of this label.",
+            varied=True,
         ),
     )
-    """A node label. Each job of a table stays in one of its domains, unless the job's row names another label."""
+    """A node label whose value all nodes of a table's job must share, unless the job's row names another label."""
     slowdown: str | Mapping[str, float] | None = field(
         default=None,
         metadata=row(
             STUDIES,
             "assignments",
             "LABEL=FACTOR,…",
-            "A job whose nodes differ in the label runs so many times as long, such as rack=1.5.",
+            "Multiply a job's run time by FACTOR when its nodes have different values of LABEL, such as rack=1.5.",
             varied=True,
         ),
     )
@@ -246,22 +269,30 @@ class ReplayOptions:
             STUDIES,
             "text",
             "FILE",
-            "Outages of nodes: a table with the columns node, down, up and perhaps cordon.",
+            "Read node outages from a table with the columns node, down, up and optionally cordon.",
             reads_files=True,
             varied=True,
         ),
     )
-    """The outages of nodes: a path, a DataFrame or rows, with ``node``, ``down``, ``up`` and perhaps ``cordon``."""
+    """The outages of nodes: a path, a DataFrame or rows, with ``node``, ``down``, ``up`` and optionally ``cordon``."""
     mtbf: Time | None = field(
         default=None,
-        metadata=row(STUDIES, "time", "DURATION", "Draw outages: each node's mean time between failures.", varied=True),
+        metadata=row(
+            STUDIES,
+            "time",
+            "DURATION",
+            "Make nodes fail at random, with this mean time between failures for each node.",
+            varied=True,
+        ),
     )
-    """Draw outages, with this mean time between the failures of each node. ``seed`` varies them."""
+    """Make nodes fail at random, with this mean time between failures for each node. ``seed`` varies the outages."""
     repair: Time | None = field(
         default=None,
-        metadata=row(STUDIES, "time", "DURATION", "How long a drawn outage lasts.  [default: 1h]", varied=True),
+        metadata=row(
+            STUDIES, "time", "DURATION", "How long each random outage of --mtbf lasts.  [default: 1h]", varied=True
+        ),
     )
-    """How long a drawn outage lasts; by default an hour."""
+    """How long each random outage of ``mtbf`` lasts; by default an hour."""
     checkpoint: Time | None = field(
         default=None,
         metadata=row(
@@ -286,8 +317,8 @@ class ReplayOptions:
             SCHEDULING,
             "several",
             "PLUGIN.NAME=VALUE",
-            "An argument of a plugin or controller, such as DecayedUsage.halfLife=24h. compare and sweep also take "
-            "several values, such as 1h,24h, and run each. May be repeated.",
+            "Set an argument of a plugin or controller, such as DecayedUsage.halfLife=24h. compare and sweep also "
+            "take several values, such as 1h,24h, and run each. May be repeated.",
             flag="--plugin-arg",
         ),
     )
@@ -303,25 +334,28 @@ class ReplayOptions:
     idle: bool = True
 
     until: Time | None = field(
-        default=None, metadata=row(TIME, "time", text="Stop at this time, in seconds or such as 1d12h.")
+        default=None,
+        metadata=row(
+            TIME,
+            "time",
+            text="Stop the replay at this time of the trace, given in seconds or as a duration such as 1d12h.",
+        ),
     )
-    """Stop after this time."""
+    """Stop the replay at this time of the trace."""
     evicted: Fate | None = field(
         default=None,
         metadata=row(
             TIME,
             get_args(Fate),
-            text="An evicted pod restarts from the beginning, resumes where it stopped, or never comes back.  "
-            "[default: restart; resume under srtf or with --restart-cost]",
+            text="Choose whether an evicted pod restarts from the beginning, resumes where it stopped, or never "
+            "comes back.  [default: restart; resume under srtf or with --restart-cost]",
             varied=True,
         ),
     )
     """What becomes of an evicted pod. It resumes under ``srtf`` or with a ``restart_cost``, and else restarts."""
     restart_cost: Time = field(
         default=0,
-        metadata=row(
-            TIME, "time", "DURATION", "Extra run time that a resumed pod needs each time it starts again.", varied=True
-        ),
+        metadata=row(TIME, "time", "DURATION", "Add this much run time to a pod each time it resumes.", varied=True),
     )
     """The extra run time that a resumed pod needs each time it starts again."""
     grace: Time | None = field(
@@ -342,7 +376,11 @@ class ReplayOptions:
     full_engine: bool = field(
         default=False,
         metadata=row(
-            CHECKING, "switch", text="Never take the faster job-level path. The results are the same.", recorded=False
+            CHECKING,
+            "switch",
+            text="Always simulate each pod with the full engine, and never use the faster job-level simulation. "
+            "The results are the same.",
+            recorded=False,
         ),
     )
     """Replay on the engine even if the faster job-level path applies. The results are the same."""
@@ -352,28 +390,28 @@ class ReplayOptions:
         metadata=row(
             CHECKING,
             "switch",
-            text="Split all time in line by cause, with the idle GPUs that each one costs.",
+            text="Split the time queued by cause, and show how many GPUs each cause leaves idle.",
             recorded=False,
         ),
     )
-    """Split all time in line by cause, and count the idle GPUs that each cause is to blame for."""
+    """Split the time queued by cause, and count the GPUs that each cause leaves idle."""
     out: File | None = field(
         default=None,
         metadata=row(
             RESULTS, "path", "DIR", "Write tables and the summary to DIR, for compare or pandas.", recorded=False
         ),
     )
-    """Write a run folder here."""
+    """Write the tables and the summary to this folder, which ``compare`` can read."""
     quiet: bool = False
     """Print no notes on stderr."""
     on_note: Callable[[str], object] | None = None
-    """Gets each note and warning, in place of stderr."""
+    """A function that receives each note and warning, which then do not go to stderr."""
     on_progress: Callable[[int, int, int], object] | None = None
-    """Gets the time in nanoseconds, and the numbers of events and cycles so far, after each instant."""
+    """A function that is called after each instant with the time in nanoseconds, and the events and cycles so far."""
     on_start: Callable[[Engine], None] | None = None
-    """Gets the engine before the first event. What it applies counts as part of the replay."""
+    """A function that receives the engine before the first event. What it applies counts as part of the replay."""
     on_instant: Callable[[Player], None] | None = None
-    """Gets the player after each instant. A change to ``player.engine`` takes effect in that instant."""
+    """A function that receives the player after each instant. A change to ``player.engine`` applies in that instant."""
 
     def __new__(cls, **keywords: Any) -> Self:
         _require_known(keywords)
@@ -390,7 +428,9 @@ class ReplayOptions:
             if (time := getattr(self, name)) is not None:
                 nanoseconds(time, name)
         if self.evicted not in (None, "resume") and nanoseconds(self.restart_cost, "restart_cost"):
-            raise invalid(f"applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost")
+            raise invalid(
+                f"this option applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost"
+            )
         self._check_failures()
         slowdowns(self.slowdown)
         for name in {"plugins", *FILES} - {"trace"}:
@@ -404,10 +444,12 @@ class ReplayOptions:
             if (time := getattr(self, name)) is not None and not nanoseconds(time, name):
                 raise found(repr(time), "a time above 0", f"--{name}")
         if self.evicted not in (None, "resume") and self.checkpoint is not None:
-            raise invalid(f"applies only to jobs that resume; leave out --evicted {self.evicted}", "--checkpoint")
+            raise invalid(
+                f"this option applies only to jobs that resume; leave out --evicted {self.evicted}", "--checkpoint"
+            )
 
     def keywords(self) -> dict[str, Any]:
-        """The options that differ from their defaults."""
+        """Return the options that differ from their defaults, as keyword arguments."""
         values = ((each.name, getattr(self, each.name), each.default) for each in fields(ReplayOptions))
         return {name: value for name, value, default in values if type(value) is not type(default) or value != default}
 

@@ -31,7 +31,9 @@ from gangsched_framework.policies import ROOT_QUEUE
 _NEED_A_CLUSTER_QUEUE = ("LocalQueue", "ResourceFlavor", "Cohort")
 _PARTS_OF_JOBS = ("Pod", "PodGroup", "CompositePodGroup", "Workload")
 _ONLY_FOR_KUEUE = ("Namespace", "PriorityClass")
-_HISTORYS_LOCAL_QUEUES = "--queues has no LocalQueue, so those of the history are assumed to stay"
+_HISTORYS_LOCAL_QUEUES = (
+    "--queues has no LocalQueue, so the replay assumes that the LocalQueues of the history still exist"
+)
 _EQUAL_SHARES = "--queues has no ClusterQueue, so the queues are assumed to share the nodes equally"
 
 ONLY_UNDER_KUEUE = "Kueue's quotas and topology requests apply only under --policy kueue"
@@ -131,7 +133,11 @@ class ReplayQueues:
             self._tell(as_warning(text))
         has_only_pods = isinstance(self._source, TableTrace) or self._source.header.recorded
         if others.has_resource_quota and self._in_kueue and has_only_pods:
-            self._tell(as_warning("the ResourceQuotas of --queues hold back no job of a history or a table"))
+            self._tell(
+                as_warning(
+                    "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table"
+                )
+            )
         return given
 
     def _give_namespaces(self, table: TableTrace) -> None:
@@ -161,7 +167,12 @@ class ReplayQueues:
         elif workloads.has_cluster_queues:
             self._engine.apply(workloads.kueue_objects)
         else:
-            self._tell(as_warning("the list has no ClusterQueue, so its queues share the nodes equally; give --queues"))
+            self._tell(
+                as_warning(
+                    "the list has no ClusterQueue, so its queues share the nodes equally; give the real quotas with "
+                    "--queues"
+                )
+            )
 
     # --- for the player -----------------------------------------------------------------------------------------------
 
@@ -264,7 +275,12 @@ class ReplayQueues:
         if self._source.header.recorded:
             return False
         # The author of a trace may add queues to the given ones.
-        self._tell(as_warning(f"--queues has no Queue {printable(queue.name)}, so the trace's is assumed to stay"))
+        self._tell(
+            as_warning(
+                f"--queues has no Queue {printable(queue.name)}, so the replay assumes that the trace's Queue of that "
+                "name still exists"
+            )
+        )
         return True
 
     def warnings(self) -> Iterator[str]:
@@ -276,7 +292,10 @@ class ReplayQueues:
         if kueue is not None and kueue.catalog.shares_by_weight:
             yield from not_carried_over(self._engine.core.world.queues.values())
         for absent in kueue.catalog.assumed_objects() if kueue is not None and self._is_given else ():
-            yield f"--queues has no {printable(absent)}; it is assumed to exist, or its queues would admit nothing"
+            yield (
+                f"--queues has no {printable(absent)}; it is assumed to exist, because the queues that use it would "
+                "otherwise admit nothing"
+            )
 
 
 def closed_with_parents(queues: Collection[Queue]) -> list[Queue]:

@@ -71,10 +71,10 @@ if TYPE_CHECKING:
 LONG_REPLAY = 5000
 """For a table of at least this many jobs, a note says why the faster job-level path was not used."""
 
-_FOR_TABLES_ONLY = "applies to job tables and lists of Jobs only; leave it out for a native trace"
+_FOR_TABLES_ONLY = "this option applies to job tables and lists of Jobs only; leave it out for a native trace"
 _SKIPPED_LOOPS = (
-    f"after {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay jumped over each loop to the next arrival or end, "
-    "so it counts too few victims; change the configuration, or use --evicted lost"
+    f"jobs kept evicting each other. After {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay skipped each loop "
+    "up to the next arrival or job end, so it counts too few victims; change the configuration, or use --evicted lost"
 )
 _ENGINE_OPTIONS = (
     "policy",
@@ -100,7 +100,10 @@ class _Cluster(NamedTuple):
 
 
 class Replay(ShownAsText):
-    """A finished replay. Each table is a list of dicts for ``pandas.DataFrame``, built when it is first used."""
+    """The result of a finished replay.
+
+    Each table is a list of dicts that ``pandas.DataFrame`` accepts, and is built when it is first used.
+    """
 
     def __init__(self, figures: ReplaySummary, shares: ShareLog | None) -> None:
         self.figures = figures
@@ -108,38 +111,44 @@ class Replay(ShownAsText):
 
     @cached_property
     def summary(self) -> dict[str, Any]:
-        """What ``gangsched replay -o json`` prints, without the bindings."""
+        """Return the document that ``gangsched replay -o json`` prints, without the bindings."""
         return self.figures.document()
 
     @cached_property
     def jobs(self) -> list[tables.Row]:
-        """One row per gang or plain pod."""
+        """Return one row for each gang, and for each pod that belongs to no gang."""
         return list(tables.job_rows(self.figures.records))
 
     @cached_property
     def pods(self) -> list[tables.Row]:
-        """One row per run of a pod; joins ``jobs`` on ``job`` and ``queues`` on ``queue``."""
+        """Return one row for each run of a pod. Join it to ``jobs`` on ``job``, and to ``queues`` on ``queue``."""
         queues = {job["job"]: job["queue"] for job in self.jobs}
         return [row | {"queue": queues.get(row["job"], row["queue"])} for row in tables.pod_rows(self.figures.records)]
 
     @cached_property
     def queues(self) -> list[tables.Row]:
-        """One row per queue; joins ``jobs`` on ``queue``."""
+        """Return one row for each queue. Join it to ``jobs`` on ``queue``."""
         return list(tables.queue_rows(self.figures, self.jobs))
 
     @cached_property
     def shares(self) -> list[tables.Row]:
-        """What each queue held and deserved over time. Empty unless the policy shares fairly or queues were given."""
+        """Return what each queue held and deserved over time.
+
+        The table is empty unless the policy uses fair sharing or queues were given.
+        """
         return [] if self._shares is None else list(tables.share_rows(self._shares))
 
     @cached_property
     def causes(self) -> list[tables.Row]:
-        """One row per bin of time and cause of time in line. Empty without the option ``causes``."""
+        """Return the time queued, in one row for each time interval and cause.
+
+        The table is empty unless the replay had ``causes=True``.
+        """
         return [] if self.figures.causes is None else list(self.figures.causes.rows())
 
     @property
     def bindings(self) -> dict[str, str]:
-        """The node of every pod that was ever bound."""
+        """Return the node of every pod that was ever bound."""
         return self.figures.records.pods.bindings()
 
     def __str__(self) -> str:
@@ -154,7 +163,9 @@ def replay_trace(
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
 ) -> Replay:
-    """Replay ``trace``, a path, a DataFrame or rows, on a virtual clock.
+    """Replay ``trace`` on a virtual clock, and return a ``Replay``.
+
+    The trace is a path, a DataFrame or a list of rows.
 
     The keywords are the fields of ``ReplayOptions``, and override ``options``. Raises GangschedError for bad input.
     """
@@ -232,7 +243,7 @@ def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
         source.assumptions = Assumptions(options.seed, resumes=options.evicted == "resume")
     studies.shape_jobs(source, options)
     if options.repair is not None and options.mtbf is None:
-        complaints.tell(as_warning("--repair has no effect without --mtbf, since only drawn outages use it"))
+        complaints.tell(as_warning("--repair has no effect without --mtbf, because only random outages use it"))
     return source
 
 
@@ -384,7 +395,12 @@ def _vary(source: EventSource, options: ReplayOptions) -> None:
         options.note(as_warning(f"--until leaves fewer than two whole {options.resample}, so the seed moves no job"))
     if isinstance(source, JobList) and variation.draws_jobs and options.mtbf is not None:
         source.variation = evolve(variation, resample="none")  # released programs get only other outages from this
-        options.note(as_advice("with --mtbf, a seed moves the jobs of a list only under --resample days or weeks"))
+        options.note(
+            as_advice(
+                "with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder the jobs of a "
+                "list too"
+            )
+        )
     elif isinstance(source, TableTrace | JobList):
         source.variation = variation
     elif options.seed is not None and options.mtbf is None and options.resample != "chance":

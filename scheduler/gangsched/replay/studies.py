@@ -8,7 +8,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
-from gangsched.documents.columns import duration, listed
+from gangsched.documents.columns import counted, duration, listed
 from gangsched.documents.errors import invalid, printable
 from gangsched.host.options import HostOptions
 from gangsched.manifests.objects.pools import HOSTNAME
@@ -37,7 +37,7 @@ def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
         source.default_topology = options.topology or ""
     elif options.gangs != "tree" or options.topology:
         flag = "--topology" if options.topology else "--gangs"
-        raise invalid("applies to job tables only; leave it out for a native trace", flag)
+        raise invalid("this option applies to job tables only; leave it out for a native trace", flag)
 
 
 def retry_of(options: ReplayOptions) -> str | None:
@@ -152,7 +152,10 @@ def warnings(result: ReplayResult, records: Records, options: ReplayOptions) -> 
             yield f"--slowdown: no node has the label {printable(label)}, so it slows no job"
     if result.failures is not None and result.failures.unknown_nodes:
         first, *others = result.failures.unknown_nodes
-        yield f"nodes that did not exist at their outage: {1 + len(others):,}; the first is {printable(first)}"
+        yield (
+            counted(1 + len(others), "[node|nodes] did not exist at the time of [its|their] outage")
+            + f"; the first is {printable(first)}"
+        )
     if result.failures is not None:
         yield from _late_outages(result.failures.listed, result.end, is_cut=options.until is not None)
     if result.failures is not None and result.failures.is_hopeless:
@@ -182,4 +185,4 @@ def _late_outages(outages: Sequence[Outage], end: int, *, is_cut: bool) -> Itera
     if late and late == len(outages):
         yield f"every outage begins after the replay has ended, at {duration(end)}; give times within the trace"
     elif late and not is_cut:
-        yield f"outages that begin after the replay has ended, and so cost nothing: {late:,} of {len(outages):,}"
+        yield f"{late:,} of {len(outages):,} outages had not begun when the replay ended, and so had no effect"

@@ -59,7 +59,10 @@ def doubtful_defaults(shape: str, example: Node, cluster: Sequence[Node]) -> str
     ]
     if not peers or not defaults:
         return None
-    what = f"{printable(shape.partition('x')[2])} gets {','.join(defaults)} by default, unlike the cluster's nodes"
+    what = (
+        f"the shape {printable(shape.partition('x')[2])} gets {','.join(defaults)} by default, unlike the cluster's "
+        "nodes"
+    )
     return f"--add-nodes: {what}; add its real amounts to the shape"
 
 

@@ -80,7 +80,7 @@ def _numbers(parts: Sequence[Any], flag: str, least: Fraction, most: int) -> dic
             raise found(describe(item), _EXPECTED[flag], flag)
         if numbers.setdefault(spelling.setdefault(model.casefold(), model), number) != number:
             fix = f"to compare them, use --policy kube+{flag[2:]}={printable(item)}"
-            raise invalid(f"{printable(model)} is given twice, with different numbers; {fix}", flag)
+            raise invalid(f"the model {printable(model)} is given twice, with different numbers; {fix}", flag)
     return numbers
 
 

@@ -14,7 +14,7 @@ from gangsched.manifests.dumps.facts import key_of_manifest, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.traces.list_text import ListText
 
-REPLACED_NODES = "nodes that the last export no longer has are left out: {:,}"
+REPLACED_NODES = "[node is|nodes are] missing from the last export, so the replay leaves [it|them] out"
 
 
 class Sighting(NamedTuple):

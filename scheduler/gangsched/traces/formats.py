@@ -89,7 +89,7 @@ def _open_text(
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
             raise invalid(
-                "applies to job tables only; leave it out for a native trace",
+                "this option applies to job tables only; leave it out for a native trace",
                 "--pod-per-gpu" if pod_per_gpu else "--columns",
             )
         return NativeTrace(text, kinds)
@@ -115,12 +115,15 @@ def _open_list(
         raise text.complaints.at(0, problem) from None
     if not by_pods:
         if pod_per_gpu:
-            raise invalid("a Workload states its pods; leave this option out", "--pod-per-gpu")
+            raise invalid("a Workload already states its pods; leave this option out", "--pod-per-gpu")
         return WorkloadList(text, given, kinds)
     if given:
-        raise invalid("applies to job tables only; leave it out for a list of Jobs", "--columns")
+        raise invalid("this option applies to job tables only; leave it out for a list of Jobs", "--columns")
     if has_workloads:
-        text.complaints.tell(f"{text.complaints.name}: read by its pods; --format {WORKLOADS} takes its Workloads")
+        text.complaints.tell(
+            f"{text.complaints.name}: the jobs are read from the list's pods; use --format {WORKLOADS} to read "
+            "them from its Workloads"
+        )
     return JobList(text, kinds)
 
 

@@ -12,6 +12,7 @@ from functools import lru_cache
 
 from attrs import define, evolve
 
+from gangsched.documents.columns import counted
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.kueue.objects import priority_class_in
 from gangsched.manifests.reading.context import Context
@@ -28,9 +29,13 @@ from gangsched.traces.timeline import Recorded
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import EntityKey, Group, Pod, PodSpec
 
-_LEFT_OUT = "Workloads that have no pods and do not wait at the end of the recording are left out: {:,}"
+_LEFT_OUT = (
+    "[Workload has no pods and is|Workloads have no pods and are] not waiting at the end of the recording, so the "
+    "replay leaves [it|them] out"
+)
 _MAY_BE_DELETED = (
-    "jobs that Kueue never admitted are taken to wait still, as a recording of 0.4.0 does not show their deletion: {:,}"
+    "[job was|jobs were] never admitted by Kueue. The replay assumes that [it still waits|they still wait], because a "
+    "recording of gangsched 0.4.0 does not show whether such a job was deleted"
 )
 
 
@@ -105,7 +110,7 @@ class HeldJobs:
             counts[_MAY_BE_DELETED] += not _has_recorded_end(workload)
             yield workload.submitted, workload.line, pods_of_workload(workload.manifest)
         for text, count in (+counts).items():
-            self._tell(as_warning(text.format(count)))
+            self._tell(as_warning(counted(count, text)))
 
     def _workload_of(self, pod: Pod) -> _Workload | None:
         """By the pod's controller, or else by name, since a recording lacks owners in between, such as a RayCluster."""

@@ -15,6 +15,7 @@ from math import inf
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.job import is_of_batch_job
 from gangsched.manifests.workloads.job.pods import INDEX
@@ -270,12 +271,26 @@ def _caveats(story: Sequence[TraceEvent | Life], works: Mapping[Life, PodWork], 
     ended = [life.last_run for life, work in works.items() if not work.is_estimated and not is_service(life.pod)]
     if inferred is not None and any(life.ended is not None for life in lives):
         yield (
-            "this recording is from gangsched 0.2.0 or earlier and does not mark evictions, so they are inferred "
-            f"(replacements merged with their victims: {inferred:,}); a victim that this misses counts as work"
+            "this recording is from gangsched 0.2.0 or earlier and does not mark evictions, so they are inferred. The "
+            "replay merged "
+            f"{counted(inferred, '[replacement pod with its victim|replacement pods with their victims]')}. Any "
+            "evicted pod that it did not recognise counts as work of its own"
         )
     if inferred is None and (count := sum(life.interruption == EVICTED for life in ended)):
-        yield f"evicted pods without a replacement count only with the time that they ran: {count:,}"
+        yield (
+            counted(
+                count,
+                "[evicted pod has|evicted pods have] no replacement, so the replay runs [it|each] only for as long "
+                "as it ran before its eviction",
+            )
+        )
     with_pods = {life.pod.group_key for life in lives}
     groups = {group.key: group for group in _groups_in(story)}
     if count := sum(reserves_for_admission(group) and key not in with_pods for key, group in groups.items()):
-        yield f"jobs that Volcano never admitted have no pods in the history, so they cannot start: {count:,}"
+        yield (
+            counted(
+                count,
+                "[job that Volcano never admitted has|jobs that Volcano never admitted have] no pods in the history, "
+                "so [it|they] cannot start",
+            )
+        )

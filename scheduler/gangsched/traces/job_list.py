@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import found, not_one_of
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
@@ -62,14 +63,20 @@ _KIND_POD = re.compile(r"""kind["']?\s*:\s*["']?Pod(List)?\b""")
 _RAN_SO_FAR = "ranSoFar"
 """The reader adds this to the status of a running pod. Unlike the time of the export, it survives a resample."""
 _CANNOT_SHOW = (
-    "a list shows only what still exists: Jobs and pods that were deleted are missing, preemption's victims among "
-    "them, so the load is too low; gangsched record sees all of these"
+    "a list shows only what still exists. Jobs and pods that were deleted are missing, including those that were "
+    "preempted, so the load is too low. Use gangsched record to capture them too"
 )
-_SERVICES_ELSEWHERE = "pods of services and DaemonSets are left out, as their nodes are not in the list: {:,}"
-_WITHOUT_TIMES = "finished pods that show no start or no end are left out: {:,}"
-_GONE = "pods that had not finished in one export and are missing from a later one, so their end is unknown: {:,}"
-_REPLACED = "pods that their job replaced between two exports are left out: {:,}"
-_BACKWARDS = "finished pods whose times run backwards are left out: {:,}"
+_SERVICES_ELSEWHERE = (
+    "[pod of a service or a DaemonSet is|pods of services and DaemonSets are] left out, because "
+    "[its node is|their nodes are] not in the list"
+)
+_WITHOUT_TIMES = "[finished pod shows|finished pods show] no start or no end, so the replay leaves [it|them] out"
+_GONE = "[pod|pods] had not finished in one export and [is|are] missing from a later one, so [its|their] end is unknown"
+_REPLACED = (
+    "[pod was replaced by its job|pods were replaced by their jobs] between two exports, so the replay leaves "
+    "[it|them] out"
+)
+_BACKWARDS = "[finished pod has|finished pods have] times that run backwards, so the replay leaves [it|them] out"
 
 
 def is_job_list(text: TraceText) -> bool:
@@ -337,10 +344,10 @@ class JobList:
 
     def _caveats(self) -> Iterator[str]:
         yield _CANNOT_SHOW
-        yield from (text.format(count) for text, count in self._jobs.caveats.items() if count)
-        yield from (text.format(count) for text, count in (self._left_out | self._of_exports).items() if count)
+        yield from (counted(count, text) for text, count in self._jobs.caveats.items() if count)
+        yield from (counted(count, text) for text, count in (self._left_out | self._of_exports).items() if count)
         if not self._nodes:
-            self._complaints.tell(as_advice("the list has no nodes, so only those of --nodes run its jobs"))
+            self._complaints.tell(as_advice("the list has no nodes, so its jobs run only on the nodes of --nodes"))
 
 
 def _without_recorded_wait(event: TraceEvent) -> TraceEvent:

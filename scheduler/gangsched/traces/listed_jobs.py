@@ -25,13 +25,26 @@ from gangsched.traces.workload_timeline import Status, read_status
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 
-_PODS_ARE_GONE = "finished Jobs whose pods are gone are left out, as their run times are unknown: {:,}"
-_SUSPENDED = "jobs that are suspended or deactivated, and so in no queue, are left out: {:,}"
-_NO_PODS_YET = "Jobs that have no pods yet are left out, as other parts of their workload have: {:,}"
-_UNKNOWN_PODS = "jobs that have no pods yet are left out, as the list does not show which they would get: {:,}"
-_UNDATED = "jobs that have neither pods nor a creationTimestamp are left out: {:,}"
-_BAD_WORKLOADS = "Workloads with a bad status are not read: {:,}; --format workloads names the faults"
-_MORE_COMPLETIONS = "Jobs that have not finished lack the completions that they have yet to start: {:,}"
+_PODS_ARE_GONE = (
+    "[finished Job is left out, because its|finished Jobs are left out, because their] pods are gone and so "
+    "[its run time is|their run times are] unknown"
+)
+_SUSPENDED = "[job is|jobs are] suspended or deactivated, and so in no queue. The replay leaves [it|them] out"
+_NO_PODS_YET = (
+    "[Job has|Jobs have] no pods yet, although other parts of the same workload do. The replay leaves [it|them] out"
+)
+_UNKNOWN_PODS = (
+    "[job has|jobs have] no pods yet, and the list does not show which pods [it|they] would get. The replay leaves "
+    "[it|them] out"
+)
+_UNDATED = "[job has|jobs have] neither pods nor a creationTimestamp, so the replay leaves [it|them] out"
+_BAD_WORKLOADS = (
+    "[Workload has a bad status and is|Workloads have a bad status and are] not read. Run with --format workloads to "
+    "see the faults"
+)
+_MORE_COMPLETIONS = (
+    "[Job has|Jobs have] not finished. The replay leaves out the completions that [it has|they have] yet to start"
+)
 
 
 class Podless(NamedTuple):

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.manifests.dumps.facts import dig, items_at, key_of_manifest, text_at
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.context import Context
@@ -28,10 +29,13 @@ from gangsched_framework.task_minimums import task_of
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _DEEPEST = 4
 """The most owners above a pod. The bound ends a cycle of ownerReferences."""
-_SMALLER_GANGS = "gangs that have fewer pods in the list than their minimum start with those that it has: {:,}"
+_SMALLER_GANGS = (
+    "[gang has|gangs have] fewer pods in the list than [its|their] minimum. The replay starts [it|them] with the pods "
+    "that are listed"
+)
 _UNKNOWN_FLAVORS = (
-    "pods that Kueue admitted and whose nodeSelector may be a flavor's: {:,}; they keep it, "
-    "so list workloads.kueue.x-k8s.io too"
+    "[pod that Kueue admitted has|pods that Kueue admitted have] a nodeSelector that may come from a ResourceFlavor. "
+    "The replay keeps the selector; list workloads.kueue.x-k8s.io too, so that it can tell"
 )
 
 
@@ -129,7 +133,7 @@ class ListedWorkloads:
 
     def caveats(self) -> Iterator[str]:
         """The warnings about the pods and groups that were read so far."""
-        return (text.format(count) for text, count in self._caveats.items())
+        return (counted(count, text) for text, count in self._caveats.items())
 
     def events(self, context: Context) -> Iterator[TraceEvent]:
         """An event at time 0 for each workload.

@@ -120,7 +120,7 @@ class NativeTrace:
             try:
                 time, verb, body = _event(parse_line(text))
                 if time < last:
-                    raise invalid("found a time before that of the line above; sort the events by t", "t")
+                    raise invalid("this event is earlier than the one on the line above; sort the events by t", "t")
                 events = list(self._events_of(time, line, verb, body))
                 for event in events if self._header.recorded else ():
                     if isinstance(event.obj, Pod):
@@ -153,7 +153,9 @@ class NativeTrace:
             parse_line(last[1])
         except InputError:
             place = f"{self._complaints.name}:{last[0]}"
-            self._complaints.tell(as_warning(f"{place}: the recording was cut in this line, which is left out"))
+            self._complaints.tell(
+                as_warning(f"{place}: the recording was cut off in this line, so the replay leaves the line out")
+            )
         else:
             yield last
 

@@ -78,7 +78,7 @@ def node_of_shape(shape: str, limit_pods: bool) -> tuple[Node, int]:
     items = shape.split(",")
     models, partitions, racks = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     if len(models) > 1:
-        raise invalid("a node has one model; give --nodes once for each")
+        raise invalid("a node has only one GPU model; give --nodes once for each model")
     if racks and (len(racks) > 1 or not re.fullmatch("[1-9][0-9]{0,5}", racks[0])):
         raise found(describe(",".join(racks)), "one number of nodes for each rack, such as rack=4", RACK)
     others = [item for item in items if not item.startswith(_LABELS)]
@@ -128,7 +128,7 @@ def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
     if len(taken) < len(listed):
         raise invalid(f"the node {taken.most_common(1)[0][0]} is listed twice; give each node once", "--nodes")
     if total > MOST_NODES:
-        raise invalid(f"together these are {total:,} nodes; the limit is {MOST_NODES:,}", "--nodes")
+        raise invalid(f"these add up to {total:,} nodes; the limit is {MOST_NODES:,}", "--nodes")
     names = (f"node-{number:0{len(str(total))}d}" for number in range(1, total + 1))
     return listed + [
         evolve(node, name=name, uid=f"Node|{name}#1", labels={**node.labels, "kubernetes.io/hostname": name})
@@ -146,7 +146,7 @@ def read_nodes(
         return [_listed_node(each, limit_pods) for each in listed]
     nodes = read_only(Node, path, decoder, "--nodes")
     if not nodes:  # no error, because a native trace or another file may bring the nodes
-        decoder.tell(f"{path}: holds no Node, so --nodes adds none")
+        decoder.tell(f"{path}: the file holds no Node, so --nodes adds none")
     return nodes
 
 

@@ -114,11 +114,16 @@ class OutageTimes:
         if (calendar := self._calendar) is None:
             return
         if self.has_dates:
-            yield f"time 0 is {date_text(calendar.origin)}; a date without a zone is UTC"
+            yield f"time 0 is {date_text(calendar.origin)}; a date without a time zone is read as UTC"
             if calendar.load != 1:
-                yield as_warning("--load moves the jobs but not the outages, so a date meets other jobs than it did")
+                yield as_warning(
+                    "--load moves the jobs but not the outages, so an outage on a given date hits other jobs than "
+                    "it really did"
+                )
         elif self._downs and all(self._is_serial_date(text, calendar) for text in self._downs):
-            yield as_warning("the outages are read as seconds; if they are a spreadsheet's dates, save those as text")
+            yield as_warning(
+                "the times of the outages are read as seconds; if they are a spreadsheet's dates, save them as text"
+            )
 
     def _is_serial_date(self, text: str, calendar: Calendar) -> bool:
         """Whether this number could be a spreadsheet's serial date in the year after the trace's first day."""

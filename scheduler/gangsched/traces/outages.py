@@ -8,7 +8,7 @@ import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.documents.errors import closest, describe, found, invalid, printable
 from gangsched.notes import Tell, as_warning, indented
 from gangsched.traces.complaints import Complaints
@@ -104,11 +104,19 @@ def read_outages(
     if past and not outages:
         text = f"every outage ends before the trace begins, at {date_text(times.origin)}; give dates within the trace"
         raise complaints.at(rows[0][0], invalid(text))
-    tell(f"{complaints.name}: {len(rows):,} row{'s' * (len(rows) != 1)} of outages")
+    tell(f"{complaints.name}: {counted(len(rows), 'row')} of outages")
     for note in (*_column_notes(table.header, places), *times.notes()):
         tell(indented(note))
     if past:
-        tell(indented(as_warning(f"outages that end before the trace begins, and are left out: {past:,}")))
+        tell(
+            indented(
+                as_warning(
+                    counted(
+                        past, "[outage ends|outages end] before the trace begins, so the replay leaves [it|them] out"
+                    )
+                )
+            )
+        )
     return outages
 
 
@@ -183,7 +191,7 @@ def _what_nodes_have(labels: Iterable[tuple[str, str]], nodes: Mapping[str, Node
             return f"their labels are {listed(known, _MOST_NAMED)}" if known else "the nodes have no labels"
         if value not in values:
             return f"the values of {printable(label)} are {listed(values, _MOST_NAMED)}"
-    return "each label is on other nodes, so give each its own row"
+    return "these labels are on different nodes, so give each label its own row"
 
 
 def drawn_outages(node: str, since: int, mtbf: int, repair: int, seed: int) -> Iterator[Outage]:

@@ -29,7 +29,10 @@ def pool_of_shape(text: str, name: str = "pool", *, limit_pods: bool = True) -> 
     try:
         node, per_rack = node_of_shape(match[3], limit_pods)
         if per_rack:
-            raise invalid("a pool's nodes are alike, so they form no racks; give a pool with label:rack=NAME for each")
+            raise invalid(
+                "all nodes of a pool have the same labels, so they cannot form racks; give one pool with "
+                "label:rack=NAME for each rack"
+            )
         # The label of its own keeps the nodes of --nodes out of the pool.
         labels = {label: value for label, value in node.labels.items() if label != HOSTNAME} | {POOL_NAME: name}
         pool = Pool(name, evolve(node, uid="", labels=labels), max=int(match[2]), min=int(match[1]))
@@ -48,7 +51,7 @@ def named_pools(given: Any, decoder: Decoder, *, limit_pods: bool) -> list[Pool]
         if count > 1:
             raise invalid(f"the pool {name} is given twice; give each pool once", "--pool")
     if (total := sum(pool.max for pool in pools)) > MOST_NODES:
-        raise invalid(f"together these are up to {total:,} nodes; the limit is {MOST_NODES:,}", "--pool")
+        raise invalid(f"these pools add up to {total:,} nodes at their maximum; the limit is {MOST_NODES:,}", "--pool")
     return pools
 
 

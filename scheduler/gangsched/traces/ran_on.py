@@ -7,6 +7,7 @@ from fractions import Fraction
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.manifests.objects.pools import MOST_NODES
 from gangsched.manifests.reading.own_annotations import RAN_ON
 from gangsched.notes import Tell, as_advice, as_warning
@@ -22,7 +23,10 @@ from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.speeds import Speeds
 
 _NODE_COLUMNS = ("nodelist", "node", "nodename", "nodenames", "host", "hosts", "hostname", "hostlist")
-_AT_SPEED_1 = "--speed: no job is known to have run on one of these nodes, so all are taken to have run at speed 1"
+_AT_SPEED_1 = (
+    "--speed: no job is known to have run on one of these nodes, so the replay takes each duration as the time at "
+    "speed 1"
+)
 
 SpeedOfJob = Callable[[Job], Fraction | None]
 """The speed at which a job ran in its history, or None if that is not known."""
@@ -126,8 +130,20 @@ def _at_speed_1(time: int, speed: Fraction) -> int:
 
 def _say_what_is_assumed(converted: int, jobs: int, is_doubtful: bool, tell: Tell) -> None:
     if not converted:
-        tell(as_warning(_AT_SPEED_1) if is_doubtful else as_advice("--speed: each duration is the time at speed 1"))
+        tell(
+            as_warning(_AT_SPEED_1)
+            if is_doubtful
+            else as_advice("--speed: the replay takes each duration as the time at speed 1")
+        )
         return
-    tell(f"--speed: jobs whose durations are converted from the speed of the nodes on which they ran: {converted:,}")
+    tell(
+        f"--speed: the replay converts the durations of {counted(converted, 'job')} from the speed of the nodes on "
+        "which they ran"
+    )
     if (lacking := jobs - converted) and is_doubtful:
-        tell(as_warning(f"--speed: jobs that ran on unknown nodes, and are taken to have run at speed 1: {lacking:,}"))
+        tell(
+            as_warning(
+                f"--speed: {counted(lacking, 'job')} ran on unknown nodes. The replay assumes that those nodes had "
+                "speed 1"
+            )
+        )

@@ -141,7 +141,7 @@ class TraceText:
         except (OSError, EOFError, zlib.error, UnicodeError) as problem:
             if number == 0 and isinstance(problem, OSError) and problem.errno is not None:
                 raise invalid(unreadable(problem), where=complaints.name) from None
-            complaints.add(number + 1, invalid(f"cannot be read on: {problem}"))
+            complaints.add(number + 1, invalid(f"the rest of the file cannot be read: {problem}"))
 
 
 class _Digested(io.RawIOBase):

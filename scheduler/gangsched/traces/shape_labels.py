@@ -30,7 +30,7 @@ def labels_of(items: Iterable[str]) -> dict[str, str]:
         require_qualified(name)
         LABEL_VALUE.require(value, name)
         if name == HOSTNAME:
-            raise invalid(f"{HOSTNAME} is each node's own name; leave it out")
+            raise invalid(f"the label {HOSTNAME} is set to each node's own name; leave it out")
         if name in labels:
             raise invalid(f"found {printable(name)} twice; give each label once")
         labels[name] = value

@@ -7,17 +7,24 @@ from functools import cache
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 
-_NO_GANGS = "PodGroups that the list lacks: {:,}; their pods are no gangs, so list podgroups too"
-_NO_VOLUMES = "PersistentVolumeClaims that the list lacks: {:,}; their pods run without volumes, so list pvc,pv too"
+_NO_GANGS = (
+    "[PodGroup is|PodGroups are] missing from the list, so [its|their] pods are not scheduled as gangs; list "
+    "podgroups too"
+)
+_NO_VOLUMES = (
+    "[PersistentVolumeClaim is|PersistentVolumeClaims are] missing from the list, so [its|their] pods run without "
+    "volumes; list pvc,pv too"
+)
 _NO_DEVICES = (
-    "ResourceClaims or their templates that the list lacks: {:,}; their pods wait for no device, "
-    "so list resourceclaimtemplates,deviceclasses,resourceslices too"
+    "[ResourceClaim or template is|ResourceClaims or templates are] missing from the list, so [its|their] pods do not "
+    "wait for devices; list resourceclaimtemplates,deviceclasses,resourceslices too"
 )
 
 
@@ -44,7 +51,7 @@ def without_unlisted(events: Sequence[TraceEvent], tell: Tell) -> Iterator[Trace
         yield event if pod is event.obj else evolve(event, obj=pod)
     for warning, objects in missing.items():
         if objects:
-            tell(as_warning(warning.format(len(objects))))
+            tell(as_warning(counted(len(objects), warning)))
 
 
 def _groups(pod: Pod) -> set[Identity]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from gangsched.documents.columns import counted
 from gangsched.manifests.objects.groups import VOLCANO_API
 from gangsched.manifests.reading.fields import Raw
 from gangsched.notes import Tell, as_warning
@@ -15,8 +16,8 @@ from gangsched_framework.objects import Group, Pod, PodGroup
 
 _NOT_STARTED = ("", "Pending", "Inqueue")
 _GUESSED_PODS = (
-    "jobs that Volcano never admitted have no pods in the history, so they get pods that may run on any node "
-    "and together ask for their minResources: {:,}"
+    "[job that Volcano never admitted has|jobs that Volcano never admitted have] no pods in the history. The replay "
+    "gives [it|each] pods that may run on any node and that together ask for its minResources"
 )
 
 
@@ -62,7 +63,7 @@ class WaitingGroups:
                 count += 1
                 yield first_pod.get(identity, event.time), event.line, pods_of_group(manifest, group, known)
         if count:
-            self._tell(as_warning(_GUESSED_PODS.format(count)))
+            self._tell(as_warning(counted(count, _GUESSED_PODS)))
 
 
 def _group_of(pod: Pod) -> Identity:

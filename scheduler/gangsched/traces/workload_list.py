@@ -9,7 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.documents.errors import found, not_one_of, printable
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import dig, key_of_manifest, text_at
@@ -41,7 +41,10 @@ FORMAT = "workloads"
 _FREE_FIELDS = ("name", "queue", "priority", "minimum", "time_limit")
 """The fields that ``--columns`` may change. The pods' requests come from their templates."""
 _NEVER_STARTED, _WITHOUT_PODS = "never started", "without pods"
-_GONE = "Workloads that had not finished in one export and are missing from a later one, so their end is unknown: {:,}"
+_GONE = (
+    "[Workload|Workloads] had not finished in one export and [is|are] missing from a later one, so [its|their] end is "
+    "unknown"
+)
 CANNOT_SHOW = "a list shows only the Workloads that still exist; if Jobs were deleted, the load is too low"
 
 
@@ -187,16 +190,19 @@ class WorkloadList(TableTrace):
             counts = {"the list": len(self._listed_nodes), "--nodes": given, "--add-nodes": len(self._added)}
             yield "nodes: " + ", and ".join(f"{count:,} of {origin}" for origin, count in counts.items() if count)
         if self._replaced_nodes:
-            yield as_warning(REPLACED_NODES.format(len(self._replaced_nodes)))
+            yield as_warning(counted(len(self._replaced_nodes), REPLACED_NODES))
         if self._other_kinds:
             kinds = ", ".join(f"{kind} ({count:,})" for kind, count in sorted(self._other_kinds.items()))
-            yield f"the jobs are those of the Workloads; not read: {kinds}"
+            yield f"the replay takes its jobs from the Workloads; these other objects are not read: {kinds}"
         if stopped := [each for each in self._left_out if each.pod_sets]:
             queues = listed(sorted({printable(each.queue) for each in stopped}))
-            what = "Workloads that ended or were deactivated without a known run are left out"
-            yield as_warning(f"{what}: {len(stopped):,}, of the queues {queues}")
+            what = (
+                "[Workload ended or was|Workloads ended or were] deactivated without a known run, so the replay "
+                "leaves [it|them] out"
+            )
+            yield as_warning(f"{counted(len(stopped), what)} (queues: {queues})")
         doubts = Counter(doubt for each in self._workloads for doubt in dict.fromkeys(each.status.doubts))
-        yield from (as_warning(text.format(count)) for text, count in doubts.items())
+        yield from (as_warning(counted(count, text)) for text, count in doubts.items())
 
     def objects(self, job: Job) -> Iterator[Pod | Group]:
         workload = self.workload_of(job)

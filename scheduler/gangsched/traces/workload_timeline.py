@@ -21,11 +21,15 @@ _YEAR_2100 = 4_102_444_800 * SECOND
 _NEVER_READY = "PodsReadyTimeout"
 
 _UNKNOWN_START = (
-    "Workloads that do not show when their pods got ready, so that a wait for nodes may count as work: {:,}"
+    "[Workload does|Workloads do] not show when [its|their] pods became ready, so time spent waiting for nodes may "
+    "count as run time"
 )
-_UNKNOWN_RUNS = "Workloads that were evicted and do not show for how long they had run: {:,}"
-_TOO_LONG = "Workloads whose accumulatedPastExecutionTimeSeconds is longer than they have existed: {:,}"
-_BACKWARDS = "Workloads whose times run backwards, so that their wait or their duration is not known: {:,}"
+_UNKNOWN_RUNS = "[Workload was evicted and does|Workloads were evicted and do] not show for how long [it|they] had run"
+_TOO_LONG = (
+    "[Workload has|Workloads have] an accumulatedPastExecutionTimeSeconds that is longer than [it has|they have] "
+    "existed"
+)
+_BACKWARDS = "[Workload has|Workloads have] times that run backwards, so [its|their] wait or duration is not known"
 
 
 class _Condition(NamedTuple):

@@ -6,6 +6,7 @@ import re
 import textwrap
 from collections.abc import Iterable, Sequence
 
+from gangsched.documents.columns import counted as counted
 from gangsched.documents.columns import listed as listed
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.quantity import UNIT
@@ -14,10 +15,6 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, ME
 _NOUNS = {CPU: "CPU", "nvidia.com/gpu": "GPU", PODS: "pod slot"}
 _VOLCANO_PLUGIN = re.compile(r"Volcano's plugin (\S+) is not modelled")
 BINARY_UNITS = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
-
-
-def counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def in_bytes(resource: str) -> bool:

@@ -126,7 +126,7 @@ def test_a_pod_of_another_scheduler_says_that_no_node_is_looked_at(tmp_path: Pat
         "pod default/a: has no node",
         "  waits: in no queue, 0 attempts",
         "  because: no profile for scheduler yunikorn; a configuration (-c) may bring one",
-        "  no node is looked at: no profile for scheduler yunikorn",
+        "  no node is evaluated: no profile for scheduler yunikorn",
     ]
     assert gangsched_json("explain", "pod/a", "-f", file)["placedBy"] is None
 

@@ -147,7 +147,7 @@ def test_without_the_gate_of_groups_the_jobs_of_the_philly_table_are_pods(tmp_pa
     assert result.stderr.splitlines() == [
         "<stdin>: 2 jobs, format philly",
         "  columns: submit=submit_s, duration=duration_s, gpus=num_gpus, queue=vc",
-        "warning: <stdin>: jobs are no gangs while the feature gate GenericWorkload is off",
+        "warning: <stdin>: jobs are not scheduled as gangs, because the feature gate GenericWorkload is off",
     ]
     assert (document["gangs"]["submitted"], document["pods"]["finished"]) == (0, 3)
 

@@ -102,8 +102,8 @@ def test_the_unchanged_trace_decides_and_the_resamples_are_counted():
     assert 0 < alone["met_in"] == without_wait < 12 == larger["met_in"]
     assert result.cheapest == alone
     assert (
-        f"the goal in {without_wait} of 12 resamples. The first to do so in all is 1 A100 node: 24 more"
-        in (result.verdict[0])
+        f"the goal in {without_wait} of 12 resamples. "
+        "The first setting to do so in all resamples is 1 A100 node: 24 more" in (result.verdict[0])
     )
 
 
@@ -124,7 +124,7 @@ def test_a_setting_whose_replay_failed_may_be_the_cheaper_one(monkeypatch):
 
     monkeypatch.setattr(sweeps, "in_processes", outcomes)
     result = swept(three_at_once(), "1..3x8gpu", require="queued_max<=9d")
-    assert "Settings whose replay failed may be cheaper: 1." in result.verdict[0]
+    assert "The replay failed for 1 setting, which may be cheaper." in result.verdict[0]
 
 
 def test_seeds_that_change_nothing_are_no_evidence():
@@ -137,7 +137,7 @@ def test_each_load_has_its_own_verdict():
     result = swept(trace, "1..2x8gpu,model=A", price="A=1", loads=[1, 2], require="queued_max<=0")
     light, heavy, both = result.verdict
     assert (result.cheapest["nodes"], result.cheapest["load"]) == ("2x8gpu,model=A", 2)
-    assert both == "The first that is enough for every load is 2x8gpu,model=A."
+    assert both == "The first setting that is enough for every load is 2x8gpu,model=A."
     assert light.startswith("For load 1: The cheapest setting that meets queued_max<=0 is 1x8gpu,model=A: 24 a day.")
     assert heavy.startswith("For load 2: The cheapest setting that meets queued_max<=0 is 2x8gpu,model=A: 48 a day.")
 
@@ -146,7 +146,7 @@ def test_the_goals_are_missed_if_one_load_misses_them():
     result = swept(table((0, 1, 8, "a"), (HOUR, 1, 8, "a")), loads=[1, 2], require="queued_max<=0")
     assert [row["goals_met"] for row in result.settings] == [True, False]
     assert (result.cheapest, result.goals_met) == (None, False)
-    assert result.verdict[-1] == "None that was tried is enough for every load."
+    assert result.verdict[-1] == "No setting that was tried is enough for every load."
 
 
 def test_a_tie_is_named():
@@ -169,7 +169,7 @@ def test_what_was_not_judged_has_one_line_for_a_share_that_differs_between_setti
 def test_a_relative_goal_refers_to_the_first_setting_and_says_so():
     result = swept(three_at_once(), **FLEETS, require="queued_max<=0.5x")
     assert result.cheapest["add_nodes"] == ["1x8gpu,model=A100"]
-    assert result.verdict[0].startswith("The factors refer to the first setting, no added node.")
+    assert result.verdict[0].startswith("The factors in the goals refer to the first setting, no added node.")
 
 
 def test_under_kueue_new_nodes_bring_no_quota():

@@ -326,7 +326,9 @@ def test_skipped_lines_are_counted_once_for_all_runs():
     Path("jobs.csv").write_text("submit,duration,gpus\n0,10,1\n5,soon,1\n")
     notes = []
     compare("jobs.csv", "1x8gpu", policies=["fifo", "sjf"], lenient=True, on_note=notes.append)
-    assert [note[:41] for note in notes if note.startswith("skipped")] == ["skipped lines: 1; the first: jobs.csv:3: "]
+    assert [note[:50] for note in notes if note.startswith("the replay skipped")] == [
+        "the replay skipped 1 line; the first: jobs.csv:3: "
+    ]
 
 
 def test_only_the_unchanged_trace_is_written_to_the_folder_and_has_its_causes_found():

@@ -43,7 +43,7 @@ def test_a_relative_goal_is_missed_in_a_row_that_the_first_run_lacks(replay):
     assert [(row["value"], row["measured"], row["baseline"], row["limit"], row["met"]) for row in result.goals] == [
         ("new", 0, None, None, False)
     ]
-    assert result.not_judged == ["rows that have no job under b: default"]
+    assert result.not_judged == ["these rows have no job under b: default"]
     assert compare(runs={"a": replay, "b": other}, by="queue").not_judged == []
     assert [(row["run"], row["value"]) for row in result.by] == [("a", "default"), ("b", "new")]
 

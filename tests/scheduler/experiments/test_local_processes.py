@@ -45,7 +45,7 @@ def test_no_more_processes_run_at_once_than_were_asked_for(events):
 
 def test_a_process_that_dies_fails_only_its_own_task(events):
     outcomes = [str(outcome) for _, outcome in in_processes(str.upper, [("dies",), ("b",)], 1)]
-    assert outcomes == ["the run's process ended with code -9 (-9 is often lack of memory)", "B"]
+    assert outcomes == ["the run's process ended with code -9 (-9 often means that it ran out of memory)", "B"]
 
 
 def test_a_sweep_that_is_interrupted_ends_its_processes_and_starts_no_more(events):

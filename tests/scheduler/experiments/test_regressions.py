@@ -29,7 +29,8 @@ def test_a_job_that_is_stuck_in_both_runs_is_named_and_misses_no_relative_goal(m
     result = judged([job("small"), STUCK | dict(queue=queue)], "1x8gpu", "1x8gpu", f"{metric}<=1x", by="queue")
     assert (result.goals_met, sum(goal["stuck_in_both"] for goal in result.goals)) == (True, 1)
     assert (
-        "Under both a and b, 1 job never starts (huge), which misses no relative goal." in result.finding["sentences"]
+        "Under both a and b, 1 job never starts (huge), which does not count against a relative goal."
+        in result.finding["sentences"]
     )
 
 

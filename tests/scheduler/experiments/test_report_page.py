@@ -153,7 +153,7 @@ def test_only_the_rows_of_queues_have_a_main_cause(by, runs, has_causes, lines):
     [
         (1, (), True, "These 8 of 10 wait longest."),
         (2, (), False, "These 8 of 10 change most."),
-        (2, (), True, "The main cause is that under b. These 8 of 10 change most."),
+        (2, (), True, "The main cause is the one under b. These 8 of 10 change most."),
         (1, "queued_p90<=1h", False, "These 8 of 10 miss a goal or change most."),
     ],
 )
@@ -225,7 +225,10 @@ def test_the_shares_are_drawn_in_the_resource_that_the_jobs_compete_for(resource
 
 def test_no_queue_is_said_to_be_left_out_if_all_are_drawn():
     own = run("a", shares=shares_of(GPU), queues={"a": queue(1)})
-    assert lines_of(page_details._queues([own], 0, 1))[1] == "Solid: what each queue held. Dotted: what it deserved."
+    assert (
+        lines_of(page_details._queues([own], 0, 1))[1]
+        == "A solid line shows what a queue held, and a dotted line what it deserved."
+    )
 
 
 @pytest.mark.parametrize("known", [dict(shares=shares_of(GPU)), dict(queues={"a": queue(1)})])
@@ -303,8 +306,9 @@ def test_the_details_of_a_report(monkeypatch):
         "Of 3 jobs, these 2 arrived around the longest wait under full."
     ]
     assert sections["Allocated against deserved"] == [
-        "Solid: what each queue held. Dotted: what it deserved. The 1 largest of 2 queues are drawn.",
-        "Means over the whole run: allocated / deserved (wait).",
+        "A solid line shows what a queue held, and a dotted line what it deserved. "
+        "The 1 largest of 2 queues are drawn.",
+        "Each cell shows means over the whole run, as allocated / deserved (wait).",
         "queue|full|bare",
         "a|4.2 / 6.0 (1m 30s)|-",
         "idle|0.0 / 0.0 (-)|-",

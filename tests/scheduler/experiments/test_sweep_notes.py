@@ -108,7 +108,7 @@ def test_a_grid_that_cannot_be_run_is_refused(arguments, message):
     "arguments, message",
     [
         (dict(by=["queue"], require="jobs<=9"), "by: found a list, but expected the name of one column"),
-        (dict(by="queue"), "--by: a sweep has rows only for goals"),
+        (dict(by="queue"), "--by: a sweep uses --by only to judge goals"),
         (dict(require="jobs<=1x", loads=[1, 2]), "compares with the first run, but there is only one"),
         (dict(failures=[dict(node="node-1", down="soon", up=None)]), "soon"),
         (dict(cache="jobs.csv/cache"), "--cache: cannot write to jobs.csv/cache"),
@@ -130,7 +130,7 @@ def test_each_run_is_named_as_it_ends(swept):
     _, notes = swept("traces/jobs.csv", "2x8gpu", add_nodes="0..1x4gpu", loads=1.5, seeds=[0])
     assert starting(notes, "runs", "replays", "[") == [
         "runs: 2",
-        "replays of the unchanged trace, for the intervals of the effects: 2",
+        "the sweep adds 2 replays of the unchanged trace, for the confidence intervals of the effects",
         "[1/4] jobs.csv, fifo, 2x8gpu, load 1.5, seed 0",
         "[2/4] jobs.csv, fifo, 2x8gpu + 1x4gpu, load 1.5, seed 0",
         "[3/4] jobs.csv, fifo, 2x8gpu, load 1.5",
@@ -143,7 +143,7 @@ def test_each_run_is_named_as_it_ends(swept):
     [
         (dict(seeds=1), []),
         (dict(require="jobs<=9"), []),
-        (dict(seeds=1, require="jobs<=9"), ["replays of the unchanged trace, for the goals: 1"]),
+        (dict(seeds=1, require="jobs<=9"), ["the sweep adds 1 replay of the unchanged trace, for the goals"]),
     ],
 )
 def test_the_unchanged_trace_is_replayed_only_for_a_goal_or_an_effect(swept, arguments, further):
@@ -225,7 +225,7 @@ QUOTA = [kueue.kueue("ResourceFlavor", "a"), *kueue.queue("default", 8)]
 
 def advice(share, policy="kueue"):
     return [
-        f"under Kueue, new nodes bring no quota, and up to {share} of the time queued is for quota; "
+        f"under Kueue, new nodes bring no quota, and up to {share} of the time queued is spent waiting for quota; "
         f"try larger quotas with --policy {policy}+queues=FILE"
     ]
 

@@ -174,7 +174,7 @@ def test_a_comment_opens_with_the_verdict_which_is_bold_if_no_setting_meets_the_
         "- a gap",
     ]
     verdict, table, rest = with_goals(27).markdown().split("\n\n")
-    assert (verdict, table.count("\n| n"), rest) == (VERDICT, 25, "Settings that are not shown: 2")
+    assert (verdict, table.count("\n| n"), rest) == (VERDICT, 25, "2 more settings are not shown.")
 
 
 # --- the report -------------------------------------------------------------------------------------------------------

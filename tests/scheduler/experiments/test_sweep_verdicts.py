@@ -93,8 +93,8 @@ def test_the_cost_of_an_addition_is_set_against_the_same_setting_without_it(as_i
         (
             [setting(f"1x{A100}", f"1x{H100}", node_hours=5, queued_max=0), setting(failed=True)],
             "The addition with the fewest node hours that meets queued_max<=1m is 1 A100 node and 1 H100 node: 5.00 "
-            "node hours. An hour of any node counts the same; --price tells them apart. Settings whose replay failed "
-            "may be cheaper: 1.",
+            "node hours. An hour of any node counts the same; give --price to rank the settings by cost. "
+            "The replay failed for 1 setting, which may be cheaper.",
         ),
     ],
 )
@@ -110,12 +110,13 @@ def test_the_verdict_names_the_cheapest_and_every_doubt_about_it(settings, verdi
         (
             [QUICK, SLOW],
             [QUICK, QUICK],
-            "It meets the goal in 1 of 2 resamples. The first to do so in all is dear: 2 a day.",
+            "It meets the goal in 1 of 2 resamples. The first setting to do so in all resamples is dear: 2 a day.",
         ),
         (
             [QUICK, None],
             [SLOW, QUICK],
-            "It meets the goal in 1 of 2 resamples; the replay of 1 failed. None that was tried does so in all.",
+            "It meets the goal in 1 of 2 resamples; the replay of 1 failed. "
+            "No setting that was tried does so in all resamples.",
         ),
         (
             [None, None],
@@ -135,7 +136,7 @@ def test_a_resample_counts_only_if_it_meets_every_goal_in_every_row():
     own = priced(1, by={"x": dict(queued_max=0), "y": dict(queued_max=0)}, resamples=rows)
     assert sentences(choice(own, require=["queued_max<=1m", "jobs<=1"], by="team")) == [
         "The cheapest setting that meets queued_max<=1m and jobs<=1 for every team is fifo: 1 a day. "
-        "It meets the goals in 1 of 2 resamples. None that was tried does so in all."
+        "It meets the goals in 1 of 2 resamples. No setting that was tried does so in all resamples."
     ]
 
 
@@ -161,9 +162,9 @@ def test_each_trace_and_load_has_a_verdict_and_a_first_setting_of_its_own():
     )
     verdict = f"The cheapest setting that meets queued_max<=0.5x is large: 2 a day. {ONE_ORDER}"
     assert sentences(own) == [
-        f"For t at load 1: The factors refer to the first setting, small. {verdict}",
-        f"For u at load 2: The factors refer to the first setting, large. {verdict}",
-        "The first that is enough for every trace and load is large.",
+        f"For t at load 1: The factors in the goals refer to the first setting, small. {verdict}",
+        f"For u at load 2: The factors in the goals refer to the first setting, large. {verdict}",
+        "The first setting that is enough for every trace and load is large.",
     ]
 
 
@@ -221,7 +222,7 @@ def test_one_goal_or_row_is_enough_to_mention_the_factors_and_the_unserved_jobs(
     far = priced(1, base="far", jobs=9, never_placed=1)
     own = choice(far, priced(2, base="close", jobs=9, queued_max=99), require=["jobs<=0.5x", "queued_max<=1m"])
     assert sentences(own) == [
-        "The factors refer to the first setting, far. No setting meets jobs<=0.5x and queued_max<=1m. "
+        "The factors in the goals refer to the first setting, far. No setting meets jobs<=0.5x and queued_max<=1m. "
         "The closest is close (jobs<=0.5x: 9, against a limit of 4.5, queued_max<=1m: 1m 39s)."
     ]
     assert [row[-1] for row in table(own)[1:]] == ["MISSED; unserved jobs", "MISSED"]
@@ -237,7 +238,9 @@ def test_the_closest_names_the_rows_that_miss():
 
 def test_nothing_is_close_if_every_replay_failed():
     own = choice(setting(failed=True), require="queued_max<=1x")
-    assert sentences(own) == ["The factors refer to the first setting, fifo. No setting meets queued_max<=1x."]
+    assert sentences(own) == [
+        "The factors in the goals refer to the first setting, fifo. No setting meets queued_max<=1x."
+    ]
     assert own.cost_metric == "node_hours"
 
 

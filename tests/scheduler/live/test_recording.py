@@ -146,7 +146,7 @@ def test_a_victim_without_a_replacement_draws_a_warning_and_an_unfinished_pod_is
     whole, _ = record({1: [changed(a), changed(b), bind(a), bind(b)], 5: [evict(a), deleted(a)]})
     run = replay_trace(whole)
     (evicted,) = run.summary["warnings"]
-    assert evicted.startswith("evicted pods without a replacement")
+    assert evicted.startswith("1 evicted pod has no replacement")
     assert [(job["duration"], job["estimated"]) for job in run.jobs] == [(4, False), (4.5, True)]
 
 
@@ -333,7 +333,10 @@ def test_a_job_that_kueue_held_arrives_when_it_was_submitted(record):
         run = replay_trace(whole, policy=policy, quiet=True)
         assert [(job["created"], job["duration"], job["recorded_wait"]) for job in run.jobs] == [(5, 10, 497)]
         assert run.jobs[0]["wait"] <= 1
-        assert any(text.endswith("end of the recording are left out: 1") for text in run.summary["warnings"])
+        assert any(
+            text.startswith("1 Workload has no pods and is not waiting at the end of the recording")
+            for text in run.summary["warnings"]
+        )
     assert replay_trace(whole, policy="kueue", quiet=True).jobs[0]["queue"] == "x"
 
 
@@ -448,9 +451,12 @@ def test_a_job_that_kueue_still_holds_stays_in_and_an_older_recording_says_what_
     assert [(job["created"], job["duration"], job["estimated"], job["queue"]) for job in run.jobs] == [
         (5, 60, True, "x")
     ]
-    assert not any("taken to wait still" in text for text in run.summary.get("warnings", ()))
+    assert not any("never admitted by Kueue. The replay assumes" in text for text in run.summary.get("warnings", ()))
     whole.write_text(whole.read_text().replace("gangsched.dev/end-is-recorded", "other"))
-    assert any("taken to wait still" in text for text in replay_trace(whole, quiet=True).summary["warnings"])
+    assert any(
+        "never admitted by Kueue. The replay assumes" in text
+        for text in replay_trace(whole, quiet=True).summary["warnings"]
+    )
 
 
 @pytest.mark.parametrize("is_deleted", [False, True])

@@ -265,7 +265,7 @@ def test_only_what_was_not_finished_is_lost(tmp_path: Path) -> None:
     summary = summarise(play(write(tmp_path / "t.jsonl", _loses_one()), grace=6 * SECOND))
     preemption = summary.document()["preemption"]
     assert (preemption["victims"], preemption["finished"], preemption["lost_gpu_seconds"]) == (1, 1, 0)
-    assert "1 (1 finished within their grace)" in replay_text(summary)
+    assert "1 (1 finished within their grace period)" in replay_text(summary)
 
 
 def test_nothing_is_said_of_preemption_when_nobody_was_evicted(tmp_path: Path) -> None:

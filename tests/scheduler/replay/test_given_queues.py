@@ -125,7 +125,7 @@ def test_a_file_without_local_queues_keeps_those_of_the_history(form):
     today, change = compare(**history(form), policy="kueue", policies=policies, processes=1).runs
     assert waits(today) == waits(change) == ALL_START
     assert "assumed" not in warnings(today)
-    assert "no LocalQueue, so those of the history are assumed to stay" in warnings(change)
+    assert "no LocalQueue, so the replay assumes that the LocalQueues of the history still exist" in warnings(change)
 
 
 @pytest.mark.parametrize("form", ["workloads", "jobs"])
@@ -261,7 +261,7 @@ def test_the_jobs_and_namespaces_of_a_rendered_chart_change_nothing(scheduler, i
 def test_a_resource_quota_among_the_queues_is_said_not_to_count():
     quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "none", "namespace": "lab"}}
     run = after_change(GOOD, [*GOOD, quota | {"spec": {"hard": {"pods": 0}}}])
-    assert (started(run), "ResourceQuotas of --queues hold back no job" in warnings(run)) == (set(ALL_START), True)
+    assert (started(run), "does not apply the ResourceQuotas of --queues" in warnings(run)) == (set(ALL_START), True)
 
 
 def test_a_fork_keeps_the_options_of_its_replay():
@@ -351,7 +351,7 @@ def test_the_recorded_default_queue_stays_and_so_do_the_others_of_a_written_trac
     assert queues_after(recording)[0] == {"maps": 5, "default": 1}
     queues, notes = queues_after(recording.replace('"recorded": true', '"recorded": false'))
     assert queues == {"maps": 5, "default": 1, "audio": 1, "lab": 1}
-    assert "no Queue lab, so the trace's is assumed to stay" in notes
+    assert "no Queue lab, so the replay assumes that the trace's Queue of that name still exists" in notes
 
 
 @pytest.mark.parametrize(

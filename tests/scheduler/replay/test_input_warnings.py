@@ -110,7 +110,7 @@ AT_THE_END = LATE | {"down": 100}
         ({"failures": [AT_THE_END]}, []),
         (
             {"failures": [AT_THE_END, LATE]},
-            ["outages that begin after the replay has ended, and so cost nothing: 1 of 2"],
+            ["1 of 2 outages had not begun when the replay ended, and so had no effect"],
         ),
         ({"failures": [AT_THE_END, LATE], "until": 100}, []),
         ({"boot": 5}, ["--boot has no effect without --pool"]),
@@ -130,7 +130,10 @@ def test_a_seed_that_has_too_few_days_to_shuffle_before_the_cut_draws_a_warning(
 def test_a_seed_with_drawn_outages_says_that_it_moves_no_job_of_a_list(tmp_path):
     (tmp_path / "list.json").write_text(history("kueue", "jobs"))
     notes = noted(tmp_path / "list.json", policy="fifo", seed=1, mtbf="900d").notes
-    assert "note: with --mtbf, a seed moves the jobs of a list only under --resample days or weeks" in notes
+    assert (
+        "note: with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder "
+        "the jobs of a list too" in notes
+    )
 
 
 def test_a_given_configuration_keeps_its_own_feature_gates():
@@ -144,7 +147,7 @@ def test_a_given_configuration_keeps_its_own_feature_gates():
 def test_outages_of_nodes_that_a_native_trace_never_has_are_counted(tmp_path):
     outages = [{"node": name, "down": 1, "up": 2} for name in ("n1", "x", "y")]
     replay = replayed(tmp_path, [add(0, node("n1")), add(5, pod("a"))], failures=outages)
-    assert replay.warnings == ["nodes that did not exist at their outage: 2; the first is x"]
+    assert replay.warnings == ["2 nodes did not exist at the time of their outage; the first is x"]
 
 
 def test_a_slowdown_is_not_doubted_if_no_node_is_left(tmp_path):
@@ -237,7 +240,7 @@ TOPOLOGY = kueue.topology([kueue.HOST])
 IN_LAB = marked(with_gpus(pod("a", "0", duration="5s"), 1), labels={"kueue.x-k8s.io/queue-name": "lab"})
 REMOVED = {"removed_objects": "LocalQueue/default/lab"}
 EQUAL_SHARES = "--queues has no ClusterQueue, so the queues are assumed to share the nodes equally"
-NO_QUOTA = "the ResourceQuotas of --queues hold back no job of a history or a table"
+NO_QUOTA = "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table"
 
 
 def given(tmp_path, queues, own=(), header=None, **options):
@@ -320,7 +323,9 @@ def test_the_error_for_a_file_without_queues_gives_a_hint_if_it_has_nothing_of_k
     assert str(caught.value) == f"--queues: {error}"
 
 
-NO_CLUSTER_QUEUE = "warning: the list has no ClusterQueue, so its queues share the nodes equally; give --queues"
+NO_CLUSTER_QUEUE = (
+    "warning: the list has no ClusterQueue, so its queues share the nodes equally; give the real quotas with --queues"
+)
 
 
 @pytest.mark.parametrize(

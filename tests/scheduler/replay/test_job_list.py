@@ -71,7 +71,7 @@ def test_finished_jobs_arrive_when_they_were_created_and_run_as_long_as_they_did
     assert times == [(0, 0, 60, 1), (10, 10, 30, 51), (30, 30, 35, 0)]
     cannot_show, without_pods, services = replay.summary["warnings"]
     assert "deleted are missing" in cannot_show
-    assert without_pods.startswith("finished Jobs whose pods are gone")
+    assert without_pods.startswith("1 finished Job is left out, because its pods are gone")
     assert services.startswith("pods of services and DaemonSets are left out")
 
 
@@ -127,7 +127,7 @@ def test_a_services_pod_that_the_kubelet_rejected_holds_nothing(tmp_path):
     rejected["status"] = {"phase": "Failed", "reason": "UnexpectedAdmissionError", "startTime": at(0)}
     replay = replayed(tmp_path, [node, rejected, pod("a-1", 5, 5, 9)])
     assert [job["name"] for job in replay.jobs] == ["a-1"]
-    assert replay.summary["warnings"][1] == "finished pods that show no start or no end are left out: 1"
+    assert replay.summary["warnings"][1] == "1 finished pod shows no start or no end, so the replay leaves it out"
 
 
 def test_a_job_runs_no_more_pods_at_once_than_its_completions(tmp_path):
@@ -204,4 +204,4 @@ def test_a_recorded_gang_ran_and_runs_at_the_speed_of_its_slowest_node(tmp_path)
 def test_a_job_that_ran_on_an_unlisted_node_is_taken_to_have_run_at_speed_1(tmp_path):
     replay = with_speeds(tmp_path, [node("other", "A100"), job("a", 0), pod("a-1", 0, 0, 60)])
     assert replay.jobs[0]["finished"] == 30
-    assert "taken to have run at speed 1" in "\n".join(replay.summary["warnings"])
+    assert "takes each duration as the time at speed 1" in "\n".join(replay.summary["warnings"])

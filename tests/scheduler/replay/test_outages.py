@@ -180,7 +180,7 @@ def test_an_update_lifts_no_cordon_and_a_repair_does_not_lift_the_traces_own(rep
 
 
 @pytest.mark.parametrize(
-    ("downs", "warning"), [(["9d"], "every outage begins after"), (["10", "9d"], "cost nothing: 1 of 2")]
+    ("downs", "warning"), [(["9d"], "every outage begins after"), (["10", "9d"], "1 of 2 outages had not begun")]
 )
 def test_an_outage_after_the_end_gets_a_warning(downs, warning):
     failures = [outage("node-1", down, "") for down in downs]

@@ -140,7 +140,7 @@ def test_sweep_gives_node_hours(table):
         ("--pool 0..200001x8gpu", "expected 0 to 200000"),
         ("--pool 0..150000x8gpu --pool 0..150000x4gpu", "the limit is 200,000"),
         ("--pool 4x8gpu", "MIN..MAXxSHAPE"),
-        ("--pool 0..4x8gpu,rack=2", "form no racks"),
+        ("--pool 0..4x8gpu,rack=2", "cannot form racks"),
         ("--pool 0..4xmemroy=8Gi", "did you mean memory?"),
         ("--pool pool.json --pool pool.json", "given twice"),
         ("--nodes pool.json", "give a Pool with --pool"),

@@ -30,7 +30,7 @@ pods            5        3          3
                      MEAN      P50      P90      P99      MAX
 waiting               10s       0s      30s      30s      30s
 recorded waiting      13s       5s      40s      40s      40s
-in line            1m 35s      50s   3m 10s   3m 10s   3m 10s
+queued             1m 35s      50s   3m 10s   3m 10s   3m 10s
 completion         2m 13s   2m 50s   3m 30s   3m 30s   3m 30s
 bounded slowdown     2.30     1.70     4.20     4.20     4.20
 
@@ -130,7 +130,7 @@ def test_a_replay_in_which_nothing_runs_has_dashes(tmp_path):
     replay = replayed(tmp_path, [add(0, node("n1")), add(5, pod("a", "9"))], queues=[])
     assert words(str(replay).split("\n\n")[1].splitlines()[1:]) == [
         "waiting - - - - -",
-        "in line 0s 0s 0s 0s 0s",
+        "queued 0s 0s 0s 0s 0s",
         "completion - - - - -",
         "bounded slowdown - - - - -",
     ]

@@ -272,4 +272,4 @@ def test_the_match_leaves_out_estimated_jobs_and_says_why_a_replay_may_be_above_
     found = recorded(tmp_path, events).summary["recorded"]
     assert found["by_queue"] == {"default": {"jobs": 2, "replayed": seconds / 2, "recorded": 0.5}}
     assert found["match"].startswith("For the jobs that had ended, the replay's mean wait is")
-    assert found["match"].endswith("so a good replay may be above them.") == is_excused
+    assert found["match"].endswith("so even an accurate replay may show longer ones.") == is_excused

@@ -137,7 +137,7 @@ def test_a_table_that_names_each_job_s_nodes_replays_as_it_was():
     jobs.append(job("elsewhere", 90, 8, 400, NodeList="gone[1-2]", gpu_model="H100"))
     notes = []
     assert times(play(jobs, notes=notes, speed="A100=2,H100=3")) == {"fast": 100, "gang": 300, "elsewhere": 430}
-    assert "warning: --speed: jobs that ran on unknown nodes, and are taken to have run at speed 1: 1" in notes
+    assert "warning: --speed: 1 job ran on unknown nodes. The replay assumes that those nodes had speed 1" in notes
 
 
 def test_one_run_of_a_comparison_has_its_own_speed():
@@ -194,7 +194,8 @@ def test_a_table_from_a_spreadsheet_is_read(tmp_path):
     assert times(play([job("a", 100)], speed=tmp_path / "speeds.csv")) == {"a": 40}
 
 
-WITHOUT_GPUS = "jobs with a pod that uses no GPU, whose node's speed counts all the same: "
+WITHOUT_GPUS = "a pod that uses no GPU. The replay still applies the speed of that pod's node"
+JOBS_HAVE = {0: "", 1: "1 job has", 2: "2 jobs have", 3: "3 jobs have"}
 A100, NO_GPUS = ("a", 8, "A100"), ("c", 0, "")
 
 
@@ -209,12 +210,12 @@ A100, NO_GPUS = ("a", 8, "A100"), ("c", 0, "")
 )
 def test_a_job_without_gpus_is_counted_if_the_speed_of_a_gpu_model_changes_its_time(nodes, speed, jobs, count):
     replay = noted(jobs, nodes=[("name", "gpus", "model"), *nodes], policy="fifo", speed=speed)
-    assert [text for text in replay.warnings if "no GPU," in text] == [f"{WITHOUT_GPUS}{count}"][:count]
+    assert [text for text in replay.warnings if "no GPU." in text] == [f"{JOBS_HAVE[count]} {WITHOUT_GPUS}"][:count]
 
 
 def test_a_table_s_job_counts_once_however_many_pods_it_has():
     replay = noted([job("a", 9, 0, cpus=2, pods=2)], nodes="1x8gpu,model=A100", policy="fifo", speed="A100=2")
-    assert replay.warnings == [f"{WITHOUT_GPUS}1"]
+    assert replay.warnings == [f"1 job has {WITHOUT_GPUS}"]
 
 
 def of_model(name, model):
@@ -235,7 +236,7 @@ def of_model(name, model):
 )
 def test_so_is_each_such_pod_or_gang_of_a_native_trace(tmp_path, objects, speed, count):
     events = [traces.add(0, each) for each in (of_model("n", "A100"), *objects)]
-    assert replayed(tmp_path, events, speed=speed).warnings == [f"{WITHOUT_GPUS}{count}"]
+    assert replayed(tmp_path, events, speed=speed).warnings == [f"{JOBS_HAVE[count]} {WITHOUT_GPUS}"]
 
 
 @pytest.mark.parametrize(

@@ -206,7 +206,7 @@ def test_a_topology_keeps_a_job_in_one_domain(policy):
 def test_a_topology_that_is_no_label_is_ignored_with_a_warning():
     run = play([job("a", 0, 9, 2, topology="ring")], "2x8gpu,rack=1")
     assert (run.jobs[0]["finished"], run.jobs[0]["topology"]) == (9, "ring")
-    assert any("no node's label" in text for text in run.summary["warnings"])
+    assert any("a topology label that no node has" in text for text in run.summary["warnings"])
 
 
 def test_the_notes_do_not_call_role_and_topology_unread():

@@ -79,7 +79,7 @@ def test_a_pod_loses_its_flavors_selector_if_the_workload_shows_it(tmp_path, pol
     admitted = changed(pod("a-1", 0, 0, 9), {"nodeSelector": {"pool": "spot"}})
     replay = replayed(tmp_path, [queued(job("a", 0)), admitted, *[workload] * (own is not None)], policy=policy)
     assert starts(replay) == {"a-1": start}
-    assert warns(replay, "may be a flavor's") == (own is None)
+    assert warns(replay, "may come from a ResourceFlavor") == (own is None)
 
 
 @pytest.mark.parametrize("policy", ["kube", "kueue-topology"])
@@ -107,8 +107,8 @@ def test_a_finished_volcano_job_is_a_gang_without_its_pod_group(tmp_path, policy
     replay = replayed(tmp_path, [*volcano_job("a", 0, 1, 1), *volcano_job("b", 2, replicas, 2)], policy=policy)
     assert [(row["created"], row["minimum"]) for row in replay.jobs] == [(0, 1), (2, 2)]
     assert 10 <= starts(replay)["b-0"] == starts(replay)["b-1"] <= 12
-    assert warns(replay, "fewer pods in the list than their minimum") == (replicas == 3)
-    assert not warns(replay, "PodGroups that the list lacks")
+    assert warns(replay, "fewer pods in the list than its minimum") == (replicas == 3)
+    assert not warns(replay, "pods are not scheduled as gangs")
 
 
 def test_the_group_of_a_finished_job_without_pods_is_left_out_with_it(tmp_path):
@@ -116,7 +116,7 @@ def test_the_group_of_a_finished_job_without_pods_is_left_out_with_it(tmp_path):
     group["metadata"] = pod("gone-group", 0, 0, 0)["metadata"]
     replay = replayed(tmp_path, [job("gone", 0), group, pod("a-1", 0, 0, 9)], policy="volcano")
     assert len(replay.jobs) == 1
-    assert warns(replay, "finished Jobs whose pods are gone")
+    assert warns(replay, "pods are gone and so")
 
 
 @pytest.mark.parametrize("limit, options, failed", [(0, {}, 1), (1, {}, 0), (0, {"evicted": "resume"}, 0)])
@@ -263,7 +263,7 @@ def test_a_suspended_job_waits_only_if_it_is_in_a_queue(tmp_path):
     paused, held = (unfinished(job(name, 5, suspend=True, template=TEMPLATE)) for name in ("paused", "held"))
     replay = replayed(tmp_path, [job("a", 0), pod("a-1", 0, 0, 9), paused, queued(held)])
     assert [(row["queue"], row["finished"]) for row in replay.jobs] == [("default", 9), ("lab", 14)]
-    assert warns(replay, "in no queue, are left out: 1")
+    assert warns(replay, "1 job is suspended or deactivated, and so in no queue")
 
 
 def test_a_running_completion_takes_as_long_as_the_jobs_earlier_ones(tmp_path):
@@ -272,7 +272,7 @@ def test_a_running_completion_takes_as_long_as_the_jobs_earlier_ones(tmp_path):
     sweep = unfinished(job("a", 0, parallelism=1, completions=5))
     replay = replayed(tmp_path, [sweep, pod("a-1", 0, 0, 10), running, job("b", 0), pod("b-1", 0, 0, 14)])
     assert [(row["duration"], row["estimated"]) for row in replay.jobs if "a-2" in row["job"]] == [(10, True)]
-    assert warns(replay, "lack the completions that they have yet to start: 1")
+    assert warns(replay, "1 Job has not finished. The replay leaves out the completions")
 
 
 def test_the_wait_of_a_pod_whose_victim_is_gone_is_not_known(tmp_path):

@@ -32,8 +32,8 @@ def test_the_time_after_an_eviction_counts(tmp_path, options):
 
 
 def test_the_table_shows_it_only_if_it_differs_from_the_waits():
-    assert "in line" in repr(replay_trace([LOW, HIGH], "1x8gpu", retry="on-release"))
-    assert "in line" not in repr(replay_trace([LOW, HIGH], "1x8gpu", policy="fifo"))
+    assert "\nqueued " in repr(replay_trace([LOW, HIGH], "1x8gpu", retry="on-release"))
+    assert "\nqueued " not in repr(replay_trace([LOW, HIGH], "1x8gpu", policy="fifo"))
 
 
 def test_a_job_that_has_failed_is_not_in_line(tmp_path):

@@ -60,7 +60,7 @@ def test_a_bad_header_is_refused_with_and_without_leniency(
 
 
 EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
-    "a decreasing time": (add(0.5, pod("b")), "t: found a time before that of the line above"),
+    "a decreasing time": (add(0.5, pod("b")), "t: this event is earlier than the one on the line above"),
     "a time that is not a number": ('{"t": NaN, "add": {}}', "found NaN, but expected finite numbers"),
     "an infinite time": ('{"t": -Infinity, "add": {}}', "found -Infinity"),
     "a negative time": ('{"t": -1, "add": {}}', "t: found number -1"),
@@ -262,9 +262,9 @@ def damaged(raw: bytes) -> bytes:
 
 
 FILES: dict[str, tuple[Callable[[bytes], bytes], str]] = {
-    "a cut gzip": (cut, "cannot be read on"),
-    "a damaged gzip": (damaged, "cannot be read on"),
-    "cut UTF-16": (lambda raw: raw.decode().encode("utf-16")[:-1], "cannot be read on"),
+    "a cut gzip": (cut, "the rest of the file cannot be read"),
+    "a damaged gzip": (damaged, "the rest of the file cannot be read"),
+    "cut UTF-16": (lambda raw: raw.decode().encode("utf-16")[:-1], "the rest of the file cannot be read"),
     "Latin-1": (lambda raw: raw.replace(b'"z"', b'"\xe4"'), "not UTF-8"),
     "an empty file": (lambda _: b"", "1: found an empty file"),
     "blank lines only": (lambda _: b"\n\n", "1: found an empty file"),
@@ -297,7 +297,7 @@ def test_leniency_ends_at_the_cut_of_a_gzip(tmp_path: Path) -> None:
     path.write_bytes(cut(path.read_bytes()))
     result = play(str(path), lenient=True)
     assert result.skipped == 1
-    assert "cannot be read on" in result.first_skipped
+    assert "the rest of the file cannot be read" in result.first_skipped
     assert "default/a" in result.bindings
 
 

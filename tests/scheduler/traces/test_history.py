@@ -1,6 +1,7 @@
 """An export of a cluster's history gives the load that the cluster really had."""
 
 import json
+import re
 import sys
 
 import pandas as pd
@@ -75,7 +76,7 @@ def test_an_export_without_gpus_draws_a_warning_on_nodes_with_gpus(nodes, warns)
 def test_the_state_is_not_listed_as_unread():
     lines = []
     open_trace(Complaints("rows", tell=lines.append), rows=[slurm(User="u")]).jobs()
-    assert "  not read: User (kept for plugins and the result tables)" in lines
+    assert "  these columns are not read, but are kept for plugins and the result tables: User" in lines
 
 
 @pytest.mark.parametrize(
@@ -92,7 +93,7 @@ def test_a_history_in_the_wrong_form_is_named(saved, text, cause):
 
 def test_a_plain_table_warns_of_jobs_without_an_end():
     rows = [{"submit": 0, "start": 1, "end": end, "gpus": 1} for end in (500, None)]
-    assert "missing from the load: 1" in told(rows)
+    assert "1 job has no end and may be still running. It is missing from the load" in told(rows)
 
 
 def test_time_starts_at_the_first_arrival():
@@ -121,7 +122,7 @@ def test_rounded_memory_fits_the_nodes_that_it_ran_on(mib, unit, per_unit, nodes
     ],
 )
 def test_missing_runs_of_requeued_jobs_draw_a_warning(rows, count):
-    assert told(rows).count(": 1 (export with sacct -D") == count
+    assert len(re.findall(r": 1 (?:requeued job|job seems).* \(export with sacct -D", told(rows))) == count
 
 
 def sacct_json(version, **times):

@@ -52,7 +52,7 @@ def test_a_job_of_more_nodes_than_exist_is_named_and_blocks_nobody(capsys):
     wide, small = replay_trace(rows, "2xcpu=8", policy="strict-fifo").jobs
     assert (wide["wait"], small["wait"]) == (None, 0)
     assert "already run a pod of this job" in wide["why"]
-    assert "more nodes than they may use: 1" in capsys.readouterr().err
+    assert "1 job can never start, because it asks for more nodes than it may use" in capsys.readouterr().err
     assert waits(rows, "2xcpu=8", columns="nodes=") == [0, 0]
 
 
@@ -96,7 +96,7 @@ def test_a_job_stays_in_its_partition(policy, capsys):
     nodes = [dict(name="a", cpu=64, partition="big"), dict(name="b", cpu=4, partition="small*,big")]
     rows = [slurm("cpu=4,node=1", Partition=name) for name in ("small", "small", "gone")]
     assert list(replay_trace(rows, nodes, policy=policy).bindings.values()) == ["b", "b"]
-    assert "no node has partition gone: 1" in capsys.readouterr().err
+    assert "1 job can never start, because no node has partition gone" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("asked, second", [("", 100), ("gres/gpu:a10=1,gres/gpu=1", 100), ("gres/gpu=1", 0)])
@@ -114,7 +114,7 @@ def test_a_job_arrives_and_waits_from_when_it_is_eligible():
 def test_a_bad_recorded_time_is_counted_and_stops_nothing(capsys):
     rows = [job(submit=5, cpu=1, start=start) for start in (7, 1, "soon", "")]
     assert [each.recorded_wait for each in read(rows)] == [2e9, None, None, None]
-    assert "are ignored: 2" in capsys.readouterr().out
+    assert "the replay ignores 2 cells of" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("limit, wait", [("UNLIMITED", 200), ("Partition_Limit", 200), ("01:40", 0)])

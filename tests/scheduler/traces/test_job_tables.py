@@ -120,7 +120,7 @@ def test_columns_can_be_named_and_are_reported(replay, capsys):
     told = capsys.readouterr().err.splitlines()[1:]
     assert told == [
         "  columns: submit=when, duration=took, gpus=cards",
-        "  not read: duration, priority (kept for plugins and the result tables)",
+        "  these columns are not read, but are kept for plugins and the result tables: duration, priority",
     ]
     with pytest.raises(GangschedError, match="did you mean cards"):
         replay(content, columns="submit=when,gpus=card")
@@ -170,7 +170,7 @@ def test_input_past_a_limit_is_refused_with_leniency_too(replay, monkeypatch, mo
     ("times", "cause", "columns", "last"),
     [
         ((20240130, 20240131, 20240201), "dates or seconds", "dates=ymd", 172_800),
-        (("24-01-03", "24-01-04", "24-01-05"), "year first or last", "dates=ymd", 172_800),
+        (("24-01-03", "24-01-04", "24-01-05"), "the year may come first or last", "dates=ymd", 172_800),
         (("1.70E+09", "1.70E+09", "1.71E+09"), "rounded", "submit=submit:s", 10**7),
         ((0, 1700000000, 1700000060), "among Unix times", "submit=submit:s", 1700000060),
     ],

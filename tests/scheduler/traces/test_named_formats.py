@@ -172,7 +172,7 @@ def test_memory_per_cpu_counts_when_pandas_made_the_cpus_a_float():
 
 def test_a_named_format_lists_the_fields_that_it_leaves_unread(tmp_path, capsys):
     replay_trace(sacct(tmp_path, "JobID|AllocCPUS|gpus_per_node|State", "1|2|8|COMPLETED"), "1x8gpu")
-    assert "not read in this format: gpus_per_node (" in capsys.readouterr().err
+    assert "this format does not read the columns gpus_per_node (" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

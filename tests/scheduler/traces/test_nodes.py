@@ -136,4 +136,4 @@ def test_manifests_without_a_node_draw_a_warning(tmp_path):
     (tmp_path / "nodes.yaml").write_text("{apiVersion: v1, kind: List, items: []}")
     decoder = Decoder()
     assert read_nodes(str(tmp_path / "nodes.yaml"), decoder) == []
-    assert list(decoder.warnings) == [f"{tmp_path / 'nodes.yaml'}: holds no Node, so --nodes adds none"]
+    assert list(decoder.warnings) == [f"{tmp_path / 'nodes.yaml'}: the file holds no Node, so --nodes adds none"]

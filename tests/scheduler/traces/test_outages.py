@@ -65,7 +65,7 @@ def test_an_outage_is_cut_at_the_start_of_the_trace(tmp_path):
     rows = "a1,2026-03-01,2026-03-02,2026-03-02 09:00\na2,,2026-03-01,2026-03-02 08:00\na3,,2026-03-01,"
     outages = read(tmp_path, f"node,cordon,down,up\n{rows}", MONDAY, notes.append)
     assert outages == [Outage("a1", 0, HOUR, cordon=0, is_dated=True), Outage("a3", 0, None, is_dated=True)]
-    assert str(notes[-1]) == "  warning: outages that end before the trace begins, and are left out: 1"
+    assert str(notes[-1]) == "  warning: 1 outage ends before the trace begins, so the replay leaves it out"
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,7 @@ def test_parts_are_read_in_the_order_of_their_numbers_and_may_differ_in_columns(
     Path("jobs/README.md").touch()
     notes = []
     assert jobs("jobs", "gpus", "user", on_note=notes.append) == [(4, None), (8, "u")]
-    assert "warning: not read as part of the Parquet table: jobs/README.md" in notes
+    assert "warning: the folder has files that are not read as part of the Parquet table: jobs/README.md" in notes
     assert any("part.2.parquet lacks columns" in note and note.endswith("user") for note in notes)
 
 

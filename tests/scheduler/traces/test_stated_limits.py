@@ -62,7 +62,7 @@ def test_what_a_node_table_lacks_or_has_in_vain_is_named(saved, capsys):
 @pytest.mark.parametrize("header", ["NODELIST|CPUS|GRES|STATE", "name|cpu|gres|state"])
 def test_drained_nodes_are_counted(saved, header):
     nodes = saved(f"{header}\na|4|gpu:1|idle+drain\nb|4|gpu:1|down*\nc|4|gpu:1|idle+powered_down\n")
-    assert "used all the same: 2" in warnings([job()], nodes)
+    assert "2 nodes are down or drained now. The replay uses them anyway" in warnings([job()], nodes)
 
 
 @pytest.mark.parametrize("model, node", [("a100", "whole"), ("1g.5gb", "sliced")])
@@ -81,12 +81,12 @@ class Longest:
     [
         ([job(partition="a"), job(partition="b")], {}, "partitions are ignored"),
         ([job(gpu_type="a100")], {}, "GPU models are ignored"),
-        ([job(gpus=0.5)], {}, "get a whole one: 1"),
+        ([job(gpus=0.5)], {}, "1 job asks for part of a GPU. The replay gives it a whole one"),
         ([job(node_count=2)], {}, "not modelled: node_count"),
         ([job(gpus=4, workers=4, nodes=2)], {}, "not modelled: nodes"),
         ([job(TresPerNode="gres/gpu:4")], {}, "not modelled: TresPerNode"),
-        ([job(start=5)], {"nodes": None}, "another cluster than the default nodes"),
-        ([job()], {"seed": 1}, "--resample weeks keeps the load"),
+        ([job(start=5)], {"nodes": None}, "the recorded waits come from another cluster"),
+        ([job()], {"seed": 1}, "--resample weeks to keep the trace's load"),
         ([job(gpus=12, pods=3, minimum=2)], {}, "pods that never ran: 1"),
         ([job(gpus=8), job(submit=1, duration=5)], {"policy": "srtf"}, "the time after an eviction"),
         ([job(gpus=8)] * 2, {"policy": "conservative", "plugins": [Longest]}, "who moves up first"),

@@ -162,7 +162,10 @@ def test_a_plain_pod_is_a_service_if_it_always_restarts(replayed, restarts, dura
 def test_a_workload_that_is_in_no_queue_is_left_out_with_its_queue_named(replayed):
     run = replayed([DONE, workload("off", 0, active=False, queueName="audio"), workload("failed", 0, None, 9)])
     assert list(column(run)) == ["done"]
-    assert "left out: 2, of the queues audio, x" in warnings(run)
+    assert (
+        "2 Workloads ended or were deactivated without a known run, so the replay leaves them out (queues: audio, x"
+        in warnings(run)
+    )
 
 
 def test_a_dump_shows_how_long_a_job_has_run_and_a_later_export_that_it_is_gone(replayed):
@@ -193,7 +196,7 @@ def test_earlier_runs_are_work_only_if_jobs_resume(replayed, manifest, restarted
 
 def test_times_that_run_backwards_draw_a_warning(replayed):
     run = replayed([DONE, workload("ends-first", 0, 50, 10), workload("starts-first", 60, 0, 70)])
-    assert "times run backwards, so that their wait or their duration is not known: 2" in warnings(run)
+    assert "2 Workloads have times that run backwards, so their wait or duration is not known" in warnings(run)
     assert column(run, "estimated") == {"done": False, "ends-first": True, "starts-first": False}
     assert not warnings(replayed([workload("skewed", 2, 0, 70)]))
 
@@ -204,7 +207,9 @@ def test_a_time_that_no_cluster_writes_is_named(replayed):
         odd["metadata"]["creationTimestamp"] = time
         with pytest.raises(GangschedError, match=r"odd.*creationTimestamp.*from 1970 to 2099"):
             replayed([DONE, odd])
-    assert "longer than they have existed: 1" in warnings(replayed([evicted("j", 50, 90, 5000)]))
+    assert "1 Workload has an accumulatedPastExecutionTimeSeconds that is longer" in warnings(
+        replayed([evicted("j", 50, 90, 5000)])
+    )
 
 
 # --- the same in every form -------------------------------------------------------------------------------------------
@@ -301,7 +306,7 @@ def test_joined_exports_have_each_job_once_and_the_last_nodes(tmp_path, form):
     ]
     assert {pod["node"] for pod in run.pods} == {"kept", "new"}
     assert "missing from a later one" in warnings(run)
-    assert "the last export no longer has are left out: 1" in warnings(run)
+    assert "1 node is missing from the last export" in warnings(run)
 
 
 def export_at(instant, nodes, jobs, form, folder):
@@ -362,8 +367,8 @@ def test_bad_times_in_a_dump_draw_warnings(tmp_path):
     trace.write_text(json.dumps(listed))
     run = replay_trace(trace, "9x8gpu", quiet=True)
     assert rows(run, "duration") == [("a", 0, 100), ("b", 10, 40)]
-    assert "a bad status are not read: 1" in warnings(run)
-    assert "run backwards are left out: 1" in warnings(run)
+    assert "1 Workload has a bad status and is not read" in warnings(run)
+    assert "1 finished pod has times that run backwards" in warnings(run)
 
 
 def test_a_listed_job_without_pods_and_times_is_left_out(tmp_path):
@@ -371,7 +376,7 @@ def test_a_listed_job_without_pods_and_times_is_left_out(tmp_path):
     del undated["metadata"]["creationTimestamp"]
     (tmp_path / "list").write_text(json.dumps(as_list([undated, *its_pods(BUSY[1], 10, 50)])))
     run = replay_trace(tmp_path / "list", "2x8gpu", quiet=True)
-    assert (len(run.jobs), "nor a creationTimestamp are left out: 1" in warnings(run)) == (1, True)
+    assert (len(run.jobs), "1 job has neither pods nor a creationTimestamp" in warnings(run)) == (1, True)
 
 
 @pytest.mark.parametrize("form", FORMS)

@@ -119,14 +119,16 @@ def test_a_finished_workload_whose_admission_was_withdrawn_has_run(saved):
 def test_a_run_starts_when_its_pods_are_ready(saved, ready, duration, wait, warns):
     run = replay_trace(saved([workload("a", 0, 10, 100, ready)]), "1x8gpu", quiet=True)
     assert (run.jobs[0]["duration"], run.jobs[0]["recorded_wait"]) == (duration, wait)
-    assert ("a wait for nodes may count as work" in warnings(run)) == warns
+    assert ("waiting for nodes may count as run time" in warnings(run)) == warns
 
 
 def test_what_a_table_cannot_say_is_named(saved):
     odd = workload("a", 0, 50, 60, condition("Evicted", 50, "False"), sets=[pod_set(runtimeClassName="kata")])
     odd["status"]["admission"] = {"podSetAssignments": [{"name": "main", "resourceUsage": {GPU: "8", "cpu": "1"}}]}
     told = warnings(replay_trace(saved([odd]), "1x8gpu", quiet=True))
-    assert all(text in told for text in ("runtimeClassName is not modelled", "for how long they had run", "LimitRange"))
+    assert all(
+        text in told for text in ("runtimeClassName, which is not modelled", "not show for how long", "LimitRange")
+    )
 
 
 @pytest.mark.parametrize("policy", ["kueue", "kube", "volcano"])
@@ -316,10 +318,13 @@ def test_a_list_with_the_pods_of_jobs_is_read_by_them_and_says_so(saved):
     job, pod = job_and_pods("of-pods", 0, 5, 1, 1, "x")
     both = str(saved([*TWO, job, pod]))
     by_pods = gangsched("replay", both, "--nodes", "1x8gpu", "-o", "json")
-    assert "read by its pods; --format workloads" in by_pods.stderr
+    assert "read from the list's pods; use --format workloads" in by_pods.stderr
     assert list(json.loads(by_pods.stdout)["bindings"]) == ["default/of-pods-0"]
     for args in ((both, "--format", "workloads"), (str(saved([*TWO, job])),)):
-        assert "the jobs are those of the Workloads; not read: Job (1)" in gangsched("replay", *args).stderr
+        assert (
+            "its jobs from the Workloads; these other objects are not read: Job (1)"
+            in gangsched("replay", *args).stderr
+        )
 
 
 def test_why_takes_the_name_of_a_workload(saved):

@@ -37,7 +37,7 @@ def _head(explanation: Explanation) -> Iterator[str]:
     if explanation.waiting is not None:
         yield from (f"  {line}" for line in _waits(explanation.waiting))
     if not explanation.nodes:
-        yield f"  no node is looked at: {explanation.message}"
+        yield f"  no node is evaluated: {explanation.message}"
         return
     alone = "if scheduled again" if explanation.node else "tried alone now"
     verdict = f"goes to {explanation.chosen}" if explanation.chosen else f"fits nowhere: {explanation.message}"

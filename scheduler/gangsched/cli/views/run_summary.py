@@ -49,7 +49,7 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
     if simulated := sum(map(cluster.facts.is_observed, bound)):
         parts.append(f"Simulated: the model binds {counted(simulated, 'pod')} that the cluster has not bound.")
     if any(job in answers for job in ordered):
-        parts.append("Remedies: gangsched why KIND/NAME. The scheduler's own messages: -o wide.")
+        parts.append("For remedies, run gangsched why KIND/NAME. For the scheduler's own messages, add -o wide.")
     return "\n\n".join(parts)
 
 

@@ -18,7 +18,9 @@ from gangsched.traces.times import SECOND, seconds
 _MOST_QUEUES = 10
 _FEW_SECONDS = 15 * SECOND
 """A real control plane can add this much to a job that it admits, evicts and admits again. A replay adds nothing."""
-_ENDED_EARLY = " Jobs that had ended tend to be those that were lucky, so a good replay may be above them."
+_ENDED_EARLY = (
+    " Jobs that had already ended tend to be those with short waits, so even an accurate replay may show longer ones."
+)
 
 
 class _Means(NamedTuple):

@@ -106,7 +106,7 @@ def queues_text(summary: QueuesSummary, width: int | None = None) -> str:
     table = columns(rows, right=figures)
     if not fits(table, width):  # name the resource once, and put the waits and the shares in two blocks
         table = blocks(_queue_rows(summary, resource), width, right=figures, split=rows[0].index("CONTENDED"))
-        table += "\n" + wrapped(f"HELD and DESERVED count {on_one_line(resource)}.", width)
+        table += "\n" + wrapped(f"The columns HELD and DESERVED count {on_one_line(resource)}.", width)
     indices = [
         ("Jain's index of shares", _index(summary.jain_share)),
         ("Jain's index of waiting", _index(summary.jain_waiting)),

@@ -39,8 +39,9 @@ DEFINITIONS = {
     "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
     "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
     "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
-    "queued": "time in line, of all jobs: all time between arrival and end in which a job lacks its minimum, so also "
-    "after an eviction or a failure. For a job that never starts, it lasts until its deletion or the replay's end",
+    "queued": "The time queued, over all jobs. It is all time between a job's arrival and its end in which it lacks "
+    "its minimum number of pods, including time after an eviction or a failure. For a job that never starts, it "
+    "lasts until the job's deletion or the replay's end",
     "causes": DEFINITION,
     "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
     "of finished plain pods, from arrival to end",

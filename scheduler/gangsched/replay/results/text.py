@@ -36,7 +36,7 @@ def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
         ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX"),
         ("waiting", *_spread(summary.waiting)),
         *([("recorded waiting", *_spread(summary.recorded_waiting))] if summary.recorded_waiting.count else []),
-        *([("in line", *_spread(summary.queued))] if summary.queued != summary.waiting else []),
+        *([("queued", *_spread(summary.queued))] if summary.queued != summary.waiting else []),
         ("completion", *_spread(summary.completion)),
         ("bounded slowdown", *_ratios(summary.bounded_slowdown)),
     ]
@@ -136,7 +136,7 @@ def _deadlock(jobs: Sequence[Stuck], width: int | None) -> str:
 
 
 def _preemption(preemption: PreemptionSummary) -> str:
-    of_them = f" ({grouped(preemption.finished)} finished within their grace)" if preemption.finished else ""
+    of_them = f" ({grouped(preemption.finished)} finished within their grace period)" if preemption.finished else ""
     rows = [
         ("preemptions", grouped(preemption.cycles)),
         ("victims", grouped(preemption.victims) + of_them),

@@ -28,7 +28,7 @@ class Reasons:
                 text = f"gated by {entity.gated_by}" + (f": {entity.reason}" if entity.reason else "")
                 self._held.update(dict.fromkeys((entity.key, *entity.members), text))
         for leaf in result.waiting.incomplete:
-            self._held[leaf] = "incomplete: the group or one of its parents is not there"
+            self._held[leaf] = "incomplete: the group or one of its parents does not exist"
         api_server = result.evictions.engine.api_server
         rules = api_server.admission.rules()
         for pod in api_server.admission.held.values():

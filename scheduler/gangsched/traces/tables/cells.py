@@ -110,7 +110,9 @@ class Notation:
         if point is None or comma is None:
             self.decimal = self.decimal or ("comma" if point is None else "point")
         elif point != comma and not self.decimal and not (self.prefer_point and "." in text):
-            raise Ambiguous("ambiguous: decimals or thousands; add --columns decimal=point or decimal=comma")
+            raise Ambiguous(
+                "ambiguous: the separator may mark decimals or thousands; add --columns decimal=point or decimal=comma"
+            )
         value = comma if self.decimal == "comma" else point
         if value is None:
             raise ValueError(f"other numbers of this table have a decimal {self.decimal}")
@@ -129,7 +131,7 @@ class Notation:
         """Bytes. A small number without a unit may be MB or GB, so it is refused."""
         value = self._scaled(text, MEMORY_UNITS, unit or 1, 2**60)
         if unit is None and 0 < value < 2**24 and text[-1].isdigit():
-            raise ValueError("no unit; write 16Gi, or call the column memory_gib or memory_mib")
+            raise ValueError("it has no unit; write 16Gi, or call the column memory_gib or memory_mib")
         return ceil(value)
 
     def duration(self, text: str, unit: int | None) -> int:
@@ -196,12 +198,16 @@ class Notation:
         if len(first) == 4 or self.dates == "ymd":
             return int(first), _month(second), int(third)
         if separator == "-" and len(first) == len(third) == 2 and second.isdigit() and not self.dates:
-            raise Ambiguous("ambiguous date: year first or last; add --columns dates=ymd, dates=dmy or dates=mdy")
+            raise Ambiguous(
+                "ambiguous date: the year may come first or last; add --columns dates=ymd, dates=dmy or dates=mdy"
+            )
         if second.isalpha() or int(first) == int(second) or (separator == "." and not self.dates):
             return int(third), _month(second), int(first)
         if not self.dates:
             if max(int(first), int(second)) <= 12:
-                raise Ambiguous("ambiguous date: day or month first; add --columns dates=dmy or dates=mdy")
+                raise Ambiguous(
+                    "ambiguous date: the day or the month may come first; add --columns dates=dmy or dates=mdy"
+                )
             self.dates = "dmy" if int(first) > 12 else "mdy"
         day, month = (first, second) if self.dates == "dmy" else (second, first)
         return int(third), int(month), int(day)

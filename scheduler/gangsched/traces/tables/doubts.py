@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from statistics import median_low
 
+from gangsched.documents.columns import counted
 from gangsched.traces.tables.columns import RESOURCES, Column, likely_columns
 from gangsched.traces.tables.jobs import PARTITION_LIMIT, UNLIMITED, Job
 from gangsched.traces.times import DAY, SECOND
@@ -75,7 +76,7 @@ class UnitDoubts:
         elif count >= _MANY and overruns[-1] < 1 / 50 and "duration" in self._bare:
             yield f"no job uses 2 % of its {name}; {self._if_larger('duration')}, or name the unit of {name}"
         elif "time_limit" in self._bare and median_low(limit for _, limit in self._limited) > 90 * DAY:
-            yield f"most limits exceed 90 days; if they are milliseconds, add --columns time_limit={name}:ms"
+            yield f"most time limits exceed 90 days; if they are milliseconds, add --columns time_limit={name}:ms"
 
     def _if_larger(self, field: str) -> str:
         name = self._columns[field].name
@@ -90,4 +91,4 @@ def about_empty_requests(jobs: Sequence[Job], unread: Sequence[str], columns: Co
     lacking = [field for field in RESOURCES if field not in columns and f"{field}_per_pod" not in columns]
     hint = ",".join(f"{field}={name}" for field, name in likely_columns(unread, lacking).items())
     fix = f" (if that column holds their requests, add --columns {hint})" if hint else ""
-    yield f"jobs that ask for no GPU, CPU or memory, and so never wait: {count:,} of {len(jobs):,}{fix}"
+    yield f"{count:,} of {counted(len(jobs), 'job')} asked for no GPU, CPU or memory. Such jobs never wait{fix}"

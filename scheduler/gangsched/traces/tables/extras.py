@@ -57,7 +57,7 @@ class Extras:
     def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[Note | str]:
         """List the extra columns that are not in ``read``, and warn of columns that a real scheduler would obey."""
         if unread := [name for name in self.names if name not in read and normal(name) not in _READ_AS_TEXT]:
-            yield f"not read: {', '.join(unread)} (kept for plugins and the result tables)"
+            yield f"these columns are not read, but are kept for plugins and the result tables: {', '.join(unread)}"
         relevant = [
             name
             for at, name in enumerate(self.names)

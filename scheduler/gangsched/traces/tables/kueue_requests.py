@@ -12,10 +12,10 @@ from gangsched.notes import Tell, as_warning
 from gangsched.traces.tables.gangs import Gang
 from gangsched.traces.tables.jobs import Job
 
-_SHARED_NODES = "Kueue cannot keep the pods of a job on distinct nodes, so they may share one"
+_SHARED_NODES = "Kueue cannot keep the pods of a job on distinct nodes, so they may share a node"
 _SEVERAL_DOMAINS = (
-    "Kueue gives each role and each size of pod a domain of its own, except a leader with its workers,"
-    " so a job may span several"
+    "Kueue picks a topology domain separately for each role and each size of pod (except for a leader with its "
+    "workers), so a job may span several domains"
 )
 
 

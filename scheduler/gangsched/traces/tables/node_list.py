@@ -12,6 +12,7 @@ from itertools import islice
 
 from attrs import define, evolve, field
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.manifests.reading.names import DNS_SUBDOMAIN, LABEL_VALUE, require_qualified
 from gangsched.manifests.reading.sources import has_manifests, manifests_in
@@ -129,7 +130,7 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
     if not nodes:
         raise complaints.at(table.line, invalid("the table lists no nodes; add a row for each node below the header"))
     yield from nodes.values()
-    complaints.tell(f"{complaints.name}: {len(nodes):,} node{'s' * (len(nodes) != 1)}")
+    complaints.tell(f"{complaints.name}: {counted(len(nodes), 'node')}")
     for note in _notes(nodes.values(), columns, others):
         complaints.tell(indented(note))
 
@@ -194,15 +195,24 @@ def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Se
         yield f"labels: {', '.join(labels)}"
     for label in labels:
         if lacking := len(nodes) - labelled[label]:
-            yield f"nodes without the label {label}, because the cell is empty or no valid label value: {lacking:,}"
+            yield (
+                counted(lacking, "[node lacks|nodes lack]")
+                + f" the label {label}, because the cell is empty or is not a valid label value"
+            )
     if unread := [column for column in others if not labelled[column] and _meaning(column)[0] != "queue"]:
         yield f"not read: {', '.join(unread)}"
     if missing := [name for name in ("cpu", "memory") if name not in columns]:
-        yield f"not given: {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}"
+        yield f"the table does not give {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}"
     if down := sum(node.is_down for node in nodes):
-        yield as_warning(f"nodes that are down or drained now, and used all the same: {down:,}")
+        yield as_warning(counted(down, "[node is|nodes are] down or drained now. The replay uses [it|them] anyway"))
     if mixed := sum(MODEL_SEPARATOR in node.model for node in nodes):
-        yield as_warning(f"nodes with several GPU types, where each GPU counts as any of them: {mixed:,}")
+        yield as_warning(
+            counted(
+                mixed,
+                "[node has|nodes have] several GPU types. The replay counts each of [its|their] GPUs as any of those "
+                "types",
+            )
+        )
 
 
 def _names(node: ListedNode, most: int) -> list[str]:

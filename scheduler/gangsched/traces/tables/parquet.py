@@ -65,7 +65,9 @@ def table(complaints: Complaints) -> Table:
         names = (each.name for each in columns if not each.name.startswith("__index_level_"))
         stored[part] = [name for name in names if name not in nested]
     if nested:
-        complaints.tell(f"{complaints.name}: columns of lists or records are not read: {', '.join(nested)}")
+        complaints.tell(
+            f"{complaints.name}: these columns hold lists or records, and are not read: {', '.join(nested)}"
+        )
     named = {part: names + [name for name in parts[part] if name not in names] for part, names in stored.items()}
     header = _header(named, complaints)
 
@@ -85,7 +87,11 @@ def _parts(complaints: Complaints) -> dict[str, dict[str, str]]:
     folder = Folder(complaints.path)
     if folder.others:
         more = f" and {len(folder.others) - 1:,} more" if len(folder.others) > 1 else ""
-        complaints.tell(as_warning(f"not read as part of the Parquet table: {shown(folder.others[0])}{more}"))
+        complaints.tell(
+            as_warning(
+                f"the folder has files that are not read as part of the Parquet table: {shown(folder.others[0])}{more}"
+            )
+        )
     return folder.parts
 
 

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from gangsched.documents.columns import counted
 from gangsched.notes import Note, as_warning
 from gangsched.traces.tables.columns import meaning_of, normal
 from gangsched.traces.tables.jobs import Size
@@ -101,13 +102,17 @@ class Pools:
         models = sorted({model for size in sizes for model in size.gpu_models})
         partitions = {name for size in sizes for name in size.partitions}
         if models and not self._models:
-            yield as_warning(f"GPU models are ignored: no node has the label {GPU_MODEL}")
+            yield as_warning(f"the jobs' GPU models are ignored, because no node has the label {GPU_MODEL}")
         if len(partitions) > 1 and not self._partitions:
             yield as_warning(
-                "partitions are ignored: no node has one (add a column partition to --nodes, or %P to sinfo)"
+                "the jobs' partitions are ignored, because no node has a partition (add a column partition to "
+                "--nodes, or %P to sinfo)"
             )
         if self._partitions and not partitions:
-            yield as_warning("the nodes' partitions are ignored: no job names one (--columns partition=NAME)")
+            yield as_warning(
+                "the nodes' partitions are ignored, because no job names one (if a column does, add --columns "
+                "partition=NAME)"
+            )
         for model in models:
             if (labels := self._labels_of(model)) != [model]:
                 yield f"GPU model {model} is taken to mean {' or '.join(labels)}"
@@ -121,7 +126,7 @@ class Pools:
                 )
                 stranded[" and ".join(f"{what} {'|'.join(names)}" for what, names in asked if names)] += count
         for what, count in stranded.most_common(10):
-            yield as_warning(f"jobs that never start, because no node has {what}: {count:,}")
+            yield as_warning(f"{counted(count, 'job')} can never start, because no node has {what}")
 
     def _pool(self, models: tuple[str, ...], partitions: tuple[str, ...], queue: str) -> Pool:
         values = tuple(sorted({label for model in models for label in self._labels_of(model)}))

@@ -12,6 +12,7 @@ from operator import attrgetter
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import found
 from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.complaints import Complaints
@@ -311,7 +312,8 @@ class JobReader:
         by_queue = column is not None and pools.keep_queues_apart(column.name, self._queues.values())
         if column is not None and by_queue:
             self._complaints.tell(
-                f"  each queue keeps to its nodes, by their {column.name} (--columns queue= lifts this)"
+                f"  each queue's jobs run only on the nodes that have its {column.name} (add --columns queue= to let "
+                "them run anywhere)"
             )
         may_be_rounded = self._layout.name == "sacct"
 
@@ -353,7 +355,7 @@ class JobReader:
 
     def _report(self, jobs: list[Job], origin: int) -> None:
         tell, count = self._complaints.tell, len(jobs)
-        tell(f"{self._complaints.name}: {count:,} job{'s' * (count != 1)}, format {self._layout.name}")
+        tell(f"{self._complaints.name}: {counted(count, 'job')}, format {self._layout.name}")
         for note in chain(
             self._notes_on_columns(jobs),
             self._notes_on_requests(jobs),
@@ -381,7 +383,7 @@ class JobReader:
             covered.update(field.removesuffix("_per_pod") for field in self._columns)
             meanings = {name: meaning_of(name)[0].removesuffix("_per_pod") for name in self._unread_columns()}
             if unread := [name for name, field in meanings.items() if field not in covered]:
-                yield f"not read in this format: {', '.join(unread)} (--columns adds a field)"
+                yield f"this format does not read the columns {', '.join(unread)} (use --columns to add a field)"
 
     def _notes_on_requests(self, jobs: list[Job]) -> Iterator[Note | str]:
         columns = self._columns
@@ -389,9 +391,12 @@ class JobReader:
             yield as_warning(f"these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}")
         if "pods" in columns and not self._layout.columns:
             if self._counts_nodes:
-                yield f"a job's pods take different nodes (--columns pods={columns['pods'].name} lets them share)"
+                yield (
+                    f"a job's pods run on different nodes (--columns pods={columns['pods'].name} lets them share a "
+                    "node)"
+                )
             if totals := [name for name in RESOURCES if name in columns]:
-                yield f"{', '.join(totals)}: of the whole job, divided among its pods"
+                yield f"the amounts of {', '.join(totals)} are for the whole job, and are divided among its pods"
         if gaps := sorted(field for field in self._sizes.with_gaps if field.removesuffix("_per_pod") in RESOURCES):
             yield f"cells without a value count as 0: {', '.join(gaps)}"
         for doubt in about_empty_requests(jobs, self._unread_columns(), columns):
@@ -399,16 +404,29 @@ class JobReader:
 
     def _notes_on_rows(self, origin: int) -> Iterator[Note | str]:
         if origin:
-            yield "times count from the first job"
+            yield "times are counted from the first job's submission"
         if self.left_out:
             yield f"rows left out: {', '.join(f'{rows:,} {why}' for why, rows in self.left_out.items())}"
         if endless := self.left_out["still running"]:
-            yield as_warning(f"jobs without an end, which may be still running, are missing from the load: {endless:,}")
+            yield as_warning(
+                counted(
+                    endless,
+                    "[job has|jobs have] no end and may be still running. [It is|They are] missing from the load",
+                )
+            )
         if runaway := self.left_out[_RUNAWAY]:
-            what = "jobs that are listed as running long after their time limit, and are left out"
-            yield as_warning(f"{what}: {runaway:,} (see sacctmgr show runawayjobs)")
+            what = (
+                "[job is|jobs are] listed as running long after [its|their] time limit. The replay leaves [it|them] out"
+            )
+            yield as_warning(f"{counted(runaway, what)} (see sacctmgr show runawayjobs)")
         if self._running:
-            yield as_warning(f"jobs still running at the export, which run only as long as they had: {self._running:,}")
+            yield as_warning(
+                counted(
+                    self._running,
+                    "[job was|jobs were] still running at the export. The replay runs [it|each] only for as long as "
+                    "it had run by then",
+                )
+            )
 
     def _notes_on_queues(self) -> Iterator[Note | str]:
         # In Helios and Acme, the column queue is a waiting time. With some columns dropped they are plain tables.
@@ -423,14 +441,27 @@ class JobReader:
 
     def _notes_on_times(self, jobs: list[Job]) -> Iterator[Note | str]:
         if self._held:
-            yield f"jobs that arrive at their eligible time, and wait from then: {len(self._held):,}"
+            yield (
+                counted(
+                    len(self._held),
+                    "[job|jobs] became eligible after submission. The replay counts [its|their] arrival and wait "
+                    "from the eligible time",
+                )
+            )
         for name, count in self._unusable.items():
-            yield as_warning(f"cells of {name} that give no time from the job's submission on are ignored: {count:,}")
+            yield as_warning(
+                f"the replay ignores {counted(count, 'cell')} of {name}, because the value is not a time at or "
+                "after the job's submission"
+            )
         if "time_limit" in self._columns:
             if count := sum(job.time_limit == UNLIMITED for job in jobs):
-                yield f"jobs without a limit of their own, for which backfill plans with 365 days: {count:,}"
+                yield counted(
+                    count, "[job has|jobs have] no time limit of [its|their] own, so backfill plans with 365 days"
+                )
             if count := sum(job.time_limit is None for job in jobs):
-                yield f"jobs whose time limit is unknown, for which backfill plans with the true duration: {count:,}"
+                yield counted(
+                    count, "[job has|jobs have] an unknown time limit, so backfill plans with the true duration"
+                )
 
     def _doubts_about_units(self, jobs: list[Job]) -> Iterator[Note | str]:
         if not jobs:

@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import Notation
@@ -52,11 +53,19 @@ def watched(table: Table, complaints: Complaints) -> Table:
         fix = "export with sacct -D and an early -S"
         if certain := sum(runs[job] <= count for job, count in restarts.items()):
             complaints.tell(
-                as_warning(f"requeued jobs whose earlier runs are missing from the load: {certain:,} ({fix})")
+                as_warning(
+                    counted(
+                        certain, "[requeued job has|requeued jobs have] earlier runs that are missing from the load"
+                    )
+                    + f" ({fix})"
+                )
             )
         if likely := _submitted_out_of_turn(first_submit):
-            what = "jobs that seem requeued, as higher ids were submitted before them, but have no earlier run"
-            complaints.tell(as_warning(f"{what}: {likely:,} ({fix})"))
+            what = (
+                "[job seems|jobs seem] requeued, because jobs with higher ids were submitted before [it|them], but "
+                "the export shows no earlier run"
+            )
+            complaints.tell(as_warning(f"{counted(likely, what)} ({fix})"))
 
     return evolve(table, rows=rows())
 

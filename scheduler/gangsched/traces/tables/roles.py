@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from attrs import asdict, define
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import printable
 from gangsched.notes import Tell, as_warning, indented
 from gangsched.traces.tables.cells import is_missing
@@ -56,8 +57,8 @@ def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Tell) -> lis
         for part in parts[1:]:
             del by_row[part.row]
     for obstacle, names in kept_apart.items():
-        what = f"jobs whose rows {obstacle}, and so stay separate jobs"
-        tell(indented(as_warning(f"{what}: {len(names):,}; the first is {printable(names[0])}")))
+        what = f"[job has|jobs have] rows that {obstacle}, so the replay keeps those rows as separate jobs"
+        tell(indented(as_warning(f"{counted(len(names), what)}; the first is {printable(names[0])}")))
     return list(by_row.values())
 
 

@@ -90,7 +90,7 @@ def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
         amounts["cpu"] = str(prod(_numbers(":".join(row[name] for name in _TOPOLOGY), ":")))
     elif "cpusaiot" in row:
         if hosts > 1:
-            raise invalid(f"CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
+            raise invalid(f"the column CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
         amounts["cpu"] = str(_numbers(row["cpusaiot"], "/")[-1])
     if "memory" in row:
         # Slurm reports 1 MiB if a site does not schedule memory. Use 1 PiB instead, so that memory never limits a job.

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from decimal import Decimal
 from itertools import chain
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import found
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.rows import Line, Row, Table
@@ -111,7 +112,10 @@ def _with_parts_joined(rows: Iterator[Row], complaints: Complaints) -> Iterator[
         elif cells is parts[job][0]:
             yield line, _joined(parts[job])
     if joined := len(parts.keys() - whole):
-        complaints.tell(f"{complaints.name}: interrupted jobs that run once, for the sum of their parts: {joined:,}")
+        complaints.tell(
+            f"{complaints.name}: {counted(joined, '[job was|jobs were]')} interrupted. The replay runs each such "
+            "job once, for the sum of its parts"
+        )
 
 
 def _joined(parts: list[list[str]]) -> list[str]:

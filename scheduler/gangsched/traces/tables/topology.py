@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Sequence
 
+from gangsched.documents.columns import counted
 from gangsched.documents.errors import printable
 from gangsched.notes import Tell, as_warning, indented
 from gangsched.traces.tables.cells import is_missing
@@ -38,7 +39,10 @@ class Topology:
         known = {label for node in nodes for label in node.labels} if asked else set()
         self.labels = [label for label in asked if label in known]
         if unknown := [label for label in asked if label not in known]:
-            what = f"jobs whose topology is no node's label, and is ignored: {sum(asked[label] for label in unknown):,}"
+            what = counted(
+                sum(asked[label] for label in unknown),
+                "[job asks|jobs ask] for a topology label that no node has. The replay ignores such labels",
+            )
             tell(indented(as_warning(f"{what}; the first is {printable(unknown[0])}")))
 
     def _asked_by(self, job: Job) -> str:
@@ -66,7 +70,10 @@ class Topology:
             if any(len(each) > 1 or None in each for each in values.values()):
                 self._tell(
                     indented(
-                        as_warning(f"Volcano needs domains that nest, so the topology {printable(label)} is ignored")
+                        as_warning(
+                            "Volcano needs topology domains that nest inside each other, so the topology "
+                            f"{printable(label)} is ignored"
+                        )
                     )
                 )
                 self.labels.remove(label)

@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 from attrs import evolve
 
+from gangsched.documents.columns import counted
 from gangsched.manifests import Decoder
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.names import LABEL_VALUE
@@ -149,7 +150,10 @@ class TableTrace:
         """The jobs by arrival. Each call returns the same list, which ``events`` empties. Raises InputError."""
         if self._jobs is None:
             if not self.decoder.groups:
-                self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
+                self.decoder.tell(
+                    f"{self._complaints.name}: jobs are not scheduled as gangs, because the feature gate {GROUPS} "
+                    "is off"
+                )
             rows = self._read_rows()
             joined = join_roles(rows, self.extra_columns, self._complaints.tell)
             self.has_roles = len(joined) < len(rows)
@@ -188,22 +192,33 @@ class TableTrace:
             yield f"nodes: {self._layout.nodes} (set others with --nodes)"
             is_made_up = self._layout.nodes == LAYOUTS[self._layout.name].nodes
             if is_made_up and any(job.recorded_wait is not None for job in jobs):
-                yield as_warning("the recorded waits come from another cluster than the default nodes; give --nodes")
+                yield as_warning(
+                    "the replay uses default nodes, but the recorded waits come from another cluster; give that "
+                    "cluster with --nodes"
+                )
         if self.variation.draws_jobs:
             yield as_warning(LONGER_WAITS)
         if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
-            yield as_warning(f"jobs that ask for part of a GPU and get a whole one: {shared:,}")
+            yield as_warning(
+                counted(shared, "[job asks|jobs ask] for part of a GPU. The replay gives [it|each] a whole one")
+            )
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
         if self.has_roles and self.gangs == "tree" and self.scheduler != VOLCANO and not self._has_tree_gate:
-            yield as_warning(f"jobs with roles are no trees while the feature gate {_TREES} is off")
+            yield as_warning(
+                f"jobs with roles are not scheduled as trees of gangs, because the feature gate {_TREES} is off"
+            )
         if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
-            yield "--pod-per-gpu ignores the number of nodes of jobs with GPUs"
+            yield "with --pod-per-gpu, the replay ignores the number of nodes that a job with GPUs asks for"
         if self._may_hide_gpus(sizes):
             cause = "sacct lists GPUs in AllocTRES, and only if AccountingStorageTRES has gres/gpu"
-            yield as_warning(f"the nodes have GPUs, but no job does; {cause}")
+            yield as_warning(f"the nodes have GPUs, but no job asks for any; {cause}")
         yield from self.pools.notes(sizes)
         if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
-            yield as_warning(f"jobs that never start, because they ask for more nodes than they may use: {wide:,}")
+            yield as_warning(
+                counted(
+                    wide, "[job|jobs] can never start, because [it asks|they ask] for more nodes than [it|they] may use"
+                )
+            )
             yield "(--columns nodes= ignores the number of nodes)"
 
     def _may_hide_gpus(self, sizes: Collection[Size]) -> bool:
@@ -219,7 +234,11 @@ class TableTrace:
                 limit = self.pools.time_limit(job.size)
                 job.time_limit, unknown = limit or UNLIMITED, unknown + (limit is None)
         if unknown:
-            what = f"jobs with Partition_Limit, for which backfill plans with 365 days: {unknown:,}"
+            what = counted(
+                unknown,
+                "[job has|jobs have] the time limit Partition_Limit, whose value is unknown, so backfill plans "
+                "with 365 days",
+            )
             self._complaints.tell(indented(as_warning(f"{what} (add %P and %l to sinfo)")))
 
     def _lacks_nodes(self, size: Size) -> bool:

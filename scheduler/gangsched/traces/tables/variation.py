@@ -18,7 +18,7 @@ from gangsched.traces.times import DAY
 from gangsched_framework.errors import whole
 
 LEAST_LOAD, MOST_LOAD = 0.01, 1000
-LONGER_WAITS = "drawing jobs with replacement lengthens waits; --resample weeks keeps the load"
+LONGER_WAITS = "drawing jobs with replacement lengthens waits; use --resample weeks to keep the trace's load"
 
 Resample = Literal["jobs", "weeks", "days", "none", "chance"]
 PERIODS = {"weeks": 7 * DAY, "days": DAY}

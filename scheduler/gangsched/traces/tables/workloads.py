@@ -25,8 +25,8 @@ _OF_CONTAINER = ("resources", "ports", "restartPolicy")
 _NOT_MODELLED_IN_POD = ("topologySpreadConstraints", "resourceClaims", "runtimeClassName")
 
 _OTHER_USAGE = (
-    "Workloads that used other quota than their templates request, as with a LimitRange or a transformation: {:,}; "
-    "the templates count"
+    "[Workload was|Workloads were] charged different quota than [its|their] pod templates request, as happens with a "
+    "LimitRange or a resource transformation. The replay uses the templates' requests"
 )
 
 
@@ -191,4 +191,6 @@ def _not_modelled(manifest: Raw, raw_sets: list[Raw]) -> Iterator[str]:
         spec = dig(raw, "template", "spec")
         fields += [name for name in _NOT_MODELLED_IN_POD if dig(spec, name)]
         fields += [name for name in ("podAffinity", "podAntiAffinity") if dig(spec, "affinity", name)]
-    return (intern(f"{name} is not modelled in a list of Workloads; those that have it: {{:,}}") for name in fields)
+    return (
+        intern(f"[Workload has|Workloads have] {name}, which is not modelled in a list of Workloads") for name in fields
+    )

@@ -17,10 +17,15 @@ from gangsched.traces.times import seconds
 BIN_COLUMNS = ("start", "end", "cause", "job_seconds", "idle_gpu_seconds")
 SHARE_KEYS = ("job_seconds", "idle_gpu_seconds", "after_eviction_seconds")
 DEFINITION = (
-    "all time in line, by the first cause that holds for the pods that a job lacks, on the nodes that it may use. "
+    (
+        "All time queued, split by the first cause that applies to the pods that a job lacks, on the nodes that it may "
+        "use. "
+    )
     + "".join(f"{cause}: {meaning}. " for cause, meaning in MEANINGS.items())
-    + "job_seconds: summed over the jobs. after_eviction_seconds: the part of it that followed an eviction or a "
-    "failure. idle_gpu_seconds: the free GPUs that those jobs wanted, each blamed once"
+    + (
+        "job_seconds is the sum over the jobs. after_eviction_seconds is the part of it that followed an eviction "
+        "or a failure. idle_gpu_seconds counts the free GPUs that those jobs asked for, each under one cause only."
+    )
 )
 
 
