@@ -46,7 +46,7 @@ def other_days_text(effect: Effect) -> str:
         return f"the mean time queued is equal in {_every_resample(effect)}"
     if (interval := _interval(effect)) is None:
         return f"other days may differ ({_range_of_resamples(effect)}); {_what_would_settle([effect])}".rstrip("; ")
-    evidence = f"the 95% confidence interval is {interval} ({_count_of_resamples(effect)})"
+    evidence = f"the 95% confidence interval for the mean time queued is {interval} ({_count_of_resamples(effect)})"
     if effect["direction"]:
         return f"other days would agree: {evidence}"
     if effect["needs"] is None:

@@ -142,7 +142,9 @@ def _other_days(outcome: Outcome) -> Iterator[_Sentence]:
     if len(outcome.runs) < 2 or not _has_jobs(outcome):
         return
     if not outcome.seed_count:
-        yield _Sentence("One replay cannot tell whether other days would agree; --seeds 8 on a trace can.")
+        yield _Sentence(
+            "One replay cannot tell whether other days would agree. To find out, run compare on a trace with --seeds 8."
+        )
         return
     effects = {index: outcome.effect(index, HEADLINE) for index in outcome.changed_runs}
     for at, (index, effect) in enumerate(effects.items()):

@@ -43,7 +43,7 @@ def _where_it_grows(outcome: Outcome) -> str:
         return ""
     index, value = worst
     under = f" under {outcome.labels[index]}" if len(outcome.runs) > 2 else ""
-    return f"; it grows most in {outcome.row_name(value)}{under}, by {hours_text(growth)}"
+    return f"; it grows most in {outcome.row_name(value)}{under}, by {hours_text(growth)} GPU hours"
 
 
 def hours_text(hours: float) -> str:

@@ -137,8 +137,8 @@ def _say_what_is_assumed(converted: int, jobs: int, is_doubtful: bool, tell: Tel
         )
         return
     tell(
-        f"--speed: the replay converts the durations of {counted(converted, 'job')} from the speed of the nodes on "
-        "which they ran"
+        f"--speed: the replay converts the recorded duration of {counted(converted, 'job')}, using the speed of "
+        "the nodes on which each job ran"
     )
     if (lacking := jobs - converted) and is_doubtful:
         tell(

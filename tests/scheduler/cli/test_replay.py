@@ -395,7 +395,8 @@ def test_philly_has_eighty_nodes_of_eight_gpus_by_default(tmp_path: Path) -> Non
 def test_options_that_mean_nothing_are_refused(tmp_path: Path) -> None:
     path = small(tmp_path)
     assert (
-        "--pod-per-gpu: applies to job tables only; leave it out" in gangsched("replay", path, "--pod-per-gpu").stderr
+        "--pod-per-gpu: this option applies to job tables only; leave it out"
+        in gangsched("replay", path, "--pod-per-gpu").stderr
     )
     nameless = gangsched("replay", path, "--nodes", "")
     assert (nameless.exit_code, nameless.stderr.count("\n")) == (2, 1)

@@ -60,7 +60,9 @@ def test_the_verdict_comes_first_then_the_change_then_the_loser_and_then_other_d
     assert verdict == "The check FAILS: b misses the goal queued_p90<=1m in queue x (1m 30s)."
     assert change == "In this history, the mean time queued goes from 1m 40s under a to 50s under b (50% less)."
     assert loser.startswith("Queue x loses most under b")
-    assert other_days.startswith("For all jobs, other days would agree: the 95% confidence interval is 50% less")
+    assert other_days.startswith(
+        "For all jobs, other days would agree: the 95% confidence interval for the mean time queued is 50% less"
+    )
 
 
 @pytest.mark.parametrize(

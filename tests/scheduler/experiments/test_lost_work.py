@@ -62,7 +62,8 @@ def test_the_finding_and_the_short_tables_show_lost_work_and_its_queue_is_no_gai
     verdict, _, loss = result.finding["sentences"][:3]
     assert verdict.endswith("but jobs lose 304 more GPU hours of work, which no goal limits.")
     assert loss == (
-        "Lost work goes from 0 GPU hours under fifo to 304 under kube+on-release; it grows most in queue lab, by 304."
+        "Lost work goes from 0 GPU hours under fifo to 304 under kube+on-release; "
+        "it grows most in queue lab, by 304 GPU hours."
     )
     lines = list(map(str.split, result.text(80).splitlines()))
     assert ["GPU", "hours", "lost", "0.00", "304.00"] in lines

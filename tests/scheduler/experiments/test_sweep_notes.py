@@ -128,7 +128,7 @@ def test_each_run_is_named_as_it_ends(swept):
     Path("traces").mkdir()
     Path("jobs.csv").rename("traces/jobs.csv")
     _, notes = swept("traces/jobs.csv", "2x8gpu", add_nodes="0..1x4gpu", loads=1.5, seeds=[0])
-    assert starting(notes, "runs", "replays", "[") == [
+    assert starting(notes, "runs", "the sweep adds", "[") == [
         "runs: 2",
         "the sweep adds 2 replays of the unchanged trace, for the confidence intervals of the effects",
         "[1/4] jobs.csv, fifo, 2x8gpu, load 1.5, seed 0",
@@ -147,7 +147,7 @@ def test_each_run_is_named_as_it_ends(swept):
     ],
 )
 def test_the_unchanged_trace_is_replayed_only_for_a_goal_or_an_effect(swept, arguments, further):
-    assert starting(swept(TWO, "1x8gpu", **arguments)[1], "replays") == further
+    assert starting(swept(TWO, "1x8gpu", **arguments)[1], "the sweep adds") == further
 
 
 def test_a_repeated_sweep_counts_its_cached_runs_and_repeats_their_warnings(swept):

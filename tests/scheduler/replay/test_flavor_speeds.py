@@ -54,7 +54,7 @@ def test_the_list_s_flavor_counts_if_a_change_gives_it_other_nodes(replay):
 
 def test_a_flavor_over_several_models_causes_a_warning_unless_the_job_selects_one(replay):
     cluster = kueue.flavor("all"), node("A100", "all"), node("H100", "all")
-    assert "assumes that those nodes had speed 1" in warnings(replay(ran_on("all"), *cluster))
+    assert "so the replay takes each duration as the time at speed 1" in warnings(replay(ran_on("all"), *cluster))
     choosy = ran_on("all", sets=[pod_set(nodeSelector={GPU_MODEL: "H100"})])
     assert column(replay(choosy, *cluster), "duration") == {"job": 100}
 

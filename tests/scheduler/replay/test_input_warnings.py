@@ -34,11 +34,11 @@ SLOWDOWN = "but expected LABEL=FACTOR such as rack=1.5, from 1 to 1000"
         ({"checkpoint": "0s"}, "--checkpoint: found '0s', but expected a time above 0"),
         (
             {"checkpoint": 5, "evicted": "lost"},
-            "--checkpoint: applies only to jobs that resume; leave out --evicted lost",
+            "--checkpoint: this option applies only to jobs that resume; leave out --evicted lost",
         ),
         (
             {"restart_cost": 5, "evicted": "restart"},
-            "--restart-cost: applies only to pods that resume; leave out --evicted restart",
+            "--restart-cost: this option applies only to pods that resume; leave out --evicted restart",
         ),
     ],
 )
@@ -74,8 +74,8 @@ def test_a_replay_without_a_trace_is_refused():
         replay_trace()
 
 
-FOR_TABLES = "applies to job tables only; leave it out for a native trace"
-FOR_LISTS = "applies to job tables and lists of Jobs only; leave it out for a native trace"
+FOR_TABLES = "this option applies to job tables only; leave it out for a native trace"
+FOR_LISTS = "this option applies to job tables and lists of Jobs only; leave it out for a native trace"
 
 
 @pytest.mark.parametrize(

@@ -72,7 +72,7 @@ def test_finished_jobs_arrive_when_they_were_created_and_run_as_long_as_they_did
     cannot_show, without_pods, services = replay.summary["warnings"]
     assert "deleted are missing" in cannot_show
     assert without_pods.startswith("1 finished Job is left out, because its pods are gone")
-    assert services.startswith("pods of services and DaemonSets are left out")
+    assert services.startswith("1 pod of a service or a DaemonSet is left out")
 
 
 def test_a_dump_keeps_the_end_of_a_pod_that_succeeded(tmp_path):
@@ -95,10 +95,10 @@ def test_volcano_takes_the_minimum_from_the_job(tmp_path):
 @pytest.mark.parametrize(
     "spec, kind",
     [
-        ({"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}, "PersistentVolumeClaims"),
-        ({"resourceClaims": [{"name": "gpu", "resourceClaimName": "shared"}]}, "ResourceClaims"),
-        ({"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "one"}]}, "ResourceClaims"),
-        ({"schedulingGroup": {"podGroupName": "gang"}}, "PodGroups"),
+        ({"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}, "PersistentVolumeClaim"),
+        ({"resourceClaims": [{"name": "gpu", "resourceClaimName": "shared"}]}, "ResourceClaim or template"),
+        ({"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "one"}]}, "ResourceClaim or template"),
+        ({"schedulingGroup": {"podGroupName": "gang"}}, "PodGroup"),
     ],
 )
 def test_a_pod_does_not_wait_for_what_the_list_lacks(tmp_path, spec, kind):
@@ -106,7 +106,7 @@ def test_a_pod_does_not_wait_for_what_the_list_lacks(tmp_path, spec, kind):
     needy["spec"] |= spec
     replay = replayed(tmp_path, [needy])
     assert replay.jobs[0]["finished"] == 9
-    assert replay.summary["warnings"][1].startswith(kind)
+    assert replay.summary["warnings"][1].startswith(f"1 {kind} is missing from the list")
 
 
 def test_pods_wait_for_the_devices_of_a_listed_template(tmp_path):

@@ -89,7 +89,7 @@ def test_a_narrow_terminal_gets_the_queues_in_two_blocks(eventful):
         "x             50s   0.000   4.364      2.303",
         "y          2m 20s   0.179   2.909      2.848",
         "z          3m 10s   0.000       0      2.485",
-        "HELD and DESERVED count nvidia.com/gpu.",
+        "The columns HELD and DESERVED count nvidia.com/gpu.",
     ]
     assert max(map(len, block(eventful, "The replay's", 60))) <= 60
 

@@ -212,7 +212,7 @@ def test_a_topology_that_is_no_label_is_ignored_with_a_warning():
 def test_the_notes_do_not_call_role_and_topology_unread():
     notes = []
     replay_trace([job("a", 0, 9, 2, Role="ps", topology="rack", owner="x")], "2x8gpu,rack=2", on_note=notes.append)
-    assert any("not read: owner (" in note for note in notes)
+    assert any(note.endswith("the result tables: owner") for note in notes)
     assert not any("not modelled" in note for note in notes)
 
 

@@ -104,7 +104,7 @@ def test_a_faithful_replay_has_no_warning(policy):
 def test_compare_and_sweep_keep_the_warnings(saved):
     trace = saved("submit,duration,gpus,gpu_type\n0,10,1,a100\n", "jobs.csv")
     compared = compare(trace, "1x8gpu", policies=["fifo", "easy"], seed=1).warnings
-    assert [text.split()[0] for text in compared] == ["drawing", "GPU"]
+    assert [text.split()[:3] for text in compared] == [["drawing", "jobs", "with"], ["the", "jobs'", "GPU"]]
     assert sweep(trace, "1x8gpu", policies="fifo", seeds=2, processes=1).warnings == compared
 
 

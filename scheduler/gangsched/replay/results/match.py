@@ -19,7 +19,8 @@ _MOST_QUEUES = 10
 _FEW_SECONDS = 15 * SECOND
 """A real control plane can add this much to a job that it admits, evicts and admits again. A replay adds nothing."""
 _ENDED_EARLY = (
-    " Jobs that had already ended tend to be those with short waits, so even an accurate replay may show longer ones."
+    " Jobs that had already ended tend to be the lucky ones with short waits, "
+    "so even an accurate replay may show longer ones."
 )
 
 
