@@ -73,8 +73,9 @@ LONG_REPLAY = 5000
 
 _FOR_TABLES_ONLY = "this option applies to job tables and lists of Jobs only; leave it out for a native trace"
 _SKIPPED_LOOPS = (
-    f"jobs kept evicting each other. After {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay skipped each loop "
-    "up to the next arrival or job end, so it counts too few victims; change the configuration, or use --evicted lost"
+    f"jobs kept evicting each other. After {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay "
+    "jumped over each loop to the next arrival or job end, so it counts too few victims; "
+    "change the configuration, or use --evicted lost"
 )
 _ENGINE_OPTIONS = (
     "policy",

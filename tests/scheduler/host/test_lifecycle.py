@@ -462,7 +462,7 @@ def test_a_replay_jumps_over_a_long_loop_and_says_so(monkeypatch):
     replay = replay_trace(rows, "1x8gpu", config=LOOPING, quiet=True)
     assert replay.summary["cycles"] < 500
     assert any("job-000002 evicts podgroup/default/job-000001" in line for line in replay.summary["warnings"])
-    assert any("skipped each loop" in line for line in replay.summary["warnings"])
+    assert any("jumped over each loop" in line for line in replay.summary["warnings"])
 
 
 def test_a_held_pod_is_explained_only_if_its_controller_merely_waits():

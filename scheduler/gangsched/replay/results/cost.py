@@ -13,8 +13,9 @@ from gangsched.replay.results.records import Records
 from gangsched.traces.times import seconds
 
 DEFINITION = (
-    "the nodes' prices, as a mean from time 0 to the last arrival, or to the end if all jobs arrive at once. A node "
-    "counts from its order to its removal. A pool also pays for the nodes above its minimum after the last arrival"
+    "The nodes' prices, as a mean from time 0 to the last arrival, or to the end if all jobs arrive at once. A node "
+    "counts from the moment it is requested until its removal. A pool also pays for the nodes above its minimum after "
+    "the last arrival."
 )
 COST_COLUMNS = ("node", "model", "pool", "ordered", "removed", "price")
 

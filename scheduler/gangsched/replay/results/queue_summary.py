@@ -16,12 +16,15 @@ from gangsched_framework.errors import on_one_line
 from gangsched_framework.resources import MEMORY
 
 DEFINITIONS = {
-    "queues": "waiting: as above, of the gangs and plain pods of the queue. allocated, deserved: means over the whole "
-    "time, in cpus, bytes, pods and pieces. contending_seconds: how long it asked for more than it held. share: mean "
-    "of allocated / deserved (of the worst resource) over that time",
-    "jain_share": "Jain's index (Σx)² / (n·Σx²) of the queues' shares while they contended: 1 = all got the same part "
-    "of what they deserve, 1/n = one got everything; of queues that contended at some time",
-    "jain_waiting": "Jain's index of the queues' mean waiting times, of queues with anything placed",
+    "queues": "waiting is defined as above, over the gangs and ungrouped pods of the queue. "
+    "allocated and deserved are means over the whole replay, in CPUs, bytes, pods "
+    "and devices. contending_seconds is how long the queue asked for more than it "
+    "held. share is the mean of allocated / deserved (of the worst resource) over "
+    "that time.",
+    "jain_share": "Jain's index (Σx)² / (n·Σx²) of the queues' shares while they contended, over "
+    "the queues that contended at some time. 1 means that all got the same part of "
+    "what they deserve, and 1/n that one got everything.",
+    "jain_waiting": "Jain's index of the queues' mean waiting times, over the queues in which anything was placed.",
 }
 
 

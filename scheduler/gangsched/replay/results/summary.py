@@ -31,54 +31,76 @@ from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
 
 DEFINITIONS = {
-    "gangs": "PodGroups of the trace. placed: as many pods as the group requires ran at one time. "
-    "finished: all its pods succeeded. never_placed: not placed when the replay ended, or deleted before",
-    "pods": "pods of the trace, members and plain pods, however often they restart. placed: bound to a node. "
-    "finished: succeeded",
-    "failed": "jobs that an eviction or a node's failure ended for good. A workload or a tree counts once",
-    "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
-    "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
-    "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
+    "gangs": "The PodGroups of the trace. A gang is placed once as many pods as it requires "
+    "have run at one time, and finished once all its pods have succeeded. "
+    "never_placed holds those that were not placed when the replay ended, or that "
+    "were deleted before they were placed.",
+    "pods": "The pods of the trace, with or without a group. Each counts once, however "
+    "often it restarts. A pod is placed once it is bound to a node, and finished "
+    "once it has succeeded.",
+    "failed": "The jobs that an eviction or a node's failure ended permanently. A workload or "
+    "a tree of groups counts once.",
+    "never_placed_pods": "The pods that were left without a node, apart from those of the gangs in never_placed.",
+    "waiting": "For a placed gang, the time from the group's arrival until it is placed. For a "
+    "placed pod without a group, the time from its arrival to its first binding. A "
+    "tree of groups counts once, here and in completion.",
     "queued": "The time queued, over all jobs. It is all time between a job's arrival and its end in which it lacks "
     "its minimum number of pods, including time after an eviction or a failure. For a job that never starts, it "
-    "lasts until the job's deletion or the replay's end",
+    "lasts until the job's deletion or the replay's end.",
     "causes": DEFINITION,
-    "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
-    "of finished plain pods, from arrival to end",
-    "recorded": "the waits that the trace itself recorded, of all jobs that arrived in the replay and have one. "
-    "by_queue: the means that match compares, of the jobs that started on both sides and are not estimated. measure: "
-    "queued if the history has evictions, else wait",
-    "estimated": "the jobs that had not ended in the history, so that their durations are estimates, and their part of "
-    "the GPU time that all jobs ask for",
-    "bounded_slowdown": f"of finished jobs, max(1, completion / max(duration, {SLOWDOWN_BOUND} s))",
-    "percentiles": "nearest rank: the smallest value that so many percent of all do not exceed",
-    "gpu_utilisation": "GPUs requested by running pods, integrated over time, divided by the integral of the "
-    "allocatable GPUs, from time 0 to the last thing that happened; resources named */gpu count",
-    "gpu_utilisation_until_last_arrival": "the same up to the last event of the trace, without the tail in which "
-    "the cluster empties",
-    "gpu_seconds": "where the capacity went. useful: progress that was kept, finished or not. idle: no pod had the "
-    "GPU. held: its job lacked its minimum; this is held_idle_gpu_seconds too. lost: progress that was thrown away, "
-    "restart costs and slowdown. A node that is down is no capacity",
-    "goodput": "useful GPU seconds divided by the capacity",
-    "failures": "outages: of nodes, until the end. jobs_stopped: how often a failure stopped a job. lost_gpu_seconds: "
-    "the progress that they threw away, and the restart costs",
-    "deadlock": "the jobs that hold nodes without their minimum when no running job is left to end",
-    "node_seconds": "the time of all nodes together, each from its order to its removal or the replay's end. A node "
-    "counts while it boots and while it is down",
+    "completion": "For a finished gang, the time from the group's arrival to the end of its last "
+    "pod. For a finished pod without a group, the time from its arrival to its end.",
+    "recorded": "The waits that the trace itself recorded, for all jobs that arrived in the "
+    "replay and have one. by_queue holds the means that match compares, over the "
+    "jobs that started both in reality and in the replay and whose durations are "
+    "not estimated. measure is queued if the history has evictions, and otherwise "
+    "wait.",
+    "estimated": "The jobs whose durations are estimates, because they had not ended in the "
+    "history, and their share of the GPU time that all jobs ask for.",
+    "bounded_slowdown": f"For finished jobs, max(1, completion / max(duration, {SLOWDOWN_BOUND} s)).",
+    "percentiles": "Percentiles use the nearest rank, which is the smallest value that the given "
+    "percentage of all values does not exceed.",
+    "gpu_utilisation": "The GPUs that running pods request, integrated over time and divided by the "
+    "integral of the allocatable GPUs, from time 0 to the last thing that happened. Every "
+    "resource named */gpu counts as a GPU.",
+    "gpu_utilisation_until_last_arrival": "The same as gpu_utilisation, but only up to the last event of the trace. It "
+    "leaves out the end of the replay, in which the cluster empties.",
+    "gpu_seconds": "How the GPU capacity was spent. useful is progress that was kept, whether or "
+    "not the job finished. idle is time in which no pod had the GPU. held is time "
+    "in which its job lacked its minimum number of pods, and equals "
+    "held_idle_gpu_seconds. lost is progress that was thrown away, restart costs "
+    "and slowdown. A node that is down adds no capacity.",
+    "goodput": "The useful GPU seconds divided by the capacity.",
+    "failures": "outages counts the outages of nodes until the replay ends. jobs_stopped counts "
+    "how often a failure stopped a job. lost_gpu_seconds is the progress that those "
+    "jobs lost, plus their restart costs.",
+    "deadlock": "The jobs that hold nodes without having their minimum number of pods, when no "
+    "running job is left that could free capacity.",
+    "node_seconds": "The sum of the time of all nodes, each from the moment it is requested until "
+    "its removal or the replay's end. A node counts while it boots and while it is "
+    "down.",
     "cost_per_day": COST_DEFINITION,
-    "pools": "added and removed: nodes. evicted: pods, to remove their nodes. peak: the most nodes at one time. "
-    "idle_node_seconds: the part of node_seconds in which a node ran no pod but those of DaemonSets",
-    "pool_deadlocks": "the jobs that wait at the end for a pool that waits for them, or that keeps idle nodes for them",
-    "main_resource": "what the jobs ask for: cpu if over ten times as many ask for CPUs as for GPUs, else gpu, else "
-    "memory. main_utilisation is defined for it as gpu_utilisation is for GPUs",
-    "path": "engine, or job-level if the replay kept one record for each job and no pods; the results are equal",
-    "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
-    "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
-    "lost_gpu_seconds: the part of gpu_seconds.lost that evictions caused, on all pods of the victims' jobs. "
-    "A gang keeps its time of placement; one that lost a pod for good never finishes, unless it runs as a whole "
-    "and keeps its minimum",
-    "decisions_hash": "SHA-256 chain over bindings, nominations, evictions and condition transitions with their "
-    "time, in the order of decision; equal for equal inputs on every machine and Python",
+    "pools": "added and removed count nodes. evicted counts the pods that were evicted so "
+    "that their nodes could be removed. peak is the most nodes at one time. "
+    "idle_node_seconds is the part of node_seconds in which a node ran no pod "
+    "except those of DaemonSets.",
+    "pool_deadlocks": "The jobs that are still waiting at the end for a pool that in turn waits for "
+    "them, or that keeps idle nodes for them.",
+    "main_resource": "The resource that the jobs mainly ask for. It is cpu if over ten times as many "
+    "ask for CPUs as for GPUs, else gpu, else memory. main_utilisation is defined "
+    "for it as gpu_utilisation is for GPUs.",
+    "path": "How the replay ran: engine, or job-level if it kept one record for each job "
+    "and no pods. The results are equal.",
+    "preemption": "cycles counts the scheduling cycles that evicted a pod. victims counts "
+    "evictions of pods, by the priority of what was evicted (the group that "
+    "decided, else the pod). finished counts the victims that succeeded within the "
+    "grace period. lost_gpu_seconds is the part of gpu_seconds.lost that evictions "
+    "caused, on all pods of the victims' jobs. A gang keeps its time of placement. "
+    "A gang that lost a pod permanently never finishes, unless it runs as a whole "
+    "and keeps its minimum.",
+    "decisions_hash": "A SHA-256 chain over the bindings, nominations, evictions and condition "
+    "transitions with their times, in the order in which they were decided. Equal "
+    "inputs give the same hash on every machine and Python version.",
 }
 
 
