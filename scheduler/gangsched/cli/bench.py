@@ -56,7 +56,7 @@ _MORE_ORACLE = 10
     type=click.FloatRange(min=0, min_open=True),
     default=10.0,
     show_default=True,
-    help="Seconds after which a run is stopped, with a warning.",
+    help="Stop a run after this many seconds, with a warning.",
 )
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 @plugin_option
@@ -114,7 +114,7 @@ def bench(
     _print_figures(measured, limit, output)
     differing = [figures.case for figures in measured if not figures.oracle_agrees]
     for name in differing:
-        click.echo(f"{name}: columns and the per-node form place pods differently", err=True)
+        click.echo(f"{name}: the fast paths and the plain algorithm place pods differently", err=True)
     context.exit(2 if len(measured) < len(cases) else 1 if differing else 0)
 
 

@@ -123,7 +123,7 @@ def read_outages(
 def _column_notes(header: Sequence[str], places: Mapping[str, int]) -> Iterator[str]:
     yield f"columns: {', '.join(f'{column}={header[at]}' for column, at in places.items())}"
     if unread := [name for at, name in enumerate(header) if name and at not in places.values()]:
-        yield f"not read: {', '.join(unread)}"
+        yield f"these columns are not read: {', '.join(unread)}"
 
 
 def _table_of(given: Any, complaints: Complaints) -> Table:

@@ -91,7 +91,7 @@ def test_two_forms_that_differ_are_exit_code_1(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(bench, "measure", lambda *_, **__: evolve(FIGURES, oracle_agrees=False))
     result = gangsched("bench", SMALL[0])
     assert result.exit_code == 1
-    assert "x: columns and the per-node form place pods differently" in result.stderr
+    assert "x: the fast paths and the plain algorithm place pods differently" in result.stderr
 
 
 def test_an_unknown_case_is_bad_input() -> None:

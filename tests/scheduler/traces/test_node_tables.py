@@ -48,4 +48,4 @@ def test_other_columns_become_labels_where_they_are_valid():
     assert first.labels == {"kubernetes.io/hostname": "a", "rack": "r1", "example.com/row": "3"}
     assert second.labels == {"kubernetes.io/hostname": "b"}
     assert "  labels: rack, example.com/row" in told
-    assert "  not read: bought in, nvidia.com/gpu.product" in told
+    assert "  these columns are not read: bought in, nvidia.com/gpu.product" in told

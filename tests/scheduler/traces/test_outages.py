@@ -115,7 +115,7 @@ def test_a_bad_row_gets_one_error(tmp_path, rows, calendar, message):
 def test_the_notes_name_the_columns_that_were_read_and_the_others(tmp_path):
     notes = []
     read(tmp_path, "Node,Drain,Down,Up,ticket\na1,1,2,3,x", tell=notes.append)
-    assert notes[1:] == ["  columns: node=Node, down=Down, up=Up", "  not read: Drain, ticket"]
+    assert notes[1:] == ["  columns: node=Node, down=Down, up=Up", "  these columns are not read: Drain, ticket"]
 
 
 @pytest.mark.parametrize(

@@ -200,7 +200,7 @@ def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Se
                 + f" the label {label}, because the cell is empty or is not a valid label value"
             )
     if unread := [column for column in others if not labelled[column] and _meaning(column)[0] != "queue"]:
-        yield f"not read: {', '.join(unread)}"
+        yield f"these columns are not read: {', '.join(unread)}"
     if missing := [name for name in ("cpu", "memory") if name not in columns]:
         yield f"the table does not give {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}"
     if down := sum(node.is_down for node in nodes):

@@ -73,7 +73,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
     if not has_cpus:
         complaints.tell(as_warning(f"without a CPUS column the nodes get a default number of CPUs; run {COMMAND}"))
     if unread := dict.fromkeys(column for column in table.header if column and normal(column) not in _READ):
-        complaints.tell(f"{complaints.name}: not read: {', '.join(unread)}")
+        complaints.tell(f"{complaints.name}: these columns are not read: {', '.join(unread)}")
     return Table(table.line, header, iter(rows), table.separator)
 
 
