@@ -29,6 +29,7 @@ from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
+from gangsched.experiments.varied_arguments import idle_arguments
 from gangsched.experiments.views import Shown, as_markdown, as_text
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
@@ -261,6 +262,7 @@ class Comparison(ShownAsText):
         differ = self._traces_differ
         own = dict.fromkeys(chain(*([*idle_warnings(run.jobs), *run.summary.get("warnings", ())] for run in self.runs)))
         own |= dict.fromkeys([*self.seed_warnings, *self._queue_warnings()])
+        own |= dict.fromkeys(idle_arguments((run.name, "", run.summary["decisions_hash"]) for run in self.runs))
         return [_TRACES_DIFFER, *own] if differ else [*own]
 
     def _queue_warnings(self) -> list[str]:

@@ -36,6 +36,7 @@ from gangsched.experiments.removed_objects import identity_of, with_removed_obje
 from gangsched.experiments.replays import process_count, replayed
 from gangsched.experiments.sweep_result import AXES, Setting, baselines_of, setting_of
 from gangsched.experiments.sweep_result import Sweep as Sweep
+from gangsched.experiments.varied_arguments import idle_arguments
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.notes import Note, NoteLog, as_advice, as_warning, warnings_in
 from gangsched.queue_check import QueueCheck
@@ -116,10 +117,16 @@ def sweep(
     quota = list(_waits_for_quota(ended))
     for text in quota:
         options.note(as_warning(text))
+    hashes = (
+        (row["policy"], (row["trace"], row["nodes"], row["load"], row["seed"]), row["decisions_hash"]) for row in rows
+    )
+    idle = list(map(as_warning, idle_arguments(hashes)))
+    for warning in idle:
+        options.note(warning)
     return Sweep(
         rows[: len(runs)],
         reused,
-        warnings_in([*early_warnings, *notes]),
+        warnings_in([*early_warnings, *notes, *idle]),
         choice=Choice(_candidates(ended, {setting_of(run.labels): run.queue_check for run in runs}), goals, by),
         advice=quota,
         other_runs=rows[len(runs) :] if goals else (),

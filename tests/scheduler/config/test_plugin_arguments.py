@@ -155,6 +155,15 @@ def test_an_argument_is_idle_if_its_values_act_alike_under_all_other_settings():
     assert idle_arguments([*runs, *at_high_load]) == []
 
 
+@pytest.mark.parametrize("command", ["compare", "sweep"])
+@pytest.mark.parametrize(("values", "is_idle"), [("1,2", True), ("1,-1", False)])
+def test_a_study_warns_of_an_argument_that_changes_nothing(study, command, values, is_idle):
+    varied = "--policy", "fifo+signed.py:Signed", "--plugin-arg", f"Signed.sign={values}"
+    result = gangsched(command, *study, *varied, "-j", "1", "-o", "json")
+    for told in (result.stderr, " ".join(json.loads(result.stdout)["warnings"])):
+        assert ("every value of Signed.sign gave the same decisions" in told) == is_idle
+
+
 def test_an_argument_that_no_policy_takes_is_an_error(study):
     result = gangsched("compare", *study, "--policy", "fifo", "--policy", "sjf", "--plugin-arg", "Signed.sign=1")
     assert result.exit_code == 2
