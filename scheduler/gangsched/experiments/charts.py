@@ -88,7 +88,7 @@ def waiting_cdf(runs: Sequence[Run], recorded: Sequence[float] = ()) -> Figure:
 
 
 def time_in_line_cdf(runs: Sequence[Run]) -> Figure:
-    """A job that never started counts in no part of its curve, as its time in line has no end."""
+    """A job that never started counts in no part of its curve, as its time queued has no end."""
     times = [
         [None if job.wait is None or job.queued is None else job.queued / SECOND for job in run.whole_jobs]
         for run in runs

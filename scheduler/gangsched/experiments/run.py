@@ -296,7 +296,7 @@ def _lost_seconds(row: Row, pods: list[Row]) -> float:
 
 
 def _times_in_line(parts: list[tuple[Row, list[Row]]], end: float) -> list[float]:
-    """The time in line of each PodGroup or plain pod, given with the runs of its pods."""
+    """The time queued of each PodGroup or plain pod, given with the runs of its pods."""
     spans = [_spans_in_line(row, pods, end) for row, pods in parts]
     roots = [root_of(row) for row, _ in parts]
     leaves: dict[str, list[tuple[bool, list[Span]]]] = {}

@@ -65,7 +65,7 @@ def recorded_time_in_line(job: JobRecord) -> int | None:
 class Match:
     """It compares the jobs that started both in the cluster and in the replay, and whose end the history shows.
 
-    If the history has evictions, it compares the time in line. Otherwise it compares the wait.
+    If the history has evictions, it compares the time queued. Otherwise it compares the wait.
     """
 
     has_evictions: bool = False

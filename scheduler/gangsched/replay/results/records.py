@@ -60,7 +60,7 @@ class JobRecord:
     in_line: Sequence[Span] = field(default=(), kw_only=True)
     """Set only if a pod was removed before its end. ``time_in_line.InLine`` has the spans of every job."""
     recorded_queued: int | None = field(default=None, kw_only=True)
-    """The time in line that the history recorded. It is set only if the job was evicted there."""
+    """The time queued that the history recorded. It is set only if the job was evicted there."""
     is_estimated: bool = field(default=False, kw_only=True)
     """Whether the history does not show its end, so that its duration is an estimate."""
     waited_as: str = field(default="", kw_only=True)

@@ -176,7 +176,7 @@ class ReplaySummary:
     """Warnings about the limits of a job table's result."""
     failures: Mapping[str, Any] | None = None
     queued: Spread = field(default=Spread.of(()), kw_only=True)
-    """The time in line."""
+    """The time queued."""
     causes: Causes | None = field(default=None, kw_only=True)
     cost: Cost | None = field(default=None, kw_only=True)
 

@@ -1,4 +1,4 @@
-"""Time in line: all time between a job's arrival and its end in which it lacks its minimum.
+"""Time queued: all time between a job's arrival and its end in which it lacks its minimum.
 
 Only the times of a job and its pods are needed, so a run folder of any release gives the same result as its replay.
 Times are in nanoseconds.
@@ -112,5 +112,5 @@ def length(spans: Iterable[Span]) -> int:
 
 
 def queued_column_in(columns: Iterable[str]) -> str:
-    """Which of the columns of ``jobs`` holds the time in line."""
+    """Which of the columns of ``jobs`` holds the time queued."""
     return [name for name in columns if _COLUMN.fullmatch(name)][-1]

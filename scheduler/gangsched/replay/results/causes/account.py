@@ -50,7 +50,7 @@ def account_for(history: History) -> Causes:
 
 
 def _sum(nanoseconds: NDArray[Any]) -> int:
-    """With Python's integers, since a backlog's time in line may pass 64 bits."""
+    """With Python's integers, since a backlog's time queued may pass 64 bits."""
     return int(sum(nanoseconds.tolist()))
 
 

@@ -84,7 +84,7 @@ ALWAYS = {cause: Hold([0], [cause]) for cause in Cause}
 
 
 class Wait(NamedTuple):
-    """A part of a whole job's time in line, in which it lacks the same pods."""
+    """A part of a whole job's time queued, in which it lacks the same pods."""
 
     start: int
     end: int

@@ -1,4 +1,4 @@
-"""The time in line of one replay by cause, and its forms in JSON and CSV."""
+"""The time queued of one replay by cause, and its forms in JSON and CSV."""
 
 from __future__ import annotations
 

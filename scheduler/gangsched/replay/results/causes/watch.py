@@ -194,7 +194,7 @@ class CauseWatch(Observer):
             yield Stay(wait.since, wait.end(end), wait.node, request_of(wait.pod.pod.incoming.requested))
 
     def _waits(self, records: Records) -> Iterator[Wait]:
-        """Cut each job's time in line where its notes change. So the causes add up to that time, whatever they are."""
+        """Cut each job's time queued where its notes change. So the causes add up to that time, whatever they are."""
         jobs = [job for job in records.jobs if job.kind != "orphan"]
         in_line, trees = InLine(jobs, records.end), set()
         for job in jobs:
