@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from gangsched.documents.columns import listed
+from gangsched.documents.columns import counted, listed
 from gangsched.experiments.metrics import shown
 from gangsched.experiments.run import Run
 from gangsched.replay.results.caveats import FIRST_WAIT_ONLY
@@ -30,15 +30,21 @@ def _of_trace(run: Run) -> Iterator[str]:
         yield CANNOT_SHOW  # its own warnings count the Workloads that are left out
     elif left_out := trace.get("left_out"):
         reasons = listed((f"{reason}: {count:,}" for reason, count in left_out.items()), most=len(left_out))
-        yield f"rows of the trace that are left out ({reasons})"
+        yield f"some rows of the trace are left out ({reasons})"
     if trace.get("skipped"):
-        yield f"lines of the trace that are skipped: {trace['skipped']:,}; the first: {trace['first_skipped']}"
+        yield (
+            f"{counted(trace['skipped'], '[line of the trace is|lines of the trace are]')} skipped; the first: "
+            f"{trace['first_skipped']}"
+        )
     if skipped := run.summary.get("skipped"):
-        yield f"workloads that are skipped: {len(skipped):,}"
+        yield counted(len(skipped), "[workload is|workloads are] skipped")
     if estimated := Estimated.in_summary(run.summary).text():
         yield estimated
     if run.cut is not None:
-        yield f"the jobs that arrive after {shown(seconds(run.cut), 'seconds')}, where --until ends the replay"
+        yield (
+            f"jobs that arrive after {shown(seconds(run.cut), 'seconds')} are left out, because --until ends the "
+            "replay there"
+        )
 
 
 def of_all_runs(labels: Sequence[str], of_each: Sequence[Sequence[str]]) -> list[str]:

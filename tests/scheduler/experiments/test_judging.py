@@ -201,8 +201,8 @@ def test_what_was_not_judged_stands_under_the_verdict_and_fails_no_check():
     line += ["--policy=fifo", "--policy=fifo+repair=1h"]
     gaps = gangsched_json(*line)["not_judged"]
     assert [text[:38] for text in gaps] == [
-        "lines of the trace that are skipped: 1",
-        "the jobs that arrive after 1h, where -",
+        "1 line of the trace is skipped; the fi",
+        "jobs that arrive after 1h are left out",
         "under fifo+repair=1h: --repair has no ",
     ]
     for output in ("table", "markdown"):
@@ -211,7 +211,7 @@ def test_what_was_not_judged_stands_under_the_verdict_and_fails_no_check():
         assert (result.exit_code, "is met" in verdict, gaps[2] in under) == (0, True, True)
     swept = sweep("late.csv", "1x8gpu", policies=["fifo", "sjf"], lenient=True, until="1h", processes=1, quiet=True)
     assert swept.not_judged == gaps[:2]
-    assert all("the jobs that arrive after 1h" in text for text in (swept.text(), swept.markdown()))
+    assert all("jobs that arrive after 1h are left out" in text for text in (swept.text(), swept.markdown()))
 
 
 @pytest.mark.parametrize(

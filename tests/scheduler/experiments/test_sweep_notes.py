@@ -263,7 +263,7 @@ def test_the_limit_of_another_scheduler_is_no_quota_of_kueue(swept):
 # --- not judged -------------------------------------------------------------------------------------------------------
 
 LATER = [*TWO, dict(submit=100, duration=1, gpus=1)]
-CUT = "the jobs that arrive after 1m, where --until ends the replay"
+CUT = "jobs that arrive after 1m are left out, because --until ends the replay there"
 
 
 @pytest.mark.parametrize(

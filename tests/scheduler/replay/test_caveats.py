@@ -25,24 +25,27 @@ def of_nodes(column, *names):
     return [{"name": name, "gpus": 8, column: name} for name in names]
 
 
-SAME_NODE = "the nodes of a job may be one and the same, because the configuration has no NodePorts filter"
+SAME_NODE = (
+    "pods of a job that needs distinct nodes may share a node, because the configuration has no NodePorts filter"
+)
 ANY_NODE = "partitions and GPU models are ignored, because the configuration has no NodeAffinity filter"
 NO_TOPOLOGY = "the jobs' topology is ignored, because the configuration lacks the plugin "
 OTHER_SPLIT = (
-    "a job of several nodes was never placed; the nodes differ and the trace gives only its totals, "
-    "so another split may fit"
+    "a multi-node job was never placed. The trace gives only its total requests and the nodes differ in size, "
+    "so it might fit if it were split into pods differently"
 )
 SPLIT = (
-    "a job is split into pods once, so it may have waited while enough {} were free on several nodes; compare with {}"
+    "the replay splits a job into pods of a fixed size, "
+    "so a job may have waited while enough {} were free across several nodes; compare with {}"
 )
 ONE_FIRST = (
-    "easy and strict-fifo protect one first job across all {}; use --policy conservative, or replay each {} alone"
+    "easy and strict-fifo protect only one first job across all {}; use --policy conservative, or replay each {} alone"
 )
 ONE_QUEUE = (
     "all jobs are in one queue, so past usage has no effect under fairshare; "
     "name the column to share by, such as --columns queue=user"
 )
-SLOTS = "a node ran as many pods as it has slots; to allow more, give --nodes more, such as pods=10000"
+SLOTS = "a node reached its limit on the number of pods; to allow more, raise the limit in --nodes, such as pods=10000"
 FIFO = {"policy": "fifo"}
 PARTITIONS = [*twice(partition="p"), row("c", partition="q")]
 
@@ -131,7 +134,7 @@ CASES = {
         [row("a", gpus=12, pods=3, minimum=2), row("b", 500, gpus=12, pods=3, minimum=3)],
         "1x8gpu",
         FIFO,
-        ["jobs that started with their minimum, but have pods that never ran: 1"],
+        ["1 job started with its minimum number of pods, but has other pods that never ran"],
     ),
 }
 

@@ -87,9 +87,9 @@ class Longest:
         ([job(TresPerNode="gres/gpu:4")], {}, "not modelled: TresPerNode"),
         ([job(start=5)], {"nodes": None}, "the recorded waits come from another cluster"),
         ([job()], {"seed": 1}, "--resample weeks to keep the trace's load"),
-        ([job(gpus=12, pods=3, minimum=2)], {}, "pods that never ran: 1"),
+        ([job(gpus=12, pods=3, minimum=2)], {}, "1 job started with its minimum number of pods"),
         ([job(gpus=8), job(submit=1, duration=5)], {"policy": "srtf"}, "the time after an eviction"),
-        ([job(gpus=8)] * 2, {"policy": "conservative", "plugins": [Longest]}, "who moves up first"),
+        ([job(gpus=8)] * 2, {"policy": "conservative", "plugins": [Longest]}, "which reservation moves"),
     ],
 )
 def test_the_summary_states_what_bends_the_result(rows, options, words):
@@ -130,7 +130,7 @@ def test_other_slurm_output_names_the_right_command(saved, text, words):
 
 def test_a_limit_of_pods_that_the_user_gave_is_named_when_it_holds_jobs():
     rows = [job(gpus=0, cpu=1)] * 5
-    assert "as many pods as it has slots" in warnings(rows, "1xcpu=8,pods=4")
+    assert "its limit on the number of pods" in warnings(rows, "1xcpu=8,pods=4")
     assert warnings(rows, "1xcpu=4,pods=4") == ""
 
 

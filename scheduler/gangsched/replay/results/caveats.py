@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from gangsched.config import SchedulerConfig
+from gangsched.documents.columns import counted
 from gangsched.replay.results.records import JobRecord, Records
 from gangsched.traces.tables.gangs import GPUS_PER_POD
 from gangsched.traces.tables.trace import TableTrace
@@ -51,8 +52,8 @@ def _doubtful_splits(records: Records, table: TableTrace) -> Iterator[str]:
     spread = (size for size in table.sizes if size.distinct_nodes and (size.pods, size.gpus) in unplaced)
     if any(len(table.pools.of(size).capacities) > 1 for size in spread):
         yield (
-            "a job of several nodes was never placed; the nodes differ and the trace gives only its totals, "
-            "so another split may fit"
+            "a multi-node job was never placed. The trace gives only its total requests and the nodes differ in size, "
+            "so it might fit if it were split into pods differently"
         )
 
 
@@ -60,7 +61,13 @@ def _pods_that_never_ran(records: Records, table: TableTrace) -> Iterator[str]:
     if any(size.minimum for size in table.sizes):
         started = {job.key: job.root or job.key for job in records.jobs if job.placed is not None}
         if short := {started[run.job] for run in records.pods.runs() if run.bound is None and run.job in started}:
-            yield f"jobs that started with their minimum, but have pods that never ran: {len(short):,}"
+            yield (
+                counted(
+                    len(short),
+                    "[job|jobs] started with [its|their] minimum number of pods, but [has|have] other pods that "
+                    "never ran",
+                )
+            )
 
 
 def _limits_of_policy(records: Records, table: TableTrace, config: SchedulerConfig) -> Iterator[str]:
@@ -72,13 +79,13 @@ def _limits_of_policy(records: Records, table: TableTrace, config: SchedulerConf
         else:
             scope, part = "partitions, unlike Slurm", "partition"
         yield (
-            f"easy and strict-fifo protect one first job across all {scope}; "
-            f"use --policy conservative, or replay each {part} alone"
+            f"easy and strict-fifo protect only one first job across all {scope}; use --policy conservative, or replay "
+            f"each {part} alone"
         )
     if names.CONSERVATIVE_BACKFILL in plugins and names.ARRIVAL_SORT not in plugins:
         yield (
-            "conservative reserves nodes as jobs arrive, so the queue order only decides who moves up first; "
-            "under --policy easy it decides who starts next"
+            "conservative reserves nodes as jobs arrive, so the queue order only decides which reservation moves "
+            "earlier first; under --policy easy it decides which job starts next"
         )
     if names.DECAYED_USAGE in plugins and len({job.queue for job in records.jobs}) == 1:
         yield (
@@ -98,14 +105,20 @@ def _plugins_of_profile(table: TableTrace, config: SchedulerConfig) -> set[str]:
 
 def _pod_slots(records: Records, table: TableTrace, nodes: Sequence[Node]) -> Iterator[str]:
     if not table.limits_pods and _has_small_pods(table) and _ran_out_of_slots(records, nodes):
-        yield "a node ran as many pods as it has slots; to allow more, give --nodes more, such as pods=10000"
+        yield (
+            "a node reached its limit on the number of pods; to allow more, raise the limit in --nodes, such as "
+            "pods=10000"
+        )
 
 
 def _missing_filters(table: TableTrace, config: SchedulerConfig) -> Iterator[str]:
     """Warn if the configuration disables NodePorts or NodeAffinity, which enforce a table's placement rules."""
     if not _filters_by(names.NODE_PORTS, table, config):
         if any(size.distinct_nodes and size.pods > 1 for size in table.sizes):
-            yield "the nodes of a job may be one and the same, because the configuration has no NodePorts filter"
+            yield (
+                "pods of a job that needs distinct nodes may share a node, because the configuration has no NodePorts "
+                "filter"
+            )
     if not _filters_by(names.NODE_AFFINITY, table, config):
         if any(table.pools.of(size).rule is not None for size in table.sizes):
             queues = "the nodes' queues, " if _queues_have_own_nodes(table) else ""
@@ -139,8 +152,8 @@ def _fixed_splits(waited: Sequence[JobRecord], table: TableTrace) -> Iterator[st
             units.add(("CPUs", "one node with all the CPUs"))
     for unit, remedy in sorted(units):
         yield (
-            f"a job is split into pods once, so it may have waited while enough {unit} were free on several nodes; "
-            f"compare with {remedy}"
+            f"the replay splits a job into pods of a fixed size, so a job may have waited while enough {unit} were "
+            f"free across several nodes; compare with {remedy}"
         )
 
 
