@@ -289,6 +289,7 @@ def test_the_run_folder_holds_everything(tmp_path: Path) -> None:
         "root": "default/g",
         "cluster_queue": "",
         "workload": "",
+        "lost_gpu_seconds": "0",
     }
     with (out / "groups.csv").open(encoding="utf-8", newline="") as stream:
         (row,) = csv.DictReader(stream)

@@ -264,7 +264,7 @@ def test_a_job_that_never_starts_has_the_reason_of_its_slowest_pod(tmp_path):
     assert columns(replay.jobs, "why") == [("0/1 nodes are available: 1 Insufficient nvidia.com/gpu.",)]
 
 
-@pytest.mark.parametrize(("seconds", "is_excused"), [(10, True), (2, False)])
+@pytest.mark.parametrize(("seconds", "is_excused"), [(40, True), (10, False)])
 def test_the_match_leaves_out_estimated_jobs_and_says_why_a_replay_may_be_above_it(tmp_path, seconds, is_excused):
     first, second, running = (owned(name, "", labels={}, gpus=gpus) for name, gpus in (("a", 64), ("b", 64), ("c", 0)))
     events = [*ran(0, first, seconds), *ran(0, second, wait=1), add(0, running)]
