@@ -30,9 +30,10 @@ _MODEL_COLUMNS = ("model", "gpumodel", "gputype")
 
 
 class SpeedRow(NamedTuple):
-    """The speed of some jobs on one GPU model, as the user gave it.
+    """One speed that the user gave for some jobs on one GPU model.
 
-    ``cells`` selects the jobs, by pairs of a column and its text. An empty ``model`` matches every node.
+    ``cells`` holds pairs of a column name and a text, and the row applies to the jobs that have those values. If
+    ``model`` is empty, the row applies to every node.
     """
 
     model: str
@@ -48,19 +49,29 @@ def parts_of(given: Any) -> list[Any]:
 
 
 def is_inline(part: object) -> bool:
-    """Whether this value gives its numbers directly, as ``MODEL=NUMBER,…`` or as a dict, and not as a table."""
+    """Return whether a value of ``--speed`` or ``--price`` holds its numbers directly.
+
+    The result is True for text of the form ``MODEL=NUMBER,…`` and for a dict of numbers. The result is False for a
+    table or the path of a table.
+    """
     if isinstance(part, Mapping):
         return all(isinstance(value, str) or not isinstance(value, Iterable) for value in part.values())
     return isinstance(part, str) and "=" in part and not (part.endswith(".csv") or os.path.exists(part))
 
 
 def inline_speeds(given: Any) -> dict[str, Fraction]:
-    """Return the speeds that are given as ``MODEL=FACTOR``, by model. Raises InputError for a bad value."""
+    """Return a dict from GPU model to speed factor, for the values of ``--speed`` written as ``MODEL=FACTOR``.
+
+    A dict of factors is read too, but a table of speeds is skipped. Raises InputError for a bad value.
+    """
     return _numbers(list(filter(is_inline, parts_of(given))), "--speed", Fraction(1, MOST_SPEED), MOST_SPEED)
 
 
 def prices(given: Any) -> dict[str, Fraction]:
-    """Return the price of a node for an hour, by model. Raises InputError for a bad value."""
+    """Parse ``--price``, and return a dict from GPU model to the price of one node for one hour.
+
+    Raises InputError for a bad value.
+    """
     for part in parts_of(given):
         if not is_inline(part):
             raise found(describe(part), _EXPECTED["--price"], "--price")
@@ -93,7 +104,10 @@ def _items(parts: Sequence[Any]) -> Iterator[str]:
 
 
 def speed_rows(given: Any) -> list[SpeedRow]:
-    """Return all given speeds as rows, with those from tables last. Raises InputError for a bad value."""
+    """Parse the values of ``--speed``, and return one ``SpeedRow`` for each speed.
+
+    Speeds written as ``MODEL=FACTOR`` come first, and speeds from tables follow. Raises InputError for a bad value.
+    """
     rows = [SpeedRow(model, (), speed) for model, speed in inline_speeds(given).items()]
     for part in parts_of(given):
         rows += () if is_inline(part) else _read_table(part)

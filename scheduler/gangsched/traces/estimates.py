@@ -24,9 +24,10 @@ _ran = attrgetter("ran")
 
 @define(eq=False)
 class Work:
-    """One job whose duration is known or must be estimated.
+    """One job of a cluster's history, whose duration is either known or must be estimated.
 
-    ``ran`` is how long it has run so far. That is its whole duration if it ``has_ended``.
+    ``ran`` is how long the job has run so far, in nanoseconds. If ``has_ended`` is True, ``ran`` is the job's whole
+    duration.
     """
 
     name: str
@@ -39,13 +40,17 @@ class Work:
 
 
 def size_of(gpus: int, milli_cpu: int) -> tuple[int, int]:
-    """Return a key that is equal for jobs that request as many GPUs or, if they request none, as many CPUs."""
+    """Return a key for grouping jobs by size.
+
+    Two jobs get the same key if they request the same number of GPUs. Jobs without GPUs are compared by their CPU
+    requests instead.
+    """
     return gpus, 0 if gpus else milli_cpu
 
 
 @define(eq=False)
 class _Peers:
-    """A group of similar jobs, sorted by how long they ran, from which estimates are drawn."""
+    """A group of similar jobs, sorted by run time, whose durations serve as estimates for unfinished jobs."""
 
     position: float
     jobs: list[Work] = field(factory=list)
@@ -56,19 +61,21 @@ class _Peers:
         return bool(self.ended) and self.ended[-1] > ran
 
     def stands_out_of(self, queue: _Peers) -> bool:
-        """Whether these jobs of one size are a better guide to a duration than all jobs of their queue.
+        """Return whether this group of equally sized jobs predicts durations better than the whole queue's jobs.
 
-        They are if there are enough of them, or if no job of another size has a duration between theirs.
+        The result is True if at least ten jobs of the group have ended. The result is also True if no job of another
+        size in ``queue`` has a duration between the group's shortest and longest durations.
         """
         between = bisect_left(queue.ended, self.ended[-1]) - bisect_right(queue.ended, self.ended[0])
         own_between = bisect_left(self.ended, self.ended[-1]) - bisect_right(self.ended, self.ended[0])
         return len(self.ended) >= _ENOUGH_EXAMPLES or between <= max(0, own_between)
 
     def duration_beyond(self, ran: int) -> int:
-        """Return the duration of one of the peers that ran longer than ``ran``.
+        """Pick a job of this group that ran longer than ``ran``, and return that job's duration in nanoseconds.
 
-        A peer that still runs counts too, with its own estimate. Those that have ended are the shorter ones, so they
-        alone would give too little (Efron's redistribution to the right, which equals Kaplan and Meier's estimate).
+        A job that still runs can be picked too, and its estimated duration is then returned. Picking only finished jobs
+        would give estimates that are too low, because short jobs finish first. The method is Efron's redistribution to
+        the right, which equals the Kaplan-Meier estimate.
         """
         first, end = bisect_right(self.jobs, ran, key=_ran), bisect_right(self.jobs, self.ended[-1], key=_ran)
         peer = self.jobs[first + int(self.position * (end - first))]
@@ -77,9 +84,9 @@ class _Peers:
 
 
 def estimate(jobs: Sequence[Work], length_of_history: int, seed: int | None) -> None:
-    """Set the duration of each job.
+    """Set the ``duration`` field of each job, and estimate the duration of the jobs that have not ended.
 
-    A job that has not ended gets the duration of a similar job that ran longer than it has so far.
+    An unfinished job gets the duration of a similar job that ran longer than the unfinished job has run so far.
     """
     for job in jobs:
         job.duration = max(SHORTEST_RUN, job.ran)
@@ -103,7 +110,10 @@ def estimate(jobs: Sequence[Work], length_of_history: int, seed: int | None) -> 
 
 
 def _likenesses(job: Work) -> tuple[Hashable, ...]:
-    """Return the keys of the job's groups of peers, from the most similar group to the least."""
+    """Return the keys of the four groups of similar jobs that this job belongs to, most similar group first.
+
+    The groups are the jobs with the same queue and size, with the same queue, with the same size, and all jobs.
+    """
     return ("both", job.queue, job.size), ("queue", job.queue), ("size", job.size), "any"
 
 

@@ -18,7 +18,11 @@ REPLACED_NODES = "[node is|nodes are] missing from the last export, so the repla
 
 
 class Sighting(NamedTuple):
-    """Says in which exports a pod appears. ``first`` and ``last`` are their numbers, counted from the oldest."""
+    """Records in which exports of a cluster one pod appears.
+
+    ``first`` and ``last`` are the numbers of the first and the last export that list the pod. The oldest export has the
+    number 0.
+    """
 
     first: int
     last: int
@@ -29,9 +33,10 @@ class Sighting(NamedTuple):
 
 
 class Joined(NamedTuple):
-    """The objects of all exports, each once and in its latest state.
+    """The result of merging several exports of a cluster, with each object once and in its latest state.
 
-    ``sightings`` maps the ``id`` of each pod to the exports that have it. It is empty if there is only one export.
+    ``sightings`` maps the Python ``id`` of each pod's manifest to the first and last export that list the pod.
+    ``sightings`` is empty if there is only one export.
     """
 
     manifests: list[Raw]
@@ -39,9 +44,9 @@ class Joined(NamedTuple):
 
     @classmethod
     def of(cls, text: ListText, last_change: Callable[[Raw], int]) -> Joined:
-        """Read and merge the exports. Raises InputError for a bad one.
+        """Read the exports of a cluster from ``text``, and return their merged objects.
 
-        ``last_change`` must return the latest time that a pod's manifest shows.
+        ``last_change`` must return the latest time that a pod's manifest shows. Raises InputError for a bad export.
         """
         listed = [(manifest, text.export) for manifest in text.manifests()]
         if len({export for _, export in listed}) < 2:
@@ -57,9 +62,10 @@ class Joined(NamedTuple):
         return cls([each for each in latest.values() if _node_name(each) not in replaced], sightings)
 
     def replaced_pods(self, pods: Iterable[Raw], gone: Mapping[int, int], place: Callable[[Raw], Hashable]) -> set[int]:
-        """Return the ``id`` of each pod in ``gone`` that a new pod with the same ``place`` replaces in a later export.
+        """Return the Python ``id`` of each pod in ``gone`` that was replaced by a new pod in a later export.
 
-        Its job was evicted or restarted in between, and both pods together would ask for twice as much.
+        A new pod replaces an old pod if the function ``place`` returns the same key for both. The job was then evicted
+        or restarted between the exports, so replaying both pods would double the job's requests.
         """
         unreplaced: defaultdict[Hashable, list[tuple[int, int, int]]] = defaultdict(list)
         replaced = set()
@@ -98,10 +104,10 @@ def _sightings(
 
 
 def _identity(manifest: Raw) -> Hashable:
-    """Return a key that identifies the object across exports.
+    """Return a key that identifies a Kubernetes object across several exports of a cluster.
 
-    A job's key includes its uid, because users submit a name again. That of a node or a queue does not, so a new one
-    replaces the old.
+    The key of a job or pod includes the uid, because users submit new jobs under old names. The key of a node or queue
+    has no uid, so that a recreated node or queue replaces the old one of the same name.
     """
     is_work = text_at(manifest, "metadata", "namespace") and manifest.get("kind") != "LocalQueue"
     uid = text_at(manifest, "metadata", "uid") if is_work else ""
@@ -119,9 +125,10 @@ def _node_name(manifest: Raw) -> str | None:
 
 
 class Exports:
-    """Works out until when each Workload existed, from the exports that list it.
+    """Works out until when each Kueue Workload existed, from the exports of the cluster that list the Workload.
 
-    Call ``add`` for each Workload of each export, then ``close``, and then ``last_sight``.
+    First call ``add`` for each Workload of each export, and then call ``close``. After that, ``last_sight`` gives the
+    result for one Workload.
     """
 
     def __init__(self) -> None:
@@ -137,7 +144,10 @@ class Exports:
         self._exports_of[workload] += (export,)
 
     def close(self, dump_times: Mapping[int, int], heartbeats: Mapping[int, int]) -> int:
-        """Date each export by the latest time that it shows, and return the time at which the history ends."""
+        """Date each export by the latest timestamp in that export, and return the time of the newest export.
+
+        The returned time is the end of the cluster's history.
+        """
         for export, time in (*dump_times.items(), *heartbeats.items()):
             self._times[export] = max(self._times[export], time)
         for export, time in sorted(self._times.items(), key=lambda item: item[1]):
@@ -149,7 +159,11 @@ class Exports:
         return self._end
 
     def last_sight(self, workload: Hashable, namespace: str) -> tuple[int, bool]:
-        """Return until when the Workload is known to have existed, and whether a later export lacks it."""
+        """Return a pair (time, is_gone) that says how long the Workload existed.
+
+        ``time`` is the last time at which the Workload is known to have existed. ``is_gone`` is True if the Workload is
+        missing from a later export of the cluster.
+        """
         own = max(self._times[export] for export in self._exports_of[workload])
         is_gone = own < max(self._latest_of_all, self._latest_of_namespace.get(namespace, 0))
         return own if is_gone else self._end, is_gone

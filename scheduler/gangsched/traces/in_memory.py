@@ -20,9 +20,13 @@ _VERBS = ("add", "update", "delete")
 
 
 def rows_or_stream(given: Any, complaints: Complaints) -> tuple[Any, BinaryIO | None]:
-    """``(None, stream)`` for the lines of an event trace or for Kubernetes objects. Else ``(rows, None)``.
+    """Prepare a trace that a program passed as Python objects, and return the pair (rows, stream).
 
-    Use the returned rows, because this takes the first item from an iterator.
+    If ``given`` holds trace events or Kubernetes objects, ``stream`` is a binary stream of their JSON and ``rows`` is
+    None. Otherwise ``rows`` holds the rows of a table and ``stream`` is None.
+
+    The caller must read the returned rows instead of ``given``, because this function consumes the first item of an
+    iterator.
     """
     if _is_manifest(given):
         return None, _stream([given], complaints)
@@ -39,7 +43,10 @@ def rows_or_stream(given: Any, complaints: Complaints) -> tuple[Any, BinaryIO | 
 
 
 def _is_line(item: object) -> bool:
-    """Whether it is the header or an event. The reader tells a trace without a header what it lacks."""
+    """Return whether the item is a line of an event trace, which means the trace's header or an event.
+
+    An event is accepted too, so that the trace reader can tell the user when the header is missing.
+    """
     if not isinstance(item, Mapping):
         return False
     bodies = (item.get(verb) for verb in _VERBS)
@@ -57,7 +64,7 @@ def _stream(documents: Iterable[object], complaints: Complaints) -> BinaryIO:
 
 
 def _encoded(documents: Iterable[object], complaints: Complaints) -> Iterator[bytes]:
-    """One line for each document, so that an error's line number is the position in the list."""
+    """Yield each document as one line of JSON, so that an error's line number is the document's position."""
     for number, document in enumerate(documents, start=1):
         try:
             text = json.dumps(plain_document(document), default=_refuse)
@@ -72,7 +79,10 @@ def _refuse(value: object) -> None:
 
 
 class _Lines(io.RawIOBase):
-    """Takes a line only when it is needed, because a generator's trace may be longer than the memory."""
+    """A binary stream that reads from an iterator of lines.
+
+    The stream takes each line only when the line is needed, because a generated trace may not fit in memory.
+    """
 
     def __init__(self, lines: Iterator[bytes]) -> None:
         self._lines, self._rest = lines, memoryview(b"")

@@ -48,9 +48,10 @@ _MORE_COMPLETIONS = (
 
 
 class Podless(NamedTuple):
-    """A job that has no pods in the list.
+    """A job that appears in a list of Kubernetes objects, while none of the job's pods do.
 
-    ``job`` is set if the job still waits, and its own manifest says which pods it will get.
+    ``job`` is the job's manifest, and is set only if the job still waits to start, so that its pods can be built from
+    that manifest. ``workload`` is the job's Kueue Workload, if there is one.
     """
 
     job: Raw | None
@@ -65,7 +66,9 @@ class Podless(NamedTuple):
 
 
 class ListedJobs:
-    """Links the jobs and pods of a list to Kueue's Workloads, and finds the jobs that have no pods.
+    """Links the jobs and pods in a list of Kubernetes objects to their Kueue Workloads.
+
+    The class also finds the jobs that have no pods in the list.
 
     The constructor raises InputError for a bad manifest.
     """
@@ -87,9 +90,10 @@ class ListedJobs:
         self.caveats[_MORE_COMPLETIONS] += sum(map(self._lacks_completions, workloads.all()))
 
     def _readable(self, of_kueue: Sequence[Raw]) -> Iterator[tuple[int, Status]]:
-        """Yield the status of each Workload that can be read, and count the others.
+        """Yield the pair (Python ``id`` of the manifest, status) for each Kueue Workload whose status is valid.
 
-        A bad Workload does not stop the replay, because the pods are a history without it too.
+        A Workload with an invalid status is counted for a warning. Such a Workload does not stop the replay, because
+        the pods can be replayed without their Workload.
         """
         for workload in of_kueue:
             try:
@@ -119,9 +123,10 @@ class ListedJobs:
         return text_at(self.workload_of(manifest), "spec", "queueName") or next(filter(None, labels), "")
 
     def place_of(self, pod: Raw) -> Hashable:
-        """Return a key that a pod shares with the pod that replaces it.
+        """Return a key that is equal for a pod and for any later pod that was created to replace that pod.
 
-        A pod of an unknown owner gets a key of its own, because its successor may be the next step of a pipeline.
+        A pod whose owner is unknown gets a unique key, because a later pod of that owner may be the next step of a
+        pipeline and not a replacement.
         """
         job = self.workload_of(pod) or self._workloads.owner_of(pod)
         uid = text_at(pod, "metadata", "labels", job_set.UID_LABEL) or text_at(job, "metadata", "uid")
@@ -129,9 +134,9 @@ class ListedJobs:
         return (uid, text_at(pod, "metadata", "annotations", INDEX), repr(resources)) if uid else id(pod)
 
     def earlier_runs_of(self, manifest: Raw) -> Timeline:
-        """Return the earlier runs of a pod or a job, which ended in evictions.
+        """Return a ``Timeline`` with the number and total length of a pod's or job's runs that ended in eviction.
 
-        Their pods were deleted, so their length is known only if the job has a Workload.
+        The pods of those runs were deleted, so the total length is known only if the job has a Kueue Workload.
         """
         if (workload := self.workload_of(manifest)) is not None:
             line = self.status_of(workload).timeline
@@ -167,7 +172,10 @@ class ListedJobs:
                 yield Podless(None, workload)
 
     def _top_job(self, job: Raw) -> Raw:
-        """Return the job's topmost owner that is itself a job. A CronJob is none, so each of its runs counts alone."""
+        """Return the highest object in the job's chain of owners that is itself a job, which may be ``job``.
+
+        A CronJob does not count as a job, so each Job that a CronJob creates is treated separately.
+        """
         return [each for each in self._workloads.with_owners(job) if self._workloads.is_job(each)][-1]
 
     def _of_job(self, job: Raw, workload: Raw | None) -> Iterator[Podless]:
@@ -184,7 +192,10 @@ class ListedJobs:
             yield Podless(job, workload)
 
     def objects_of(self, job: Raw, context: Context) -> list[ClusterObject]:
-        """Return the groups and pods that the job's controller would create, or [] if they are unknown."""
+        """Return the pod groups and pods that the job's controller would create.
+
+        The list is empty if the pods cannot be worked out from the job's manifest.
+        """
         try:
             objects = self._workloads.expanded(job, context)
         except InputError:
@@ -205,7 +216,10 @@ class ListedJobs:
 
 
 def _of_submission(pod: Pod, uid: str) -> Pod:
-    """Mark the pod with its job's uid, which tells it apart from the pods of another job of the same name."""
+    """Return a copy of the pod that is marked with ``uid``, the uid of the pod's job.
+
+    The mark distinguishes the pod from the pods of another job that has the same name.
+    """
     return evolve(with_owner_uid(pod, uid), uid=f"{pod.uid}|{uid}")
 
 

@@ -20,7 +20,10 @@ _SERIAL_OF_1970 = 25_569
 
 
 class Calendar(NamedTuple):
-    """Relates a trace's time to dates. ``origin`` is the date of its time 0, in nanoseconds since 1970."""
+    """Relates the times in a trace to calendar dates.
+
+    ``origin`` is the date at which the trace's clock reads 0, in nanoseconds since 1970.
+    """
 
     origin: int
     date_order: str = ""
@@ -29,7 +32,10 @@ class Calendar(NamedTuple):
 
 
 class Window(NamedTuple):
-    """When a node is cordoned, goes down and comes back in one outage, in nanoseconds since the trace began."""
+    """The three times of one node outage: when the node is cordoned, goes down and comes back up.
+
+    The times are in nanoseconds since the trace began.
+    """
 
     cordon: int | None
     down: int
@@ -41,7 +47,11 @@ def date_text(time: int) -> str:
 
 
 class OutageTimes:
-    """Reads the times of one table. The first row's ``down`` decides whether they are dates."""
+    """Parses the times in a table of node outages.
+
+    The ``down`` cell of the first row decides whether all times are read as dates or as durations since the trace
+    began.
+    """
 
     def __init__(self, rows: Sequence[Mapping[str, str]], separator: str, calendar: Calendar | None) -> None:
         self._downs = [row["down"] for row in rows]
@@ -66,7 +76,7 @@ class OutageTimes:
         return False
 
     def of(self, row: Mapping[str, str]) -> Window | None:
-        """Return the times of the outage in this row, or None if it is over before the trace begins.
+        """Return the times of the node outage in this table row, or None if the outage ends before the trace begins.
 
         Raises InputError for a bad time.
         """

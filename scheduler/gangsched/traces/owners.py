@@ -39,27 +39,33 @@ CONTROLLER_DELAY = 60 * SECOND
 
 
 def controller_key(pod: Pod) -> str:
-    """Return a key that all pods of one submission of one controller share, or '' if the pod has no controller."""
+    """Return a key that is equal for all pods of one controller object, or '' if the pod has no controller.
+
+    A job that is submitted again under the same name gives its pods a different key.
+    """
     if pod.owner is None or belongs_to_node(pod):
         return ""
     return "/".join((pod.namespace, *pod.owner, pod.annotations.get(_SUBMISSION, "")))
 
 
 def submission_of(obj: Pod | PodGroup) -> str:
-    """Return the uid of the job that the object was created for, or ''. For a JobSet's pod, that is the JobSet."""
+    """Return the uid of the job for which this pod or PodGroup was created, or '' if that job is unknown.
+
+    For a pod of a JobSet, the result is the uid of the JobSet and not of the child Job.
+    """
     return obj.labels.get(job_set.UID_LABEL) or obj.annotations.get(_SUBMISSION, "")
 
 
 def kueues_queue_of(pod: Pod) -> str:
-    """Return the LocalQueue to which the pod's job was submitted, or '' if Kueue did not manage it."""
+    """Return the name of the LocalQueue to which the pod's job was submitted, or '' if Kueue did not manage the job."""
     return pod.labels.get(KUEUE_QUEUE) or pod.annotations.get(KUEUES_QUEUE, "")
 
 
 def with_kueues_job(pod: Pod, workload: Raw | None) -> Pod:
-    """Annotate the pod with the job that owns its Workload.
+    """Return the pod with an annotation that names the job that owns the pod's Kueue Workload.
 
-    The pod's own ``ownerReferences`` are not enough, because they may name an owner in between, or one of an unknown
-    kind.
+    The pod's own ``ownerReferences`` are not enough to find the job, because they may name an intermediate owner or an
+    owner of an unknown kind.
     """
     owner = next(iter(items_at(workload, "metadata", "ownerReferences")), None)
     kind, name, uid = (text_at(owner, key) for key in ("kind", "name", "uid"))
@@ -69,7 +75,10 @@ def with_kueues_job(pod: Pod, workload: Raw | None) -> Pod:
 
 
 def kueues_job_of(pod: Pod) -> tuple[str, str]:
-    """Return the key and the uid of the job that owns the pod's Workload. Both are '' if they are unknown."""
+    """Return the pair (``Kind/namespace/name``, uid) of the job that owns the pod's Kueue Workload.
+
+    Both strings are empty if the job is unknown.
+    """
     key, _, uid = pod.annotations.get(_KUEUES_JOB, "").rpartition("/")
     return key, uid
 
@@ -83,9 +92,10 @@ def controller_of(manifest: Raw) -> Raw | None:
 
 
 def with_submission(event: TraceEvent, manifest: Raw, kinds: WorkloadKinds) -> TraceEvent:
-    """Annotate a pod or PodGroup with its controller's uid, taken from the manifest.
+    """Return the trace event with its pod or PodGroup annotated with the uid of that object's controller.
 
-    A decoded pod has only its controller's name, and users submit the same name again.
+    The uid comes from ``manifest``. A decoded pod keeps only its controller's name, and the name is ambiguous because
+    users submit new jobs under old names.
     """
     if isinstance(group := event.obj, PodGroup) and (uid := text_at(controller_of(manifest), "uid")):
         return evolve(event, obj=evolve(group, annotations={**group.annotations, _SUBMISSION: uid}))
@@ -103,7 +113,10 @@ def with_submission(event: TraceEvent, manifest: Raw, kinds: WorkloadKinds) -> T
 
 
 def interruption_of(pod: Raw) -> str:
-    """Return EVICTED or DELETED if the manifest of this bound pod shows that it was stopped early, and else ''."""
+    """Return how a bound pod was stopped before it finished, according to the pod's manifest.
+
+    The result is the constant EVICTED or DELETED, or '' if the pod was not stopped early.
+    """
     for condition in items_at(pod, "status", "conditions"):
         if (condition.get("type"), condition.get("status")) == ("DisruptionTarget", "True"):
             return EVICTED
@@ -112,7 +125,7 @@ def interruption_of(pod: Raw) -> str:
 
 
 def is_service_owner(kinds: WorkloadKinds, kind: str) -> bool:
-    """Whether this kind runs a service, whose pods run until somebody deletes them."""
+    """Return whether owners of this kind run a service, which means pods that run until somebody deletes them."""
     return kind in SERVICE_OWNERS or any(each.kind == kind and each.is_service for each in kinds.of_users)
 
 

@@ -23,11 +23,11 @@ _Queues = Mapping[EntityKey | None, str]
 
 @frozen(kw_only=True)
 class Evidence:
-    """What a history shows about its pods, apart from their own events.
+    """The facts that a cluster's history gives about its pods, in addition to the pods' own events.
 
-    ``timelines`` maps a pod's uid to what other objects say about it: its earlier runs, and until when it ran.
-    ``awaits_admission`` takes a pod and the time when it was stopped, and tells whether its job now waits to start
-    again.
+    ``end`` is the time at which the history ends. ``timelines`` maps a pod's uid to what other objects record about the
+    pod: the pod's earlier runs, and until when the pod ran. ``awaits_admission`` takes a pod and the time when the pod
+    was stopped, and returns whether the pod's job now waits to start again.
     """
 
     end: int
@@ -37,7 +37,10 @@ class Evidence:
 
 @define(eq=False)
 class PodWork:
-    """One submitted pod together with the pods that replaced it. A ``duration`` of None means that it never ends."""
+    """The duration and recorded times of one submitted pod, including the later pods that replaced that pod.
+
+    ``duration`` is in nanoseconds, and is None if the pod never ends.
+    """
 
     life: Life
     timeline: Timeline
@@ -46,7 +49,10 @@ class PodWork:
     time_to_stop: int | None = None
 
     def annotations(self, arrival: int) -> dict[str, str]:
-        """Return the annotations with the duration and the recorded times, for a pod that arrives at ``arrival``."""
+        """Return the annotations that tell a replay how long this pod runs and how long the pod really waited.
+
+        The waits are counted from ``arrival``, the time at which the pod arrives in the replay.
+        """
         recorded: Recorded = self.timeline.recorded(is_estimated=self.is_estimated)
         texts = recorded.later_by(self.timeline.came - arrival).annotations()
         if self.duration is not None:
@@ -61,7 +67,10 @@ class PodWork:
 def work_of_pods(
     lives: Sequence[Life], groups: Iterable[PodGroup], evidence: Evidence, assumptions: Assumptions
 ) -> dict[Life, PodWork]:
-    """Return the duration and timeline of each submitted pod. A replacement counts with the pod that it replaces."""
+    """Return a dict that gives the duration and the recorded times of each pod submitted in a cluster's history.
+
+    A pod that was created to replace another pod has no entry. Its run counts towards the original pod's entry.
+    """
     queues: _Queues = {group.key: group.annotations.get(QUEUE_NAME, "") for group in groups}
     works = {life: _work(life, evidence, assumptions) for life in lives if not life.is_replacement}
     jobs = _by_job(works.values())
@@ -71,10 +80,10 @@ def work_of_pods(
 
 
 def _by_job(works: Iterable[PodWork]) -> list[list[PodWork]]:
-    """Group the pods by job.
+    """Group the pods by job, and return one list of pods for each job.
 
-    Pods without a controller are grouped by the name of their PodGroup. If such a pod arrives after all earlier ones
-    have ended, it starts a new job.
+    Pods without a controller are grouped by the name of their PodGroup. If such a pod arrives after all earlier pods of
+    that PodGroup have ended, the pod counts as the start of a new job.
     """
     jobs: list[list[PodWork]] = []
     latest: dict[object, tuple[list[PodWork], float]] = {}  # the job of each key, and until when it has pods
@@ -112,7 +121,10 @@ def _work(life: Life, evidence: Evidence, assumptions: Assumptions) -> PodWork:
 
 
 def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assumptions: Assumptions) -> None:
-    """Estimate the durations of unfinished pods. Those of one job get the same one, because they work together."""
+    """Set an estimated duration on each pod that had not finished when the cluster's history ended.
+
+    The unfinished pods of one job usually get the same duration, because those pods work together.
+    """
     unfinished_of: dict[Work, list[PodWork]] = {}
     for pods in jobs:
         ending = [each for each in pods if each.duration is not None and not is_service(each.life.pod)]
@@ -130,7 +142,10 @@ def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assu
 
 
 def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
-    """Estimate a Job's unfinished pods from its earlier completions, and return the pods that remain."""
+    """Estimate the durations of a Job's unfinished pods from the durations of the same Job's finished pods.
+
+    Return the unfinished pods whose duration could not be estimated in this way.
+    """
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []
     for each in (each for each in pods if each.is_estimated):
@@ -154,9 +169,10 @@ def _job(pods: Sequence[PodWork], queues: _Queues, ran: int, *, has_ended: bool)
 
 
 def _note_times_to_stop(jobs: Sequence[Sequence[PodWork]]) -> None:
-    """Set how long each pod takes to stop when it is evicted.
+    """Set ``time_to_stop`` on each pod, which is how long the pod takes to terminate after an eviction.
 
-    That is its own recorded time if it has one, or else the median of its job's pods, or else that of all pods.
+    A pod gets its own recorded termination time if there is one. Otherwise the pod gets the median of the times
+    recorded in its job. If the job has no recorded times either, the pod gets the median over all pods.
     """
 
     def observed(pods: Iterable[PodWork]) -> list[int]:

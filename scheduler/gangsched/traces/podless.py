@@ -60,9 +60,10 @@ def pods_of_workload(workload: Raw) -> Iterator[Raw]:
 
 
 def pods_of_group(manifest: Raw, group: PodGroup, known: Sequence[Pod]) -> Iterator[Raw]:
-    """Yield manifests for the pods that Volcano's PodGroup lacks.
+    """Yield manifests for the pods that a Volcano PodGroup still needs to reach its minimum number of members.
 
-    Together with the ``known`` pods, they request the group's ``minResources``.
+    ``known`` holds the pods that already exist. The requests of the new pods are worked out by splitting the group's
+    ``minResources`` among all required members.
     """
     if group.required > MOST_PODS:
         raise found(f"{group.required:,}", f"at most {MOST_PODS:,} pods", "spec", "minMember")
@@ -88,9 +89,10 @@ def pods_of_group(manifest: Raw, group: PodGroup, known: Sequence[Pod]) -> Itera
 
 
 def _tasks(group: PodGroup) -> list[str]:
-    """Return the task name of each pod that the group needs, with the largest task first.
+    """Return a list with one Volcano task name for each pod that the PodGroup needs, largest task first.
 
-    The names matter, because Volcano starts no gang that lacks the minimum of one of its tasks.
+    The pods need task names, because Volcano does not start a gang in which any task has fewer pods than that task's
+    minimum.
     """
     count = max(1, group.required)
     by_size = sorted(group.min_task_member.items(), key=lambda item: -item[1])
@@ -99,10 +101,12 @@ def _tasks(group: PodGroup) -> list[str]:
 
 
 def _parts(resource: str, total: int, tasks: Sequence[str]) -> list[str]:
-    """Split a resource's ``total`` among the pods, and return each pod's request.
+    """Split the ``total`` of one resource among a gang's pods, and return each pod's request as a quantity string.
 
-    The first pods get the remainder. A pod usually has 1, 2, 4 or 8 GPUs. If that is possible only when the largest
-    task gets all GPUs, the other tasks are taken to be launchers, and get none.
+    ``tasks`` holds each pod's task name. If the split is uneven, the first pods get the remainder.
+
+    GPUs are split so that a pod gets a power of two, such as 1, 2, 4 or 8. If such a split is possible only among the
+    pods of the largest task, the other pods are assumed to be launchers and get no GPUs.
     """
     unit, suffix = (UNIT // 1000, "m") if resource == "cpu" else (UNIT, "")
     amount, sharing = total // unit, len(tasks)

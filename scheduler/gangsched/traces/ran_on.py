@@ -39,10 +39,11 @@ def is_node_column(name: str) -> bool:
 def convert_jobs(
     table: TableTrace, speeds: Speeds, tell: Tell, speed_of: SpeedOfJob | None, *, has_other_speeds: bool
 ) -> None:
-    """Convert the durations of a table's jobs to speed 1, where the speed at which they ran is known.
+    """Convert each job's recorded duration in a table to the duration that the job would have on nodes of speed 1.
 
-    That speed comes from ``speed_of``, or from a column of nodes such as sacct's NodeList. ``has_other_speeds`` is True
-    if the cluster, without its added nodes, has a speed other than 1.
+    A job is converted only if the speed of the nodes on which the job really ran is known. That speed comes from
+    ``speed_of``, or from a column of node names such as sacct's NodeList. ``has_other_speeds`` is True if any of the
+    cluster's original nodes has a speed other than 1.
     """
     jobs = table.jobs()
     speed_of = speed_of or _by_node_column(table, speeds)
@@ -62,7 +63,10 @@ def first_pod(table: TableTrace, job: Job) -> Pod:
 
 
 def _by_node_column(table: TableTrace, speeds: Speeds) -> SpeedOfJob | None:
-    """Return a function that gives the speed of a job's slowest node, or None if no column names the nodes."""
+    """Return a function that takes a job and gives the speed of the slowest node on which the job ran.
+
+    Return None instead of a function if the table has no column of node names.
+    """
     column = next((at for at, name in enumerate(table.extra_columns) if is_node_column(name)), None)
     if column is None:
         return None
@@ -78,7 +82,10 @@ def _by_node_column(table: TableTrace, speeds: Speeds) -> SpeedOfJob | None:
 
 
 def _nodes_of(job: Job, column: int, nodes: Mapping[str, Node]) -> list[Node]:
-    """Return the nodes that the job's cell in this column names, or [] if any of them is unknown."""
+    """Return the nodes on which the job ran, according to the table column with the index ``column``.
+
+    The list is empty if any node name in the job's cell is not in ``nodes``.
+    """
     cells = ",".join(row.extra[column] for row in roles_of(job).values())
     try:
         names = list(host_names(",".join(cells.lower().replace(";", " ").split()), MOST_NODES))
@@ -88,7 +95,11 @@ def _nodes_of(job: Job, column: int, nodes: Mapping[str, Node]) -> list[Node]:
 
 
 def convert_events(events: Sequence[TraceEvent], speeds: Speeds, tell: Tell, *, is_doubtful: bool) -> list[TraceEvent]:
-    """Return the events, with each pod's duration and time limit converted to speed 1 if it names its real node."""
+    """Return the trace's events, with the pods' durations and time limits converted to a node of speed 1.
+
+    The pods of a job are converted only if at least one of them names the node on which it really ran. The conversion
+    uses the speed of the job's slowest such node.
+    """
     nodes = {node.name: node for node in speeds.nodes}
     timed = list(_timed_pods(events))
     slowest: dict[str, Fraction] = {}
@@ -107,7 +118,10 @@ def convert_events(events: Sequence[TraceEvent], speeds: Speeds, tell: Tell, *, 
 
 
 def _timed_pods(events: Sequence[TraceEvent]) -> Iterator[tuple[int, Pod, str]]:
-    """Yield each pod that has a duration, with its event's position and the uid of its gang, or else its own uid."""
+    """Yield the tuple (index of the event, pod, job uid) for each pod in the events that has a finite duration.
+
+    The job uid is the uid of the pod's gang. For a pod outside any gang, the job uid is the pod's own uid.
+    """
     groups: dict[EntityKey | None, Group] = {}
     for event in events:  # a group may arrive after its pods
         if isinstance(event.obj, Group):

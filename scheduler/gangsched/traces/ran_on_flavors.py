@@ -19,10 +19,14 @@ _FLAVOR = "ResourceFlavor"
 
 
 class FlavorSpeeds:
-    """The speeds of the jobs of one list. A Workload names no node, but its flavors' ``nodeLabels`` select some.
+    """Works out the speed of the nodes on which each job in a list of Kueue Workloads really ran.
 
-    ``kueue_objects`` has the JSON of the objects of ``--queues``, by key. The list's own flavors take precedence,
-    because ``--queues`` may hold a change that the history has not seen. ``added`` names the nodes of ``--add-nodes``.
+    A Workload names no node, so this class looks at the nodes that the ``nodeLabels`` of the Workload's ResourceFlavors
+    select.
+
+    ``kueue_objects`` maps a key to the JSON of each object given with ``--queues``. A flavor in the list takes
+    precedence over a flavor from ``--queues``, because ``--queues`` may hold a change made after the jobs ran.
+    ``added`` names the nodes of ``--add-nodes``.
     """
 
     def __init__(
@@ -40,10 +44,10 @@ class FlavorSpeeds:
             self._admitted_in_queue.setdefault((workload.namespace, workload.queue), {}).setdefault(flavors, workload)
 
     def of_job(self, job: Job) -> Fraction | None:
-        """The speed at which the job's recorded duration holds, or None if its flavors allow several speeds.
+        """Return the speed of the nodes on which the job ran, or None if the job's ResourceFlavors leave that open.
 
-        A job that was never admitted has an estimated duration, preferably that of another job of its queue. So it
-        gets the speed of those jobs, if they all have the same.
+        A job that Kueue never admitted gets the speed of the admitted jobs in its queue, provided that those jobs all
+        have the same speed. The reason is that such a job's duration is preferably estimated from those jobs.
         """
         workload, pod = self._source.workload_of(job), first_pod(self._source, job)
         if _was_admitted(workload):
@@ -53,7 +57,10 @@ class FlavorSpeeds:
         return speeds.pop() if len(speeds) == 1 else None
 
     def _of_workload(self, workload: Workload, pod: Pod) -> Fraction | None:
-        """The speed of the Workload's slowest pod set, or None if that depends on the nodes that it got."""
+        """Return the speed at which the Workload ran, which is the speed of the Workload's slowest pod set.
+
+        Return None if the Workload's ResourceFlavors do not narrow the result down to a single speed.
+        """
         possible = [{self._speeds.on(pod, node) for node in self._nodes_of(each)} for each in workload.pod_sets]
         if not all(possible):
             return None
@@ -61,7 +68,7 @@ class FlavorSpeeds:
         return at_least if at_least == at_most else None
 
     def _nodes_of(self, pod_set: PodSet) -> Sequence[Node]:
-        """One node of each model on which the pod set may have run."""
+        """Return one example node for each GPU model on which the pod set may have run."""
         of_flavors = (pair for name in pod_set.flavors for pair in self._labels.get(name, {}).items())
         labels = frozenset([*(pod_set.spec.node_selector or {}).items(), *of_flavors])
         if labels not in self._nodes_by_labels:
@@ -69,9 +76,10 @@ class FlavorSpeeds:
         return self._nodes_by_labels[labels]
 
     def _selected(self, labels: frozenset[tuple[str, str]]) -> list[Node]:
-        """The nodes that have these labels, from the list if it has any.
+        """Return the nodes that match ``labels``, preferring the nodes that were exported with the Workloads.
 
-        Other nodes may be those of a study, so they count only if a label selects them.
+        If no exported node matches, the nodes of the simulated cluster are searched. Those nodes may be hypothetical,
+        so none of them is returned if ``labels`` is empty.
         """
         if listed := [node for node in self._listed_nodes if labels <= node.labels.items()]:
             return listed

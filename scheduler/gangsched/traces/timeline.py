@@ -18,9 +18,10 @@ SHORTEST_RUN = SECOND // 2
 
 @frozen
 class Assumptions:
-    """What the replay assumes where a history is silent.
+    """The assumptions that a replay makes about facts that a cluster's history does not record.
 
-    ``seed`` varies the estimated durations. ``resumes`` is True if evicted jobs kept their progress.
+    ``seed`` is the random seed for estimating the durations of unfinished jobs. ``resumes`` is True if evicted jobs are
+    assumed to have kept their progress.
     """
 
     seed: int | None = None
@@ -28,10 +29,11 @@ class Assumptions:
 
 
 class Recorded(NamedTuple):
-    """The waits that a job had in the real cluster, which the replay is compared with.
+    """How long a job waited in the real cluster, kept for comparison with the job's waits in a replay.
 
-    ``wait`` ends at the first start. ``queued`` is the time queued, and is set only if the job was evicted. Both are in
-    nanoseconds, and None if the history does not show them.
+    ``wait`` is the time from the job's arrival to its first start. ``queued`` is the total time queued, including the
+    time after evictions, and is set only if the job was evicted. Both values are in nanoseconds, and are None if the
+    cluster's history does not show them.
     """
 
     wait: int | None = None
@@ -62,9 +64,10 @@ def _time(text: str | None) -> int | None:
 
 
 def recorded_of_job(first_pods: list[Recorded], needed: int, *, is_estimated: bool) -> Recorded:
-    """Return a job's recorded waits from those of its first pods. The job started when ``needed`` of them had.
+    """Return how long a job waited in the real cluster, given the recorded waits of the job's first pods.
 
-    The pods' times must count from the job's arrival.
+    The job counts as started once ``needed`` of those pods had started. The pods' waits must be measured from the job's
+    arrival.
     """
 
     def of_last_needed(times: list[int | None]) -> int | None:
@@ -100,9 +103,10 @@ class Timeline:
     """The start of the first of them."""
 
     def ran(self, *, resumes: bool) -> int:
-        """Return how much work the job has done, as a run time.
+        """Return how much work the job has done, as a run time in nanoseconds.
 
-        With ``resumes``, all its runs add up. Otherwise only one run counts, because each restart began again.
+        If ``resumes`` is True, the result is the sum of all the job's runs. Otherwise the result is the length of a
+        single run, because the job lost its progress at each restart.
         """
         end = self.seen_until if self.ended is None else self.ended
         last, earlier = 0 if self.started is None else max(0, end - self.started), self.earlier_runs or 0

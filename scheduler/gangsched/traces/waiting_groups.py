@@ -22,12 +22,15 @@ _GUESSED_PODS = (
 
 
 def reserves_for_admission(group: Group) -> bool:
-    """Whether Volcano admits the group by its ``minResources``. Coscheduling's groups have that field too."""
+    """Return whether the group is a Volcano PodGroup with ``minResources``, which Volcano checks at admission.
+
+    The API group is tested too, because a PodGroup of the Coscheduling plugin also has a ``minResources`` field.
+    """
     return bool(group.min_resources) and group.api_group == VOLCANO_API
 
 
 class WaitingGroups:
-    """Tracks the Volcano PodGroups of a history that have ``minResources``, to find those that never got pods."""
+    """Finds the Volcano PodGroups in a cluster's history that have ``minResources`` but never got their pods."""
 
     def __init__(self, tell: Tell) -> None:
         self._tell = tell
@@ -41,12 +44,20 @@ class WaitingGroups:
         self._existing.pop(identity, None)
 
     def awaits_admission(self, pod: Pod, stopped: int) -> bool:
-        """Whether the pod's job has got a new PodGroup since the time ``stopped``, and so waits to start again."""
+        """Return whether the job of a stopped pod is waiting for Volcano to admit the job again.
+
+        The result is True if the pod's PodGroup was created anew at or after ``stopped``, the time when the pod
+        stopped.
+        """
         added = self._existing.get(_group_of(pod))
         return added is not None and added[0].time >= stopped
 
     def missing_pods(self, events: Sequence[TraceEvent]) -> Iterator[tuple[int, int, Iterator[Raw]]]:
-        """Yield the pods that each waiting group lacks, with their arrival time and the group's line number."""
+        """Yield the pods to add for each Volcano PodGroup whose pods had not been created when the history ended.
+
+        Each item is a tuple of the pods' arrival time, the PodGroup's line number in the input, and the pods'
+        manifests.
+        """
         members: defaultdict[Identity, list[Pod]] = defaultdict(list)
         first_pod: dict[Identity, int] = {}
         for event in events:

@@ -39,10 +39,10 @@ class _Condition(NamedTuple):
 
 
 class Status(NamedTuple):
-    """What a Workload's status says about its job.
+    """The times and the state of a job, as read from the status of the job's Kueue Workload.
 
-    ``timeline`` is in nanoseconds since 1970, and ends at the Workload's last change. ``doubts`` are format strings of
-    warnings, each with a place for the number of Workloads.
+    The times in ``timeline`` are in nanoseconds since 1970, and go up to the Workload's last change. ``doubts`` holds
+    templates of warnings about unreliable times. The caller fills in the number of affected Workloads.
     """
 
     timeline: Timeline
@@ -104,7 +104,10 @@ def _note_admissions(line: Timeline, manifest: Raw, conditions: Mapping[str, _Co
 
 
 def _note_evictions(line: Timeline, manifest: Raw, requeued: _Condition | None, past: int | None) -> None:
-    """Add the Workload's evictions to its timeline. ``past`` is the total length of its earlier runs."""
+    """Record in the timeline ``line`` how often the Workload was evicted and how long its earlier runs lasted.
+
+    ``past`` is the total length of the earlier runs in nanoseconds, or None if that length is unknown.
+    """
     counted = items_at(manifest, "status", "schedulingStats", "evictions")
     if counted and all(
         each.get("reason") == _NEVER_READY and each.get("underlyingCause") != "WaitForRecovery" for each in counted
@@ -117,10 +120,11 @@ def _note_evictions(line: Timeline, manifest: Raw, requeued: _Condition | None, 
 
 
 def _start(ready: _Condition | None, admitted: int, ended: int | None) -> tuple[int | None, bool]:
-    """Return when the Workload's last run began, and whether that time is certain.
+    """Return the pair (start time of the Workload's last run, whether that time is certain).
 
-    A run begins when the pods are ready, because until then the job waits for nodes. If they were ready within seconds,
-    it begins at the admission, because the pods held their nodes while they started.
+    A run normally starts when the pods become ready, because until then the job waits for nodes. If the pods were ready
+    within seconds of the admission, the run starts at the admission, because the pods already held their nodes. The
+    start time is None if the Workload still waits for its pods to become ready.
     """
     if ready is None:
         return admitted, True
@@ -157,7 +161,10 @@ def _time(holder: Raw, *path: str, earliest: float = -inf) -> int:
 
 
 def whole(holder: Raw, *path: str, least: int = 0, most: int = 2**31 - 1) -> int | None:
-    """Return the whole number at ``path``, or None if it is absent. Raises InputError if it is out of range."""
+    """Return the integer in the field at ``path`` of a manifest, or None if the field is absent.
+
+    Raises InputError if the value is not an integer from ``least`` to ``most``.
+    """
     value = dig(holder, *path)
     if value is not None and (type(value) is not int or not least <= value <= most):
         raise found(describe(value), f"a whole number from {least:,} to {most:,}", *path)

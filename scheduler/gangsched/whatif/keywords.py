@@ -24,7 +24,10 @@ _FLAG = re.compile(r"(?<![\w-])--(add-nodes|add|delete|drain|fit)(?![\w-])")
 
 
 def refuse_unknown(keywords: Iterable[str]) -> None:
-    """Raise GangschedError for the first of the keywords that ``Engine.whatif`` does not have."""
+    """Raise GangschedError that names the first of ``keywords``, or do nothing if there are none.
+
+    The caller passes the keyword arguments that ``Engine.whatif`` does not accept.
+    """
     for name in keywords:
         hint = did_you_mean(name, _KEYWORDS) or f"; it takes {', '.join(_KEYWORDS)}"
         raise GangschedError(f"whatif has no keyword {name}{hint}")
@@ -33,7 +36,11 @@ def refuse_unknown(keywords: Iterable[str]) -> None:
 def trial_of(
     *, add: Any, add_nodes: Any, delete: Any, drain: Any, fit: Any, fail_on: Any, namespace: Any, has_other_config: bool
 ) -> Trial:
-    """The trial that the keywords describe. Each takes one value or several. Raises GangschedError."""
+    """Validate the keyword arguments of ``Engine.whatif``, and return a ``Trial`` that holds the changes to try.
+
+    An argument that lists changes or checks may be one value or several values. Raises GangschedError for a bad value,
+    or if there is nothing to try.
+    """
     if not isinstance(namespace, str | None):
         raise GangschedError(f"namespace: found a {type(namespace).__name__}, but expected a name")
     checks = [word.strip() for text in _several(fail_on) for word in str(text).split(",")]
@@ -75,7 +82,10 @@ def _node_name(node: object) -> str:
 
 
 def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
-    """Run the trial on two forks of an engine. An error names the keyword, where the command's would name a flag."""
+    """Try the changes in ``trial`` on one fork of an engine, and return the comparison with an unchanged fork.
+
+    Error messages are rewritten to name the keyword arguments of ``Engine.whatif`` instead of the command-line flags.
+    """
     for fork in (unchanged, changed):
         fork.core.tracer.on = False
         fork.api_server.stop_clock()  # the question is about now, so no job ends
