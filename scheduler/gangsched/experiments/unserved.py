@@ -14,7 +14,11 @@ from gangsched.experiments.pairing import Pair
 
 
 def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
-    """Count the jobs that the first run serves and the run at ``index`` does not, and name their rows."""
+    """Return a sentence that counts the jobs served in the first run but not in the run at ``index``.
+
+    A job is not served if it never starts, fails or gets stuck. The sentence also gives the counts by the column that
+    groups the results, such as the queue. Return '' if there is no such job.
+    """
     pair = outcome.pair(index)
     if not pair.newly_unserved:
         return ""
@@ -25,7 +29,10 @@ def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
 
 
 def newly_served_sentence(outcome: Outcome) -> str:
-    """Count the jobs that the last run serves and the first does not."""
+    """Return a sentence that counts the jobs served in the last run of a comparison but not in the first run.
+
+    A job is not served if it never starts, fails or gets stuck. Return '' if there is no such job.
+    """
     pair = outcome.pair(-1).reversed()
     if len(outcome.runs) < 2 or not pair.newly_unserved:
         return ""
@@ -33,7 +40,10 @@ def newly_served_sentence(outcome: Outcome) -> str:
 
 
 def always_unserved_sentence(outcome: Outcome) -> str:
-    """Name the jobs that neither the first run nor the last serves."""
+    """Return a sentence that names the jobs served in neither the first nor the last run of a comparison.
+
+    A job is not served if it never starts, fails or gets stuck. Return '' if there is no such job.
+    """
     jobs = outcome.pair(-1).stuck_in_both
     if not jobs:
         return ""
@@ -44,7 +54,12 @@ def always_unserved_sentence(outcome: Outcome) -> str:
 
 
 def resamples_sentence(outcome: Outcome) -> str:
-    """Say if the runs serve equally many jobs on the history, but not in the resamples."""
+    """Return a sentence that warns if the compared runs differ in unserved jobs only on resampled input, or else ''.
+
+    A job is unserved if it never starts, fails or gets stuck. A resample is a random variation of the job history. The
+    sentence is returned if all runs have the same number of unserved jobs on the original history, but different
+    numbers on the resamples.
+    """
     in_resamples = {outcome.unserved(index) for index in range(len(outcome.runs))}
     if len(in_resamples) > 1 and len({run.whole.unserved for run in outcome.runs}) == 1:
         return "In the resamples, the runs differ in how many jobs never start, fail or get stuck."
@@ -52,7 +67,7 @@ def resamples_sentence(outcome: Outcome) -> str:
 
 
 def named_jobs(jobs: Sequence[Unserved]) -> str:
-    """Such as ``2 jobs never start (a, b)``."""
+    """Return a clause that counts and names the jobs, such as ``2 jobs never start (a, b)``."""
     stopped = sum(job.is_stopped for job in jobs)
     return f"{_what_happens(len(jobs) - stopped, stopped)} ({listed(job.name for job in jobs)})"
 

@@ -19,10 +19,12 @@ _MOST_COMBINATIONS = 10_000
 
 
 def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[str]) -> dict[str, ReplayOptions]:
-    """The policies with their own arguments and the ``common`` ones, and with one value for each argument.
+    """Expand each scheduling policy into one policy for each combination of values of its plugin arguments.
 
-    A common argument goes only to the policies that have its plugin, so that a baseline needs no such plugin and runs
-    once. If no policy has it, all get it, and their replays report the mistake.
+    The result maps the name of each expanded policy to its replay options. ``common`` holds the plugin arguments that
+    the user gave for all policies. A common argument goes only to the policies that run the argument's plugin, so that
+    a baseline without the plugin runs only once. If no policy runs the plugin, every policy gets the argument, so that
+    the replays report the mistake.
     """
     shared = list(map(parse_argument, common))
     plugins_of = {name: _plugins_of(options) for name, options in policies.items()} if shared else {}
@@ -40,7 +42,10 @@ def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[s
 
 
 def _plugins_of(options: ReplayOptions) -> list[str]:
-    """The plugins that the policy names. Its configuration is not read, because that may be a pipe."""
+    """Return the names of the plugins that the policy in ``options`` runs, or an empty list if the policy is invalid.
+
+    The scheduler's configuration file is not read, because the file may be a pipe, which can be read only once.
+    """
     try:
         registry = plugin_registry(options.plugins)
         return running_plugins(effective_config(None, registry, options.policy, None, None, None), registry)
@@ -49,7 +54,7 @@ def _plugins_of(options: ReplayOptions) -> list[str]:
 
 
 def _name_with(name: str, arguments: Sequence[Argument], texts: Sequence[str]) -> str:
-    """The policy's name, with the chosen value in place of each list of values."""
+    """Return the policy's name, with each argument's list of values replaced by the value chosen in ``texts``."""
     chosen = {
         f"{each.plugin}.{each.name}=": text for each, text in zip(arguments, texts, strict=True) if each.values[1:]
     }
@@ -58,10 +63,11 @@ def _name_with(name: str, arguments: Sequence[Argument], texts: Sequence[str]) -
 
 
 def idle_arguments(runs: Iterable[tuple[str, Hashable, str | None]]) -> list[str]:
-    """A warning for each varied argument whose values all gave the same decisions.
+    """Return a warning for each plugin argument whose different values all led to the same scheduling decisions.
 
-    A plugin that reads its arguments with ``args.get`` accepts a misspelt name, so nothing else would show that slip.
-    Each run is given as the name of its policy, what else sets it apart, and its ``decisions_hash`` or None.
+    The warning helps to find a misspelt argument name, which a plugin that uses ``args.get`` ignores silently. Each
+    item of ``runs`` describes one replay with three values: the name of the policy, the replay's other settings, and
+    the hash of the replay's decisions (None if there is no hash).
     """
     hashes: dict[str, dict[Hashable, dict[str, str]]] = {}  # by argument, by all other settings, and by value
     for name, setting, decisions in runs:

@@ -34,9 +34,10 @@ _LONGEST_GAP = 1000
 
 @frozen(kw_only=True)
 class Shown:
-    """Everything that the text and the Markdown of a comparison show.
+    """Holds everything that the text output and the Markdown output show about a comparison of replays.
 
-    ``causes`` has an item for each run, which is None if that run has not recorded them.
+    ``causes`` has one item for each replay. The item splits the jobs' time queued by cause, and is None if the replay
+    did not record the causes.
     """
 
     outcome: Outcome
@@ -82,9 +83,10 @@ def _first(texts: Sequence[str]) -> list[str]:
 
 
 def as_markdown(shown: Shown) -> str:
-    """Format the comparison as Markdown.
+    """Return a comparison of replays as Markdown.
 
-    The finding comes first, with its verdict in bold. The table by queue follows, because it shows who is hurt.
+    The conclusion comes first, with its first sentence in bold. The table of results by queue comes next, because that
+    table shows whose jobs are affected. The overall metrics and the details follow.
     """
     outcome = shown.outcome
     parts = [*map(markdown.bold, shown.finding[:1]), markdown.bullets(shown.finding[1:])]

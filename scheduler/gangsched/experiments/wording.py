@@ -8,11 +8,14 @@ MOST_RUNS_NAMED = 4
 
 
 def joined(items: Sequence[str]) -> str:
-    """``a, b and c``."""
+    """Join the items into an English list, such as ``a, b and c``."""
     *others, last = items
     return f"{', '.join(others)} and {last}" if others else last
 
 
 def as_sentence(clause: str) -> str:
-    """The clause with a capital and a full stop. It must not begin with a name, whose spelling would change."""
+    """Return the clause as a sentence, with a capital first letter and a full stop.
+
+    Do not pass a clause that begins with an object's name, because the capital would change the name's spelling.
+    """
     return f"{clause[:1].upper()}{clause[1:]}."

@@ -25,13 +25,16 @@ from gangsched_framework.objects import ClusterObject, Pod
 
 
 class _NeedsAllPods(Exception):
-    """Raised if a sample of a Job's pods is not enough, because something other than a pod's success has happened."""
+    """Signals that a Job's next pods cannot be derived from one sample pod, so all the Job's pods must be read.
+
+    The shortcut with a sample works only while nothing happens to the Job except that its pods succeed.
+    """
 
 
 class _Run:
-    """Tracks the objects of one running workload.
+    """Tracks the pods and groups of one running workload.
 
-    ``record`` is a live view of them, so that adding a pod does not copy the others.
+    ``record.objects`` is a live view of those pods and groups, so that adding a pod does not copy the other objects.
     """
 
     def __init__(self, record: Expansion) -> None:
@@ -56,7 +59,10 @@ class _Run:
 
 
 class Completions(Observer):
-    """Plans the pods that a Job creates for its later completions. The caller must apply each batch."""
+    """Plans the pods that a Job creates after earlier pods have succeeded, until the Job reaches its ``completions``.
+
+    ``next_pods`` only returns a batch of changes. The caller must apply that batch to the cluster.
+    """
 
     takes_samples = True
     """The off switch, for tests and benchmarks."""
@@ -82,7 +88,9 @@ class Completions(Observer):
         self._runs.pop(key, None)
 
     def next_pods(self, workload: Expansion) -> Batch | None:
-        """Return the batch that creates the workload's next pods, or None if it has no later completions.
+        """Return the batch of changes that creates the workload's next pods after some of its pods have succeeded.
+
+        Return None if the workload has no Job that creates further pods.
 
         Raises InputError if the workload's manifest cannot be expanded.
         """
@@ -144,10 +152,10 @@ class Completions(Observer):
                 run.remove(pod)
 
     def _are_unchanged(self, old: Sequence[ClusterObject], new: Sequence[ClusterObject]) -> bool:
-        """Whether the workload's groups all still exist, and equal the newly expanded ones.
+        """Return whether the workload's ``old`` groups all still exist and equal its newly built ``new`` groups.
 
-        This is False for a group whose size follows from the number of its pods, because the expansion saw only a
-        sample of them.
+        A group whose size follows from the number of its pods counts as changed, because the new groups were built from
+        only a sample of the pods.
         """
         if not len(old) == len(new) == len(self._workloads.existing(old)):
             return False

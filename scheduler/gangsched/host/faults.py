@@ -24,7 +24,7 @@ _HIGHEST_EXIT_CODE = 255
 
 
 def fail(api: ApiServer, target: Target, exit_code: int) -> None:
-    """End the running pods of ``target`` as Failed."""
+    """Move the running pods of the pod or job ``target`` to the phase Failed, with the given exit code."""
     if isinstance(exit_code, bool) or not isinstance(exit_code, Integral) or not 0 < exit_code <= _HIGHEST_EXIT_CODE:
         raise GangschedError(f"exit_code: found {exit_code!r}, but expected a number from 1 to {_HIGHEST_EXIT_CODE}")
     pods = _running_pods(api, "fail", target)
@@ -46,7 +46,10 @@ def drain(api: ApiServer, node: str | Node | ClientObject) -> None:
 
 
 def _running_pods(api: ApiServer, call: str, target: Target) -> list[Pod]:
-    """The pods of ``target`` that have a node and are not terminating. Raises GangschedError if there is none."""
+    """Return the pods of the pod or job ``target`` that are bound to a node and are not terminating.
+
+    Raises GangschedError if there is no such pod. The error message begins with ``call``, the name of the user's call.
+    """
     name, found = api.targets.pod_or_job(call, target)
     pods = [obj for obj in api.targets.with_dependents(found) if isinstance(obj, Pod)]
     running = [pod for pod in pods if pod.node_name and not pod.deleting]

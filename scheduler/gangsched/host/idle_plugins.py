@@ -21,7 +21,11 @@ _OF_GROUPS = {
 
 
 class IdlePlugins(Controller):
-    """Notes which kinds of job the kube profiles get, because a replay's cluster is empty in the end. It never acts."""
+    """Warns about methods of a user's plugin that the scheduler never calls for the jobs in the input.
+
+    For example, ``post_filter`` is never called if every pod is in a PodGroup. This controller notes the kinds of pod
+    as they arrive, because the pods are gone when a replay ends. It never changes the cluster.
+    """
 
     name = "idle plugins"
 
@@ -71,6 +75,6 @@ class IdlePlugins(Controller):
 
 
 def watch_users_plugins(api: ApiServer, config: SchedulerConfig, registry: Registry) -> None:
-    """Add the watch, unless no profile has a third-party plugin."""
+    """Register the controller that warns about uncalled plugin methods, if a third-party plugin is in use."""
     if any(registry.is_third_party(name) for profile in config.profiles for name in profile.plugin_names()):
         api.lifecycle.add_controller(IdlePlugins(api, config, registry))

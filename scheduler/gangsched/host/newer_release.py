@@ -14,9 +14,10 @@ _LAST_COMPARED = 38
 
 
 def release_caveats(api: ApiServer, minor: int, about: Sequence[Pod | Group] | None = None) -> list[str]:
-    """Return a warning if Kubernetes 1.``minor`` may schedule the objects ``about`` differently from the model.
+    """Return a warning if Kubernetes 1.``minor`` may schedule differently from the older release that gangsched models.
 
-    The list has one sentence or none. Without ``about``, all the engine's pods and groups are checked.
+    The returned list holds one warning, or is empty. ``about`` holds the pods and groups to check. If ``about`` is
+    None, all the pods and groups in the engine are checked.
     """
     if minor <= RULES_MINOR:
         return []

@@ -12,7 +12,7 @@ _FOR_MAINTENANCE = "gangsched.dev/cordoned-for-maintenance"
 
 
 class Outages:
-    """Holds the nodes that are down or cordoned for maintenance. Only the ``ApiServer`` changes it."""
+    """Holds the nodes that are down or cordoned for maintenance. Only the ``ApiServer`` changes these records."""
 
     def __init__(self) -> None:
         self.down: dict[str, Node] = {}
@@ -24,9 +24,9 @@ class Outages:
         return isinstance(obj, Node) and obj.name in self.down
 
     def with_cordon(self, node: Node) -> Node:
-        """Return the node as the schedulers must see it: cordoned while it is in maintenance.
+        """Return the node as the schedulers must see it, which means cordoned while the node is in maintenance.
 
-        If the user has cordoned the node too, it stays cordoned after the maintenance.
+        If the user has also cordoned the node, the node stays cordoned after the maintenance ends.
         """
         if node.name in self.cordoned and not node.unschedulable:
             return evolve(node, unschedulable=True, annotations={**node.annotations, _FOR_MAINTENANCE: "true"})

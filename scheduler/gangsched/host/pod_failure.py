@@ -12,7 +12,11 @@ DEFAULT_EXIT_CODE = 1
 
 
 class PodFailure(NamedTuple):
-    """The fields mean what they do in ``LostPod``."""
+    """Describes how a pod has failed, so that the failure rules of the pod's workload can be applied.
+
+    ``exit_code`` is the exit code of the pod's container. ``is_disrupted`` is True if the pod has the condition
+    DisruptionTarget. ``is_deleted`` is True if the pod was being deleted when it failed.
+    """
 
     exit_code: int
     is_disrupted: bool
@@ -20,7 +24,7 @@ class PodFailure(NamedTuple):
 
     @classmethod
     def of(cls, pod: Pod) -> PodFailure:
-        """Read the status of a pod in the phase Failed."""
+        """Return a ``PodFailure`` built from the status of a pod that is in the phase Failed."""
         is_disrupted = any(each.type == "DisruptionTarget" and each.status == "True" for each in pod.status.conditions)
         return cls(pod.status.exit_code or DEFAULT_EXIT_CODE, is_disrupted, pod.deleting)
 

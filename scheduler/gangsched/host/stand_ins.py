@@ -15,7 +15,12 @@ from gangsched_framework.objects import Pod
 
 
 def prefer_real_pods(batch: Batch, jobs: JobIndex, workloads: Workloads, facts: Facts) -> None:
-    """Change the batch so that no workload has stand-ins from one request and real pods from another."""
+    """Edit a batch of changes so that a workload's real pods are not counted in addition to its placeholder pods.
+
+    gangsched adds pending placeholder pods for a workload whose controller has not created pods yet. If the batch
+    brings new real pods, the workload's existing placeholders are deleted. If real pods exist already and the batch
+    brings only placeholders, those placeholders are dropped from the batch.
+    """
     if next(jobs.keys(), None) is None:
         return
     given: dict[str, list[Pod]] = {}

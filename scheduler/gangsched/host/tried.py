@@ -13,16 +13,19 @@ from gangsched_framework.status import Code
 
 
 def wait_of(pod_key: str) -> EntityKey:
-    """Return the key that ``Tried`` holds if a run need not await the end of this pod's wait at Permit."""
+    """Return the key that stands for this pod's wait at the Permit extension point in the ``Tried`` set.
+
+    If the set holds the key, the engine may stop running without waiting for the pod to be allowed or rejected.
+    """
     return EntityKey(f"permit/{pod_key}")
 
 
 class Tried:
-    """The keys of the entities that need no further attempt until something changes.
+    """Holds the keys of the pods and groups that need no further scheduling attempt until the cluster changes.
 
-    A pod that waits at Permit takes a node and may give it back, so the other jobs get another attempt each time. That
-    alone could go on for ever. Therefore only the first ``waits`` waits of each pod count, until a pod is bound or
-    evicted.
+    A pod that waits at Permit reserves a node and may release the node later. Each such event gives the other jobs
+    another attempt, which could repeat for ever. Therefore only the first ``waits`` waits of each pod cause new
+    attempts. The count starts again when any pod is bound or evicted.
     """
 
     def __init__(self, waits: int) -> None:
@@ -41,25 +44,29 @@ class Tried:
         return len(self._refused) + len(self.out_of_waits)
 
     def add(self, entity: EntityKey) -> None:
-        """Note an attempt that has changed nothing."""
+        """Record that a scheduling attempt for this pod or group has changed nothing in the cluster."""
         self._refused[entity] = None
 
     def clear(self) -> None:
-        """Give every refused job another attempt."""
+        """Forget the failed scheduling attempts, so that each job that did not fit gets another attempt."""
         self._refused.clear()
 
     def forget_waits(self) -> None:
-        """Let every pod wait again, because the cluster has changed."""
+        """Reset the count of each pod's waits at Permit. The caller does this when the cluster has changed."""
         self._waits.clear()
         self.out_of_waits.clear()
 
     def count_present_waits(self, waiting: WaitingPods) -> None:
-        """Count the waits that began before this run."""
+        """Add one to the count of waits of each pod that is already waiting at Permit when the engine starts to run."""
         for each in waiting:
             self._waits[each.pod.key] = self._waits.get(each.pod.key, 0) + 1
 
     def note_waits(self, report: CycleReport, waiting: WaitingPods) -> None:
-        """Count the waits that the cycle began or ended. Call it after ``add`` or ``clear`` for that cycle."""
+        """Record the waits at Permit that one scheduling cycle began or ended, and let the other jobs be tried again.
+
+        A pod that has exceeded its limit of waits causes no new attempts. ``report`` describes the cycle. Call this
+        method after calling ``add`` or ``clear`` for the same cycle.
+        """
         if self._waits and any(isinstance(each, Bind | Evict) for each in report.decisions):
             self.forget_waits()
         if not (waiting.by_uid or report.ends_waits):

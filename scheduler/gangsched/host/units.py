@@ -9,7 +9,10 @@ _THREE_YEARS_IN_SECONDS = 100_000_000
 
 
 def seconds_warning(time: int, now: int) -> str:
-    """A warning if ``time`` looks like seconds since the start, or like ``now`` plus seconds. Otherwise ''."""
+    """Return a warning if the caller of ``run_until`` seems to have passed seconds instead of nanoseconds, or else ''.
+
+    ``time`` is suspect if it looks like a number of seconds since the start, or like ``now`` plus a number of seconds.
+    """
     step = time - now
     if step <= 0 or time % _MILLISECOND == 0:
         return ""

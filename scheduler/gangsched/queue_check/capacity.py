@@ -66,5 +66,8 @@ def _of_volcano_quotas(queue: Queue, of_cluster: Resources) -> Iterator[str]:
 
 
 def _times_above(amount: int, total: int) -> str:
-    """How many times the total the amount is, or '' unless it is far above."""
+    """Return the ratio ``amount / total`` as text, such as ``2.5``, if ``amount`` is more than twice ``total``.
+
+    Return '' otherwise, and also if ``total`` is 0.
+    """
     return f"{amount / total:,.1f}".removesuffix(".0") if 0 < total * _FAR_ABOVE < amount else ""

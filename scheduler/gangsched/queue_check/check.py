@@ -22,13 +22,14 @@ _INDEX = re.compile(r"\[[0-9]+\]")
 def check_queues(
     before: QueueSet, after: QueueSet, nodes: Sequence[Node] = (), *, kept: QueueSet | None = None
 ) -> QueueCheck:
-    """The problems that the change from ``before`` to ``after`` introduces.
+    """Return the problems that changing Kueue's or Volcano's queues from ``before`` to ``after`` introduces.
 
-    ``nodes`` are those that the queues share, with each pool at its largest. Without any, nothing is said about them.
+    The result separates failures from doubts, which are only warnings. ``nodes`` holds the cluster's nodes, with each
+    node pool at its maximum size. If ``nodes`` is empty, the quotas are not compared with the cluster's capacity.
 
-    Give ``kept`` if the change is applied to a cluster. It holds what remains of ``before`` after the deletions, and
-    so the objects that are edited in place. Without it the two sides may be separate layouts, and then the edit of an
-    immutable field is only a doubt.
+    Pass ``kept`` if the change will be applied to a cluster. ``kept`` holds the objects of ``before`` that the change
+    does not delete, and that are therefore edited in place. Editing an immutable field of such an object is a failure.
+    Without ``kept``, ``before`` and ``after`` may be independent setups, so the edit is only a doubt.
     """
     if before == after:
         return QueueCheck()
@@ -47,7 +48,7 @@ def check_queues(
 
 
 def _of_one_side(queues: QueueSet, nodes: Sequence[Node]) -> Iterator[Problem]:
-    """The problems that show without a look at the other side."""
+    """Yield the problems that one set of queues has by itself, without comparing it with another set."""
     yield from (refusal(key, reason) for key, reasons in queues.refused.items() for reason in reasons.splitlines())
     yield from kueue_objects.problems(queues)
     yield from kueue_references.unusable_checks(queues)
@@ -57,12 +58,19 @@ def _of_one_side(queues: QueueSet, nodes: Sequence[Node]) -> Iterator[Problem]:
 
 
 def _identity(problem: Problem) -> str:
-    """A fault stays the same one when its entry moves in a list."""
+    """Return the problem's message without list indexes such as ``[2]``, for use as a comparison key.
+
+    An existing problem then does not count as new when the faulty entry merely moves within a list.
+    """
     return _INDEX.sub("", problem.message)
 
 
 def _is_repaired_on_creation(problem: Problem, before: QueueSet) -> bool:
-    """Whether a mutating webhook removes the fault. Those of Volcano and Kueue see only a new object, not an update."""
+    """Return whether a mutating webhook would correct the problem, so that the cluster would accept the object.
+
+    The mutating webhooks of Volcano and Kueue act only when an object is created. The result is therefore False for an
+    object that already exists in ``before``.
+    """
     kind, _, name = problem.object.partition("/")
     if kind == "Queue":
         return ZERO_WEIGHT in problem.message and name not in before.volcano
@@ -75,17 +83,21 @@ def _fails(problem: Problem, edited_in_place: Container[str]) -> bool:
 
 
 class QueueRefused(InputError):
-    """The reader's error about a queue's object in a change that is being checked."""
+    """Raised when a proposed change to the queues contains a Kueue object or a Volcano Queue that is invalid input."""
 
     @property
     def check(self) -> QueueCheck:
-        """The failed check. Its message is this error, with the file and the line."""
+        """Return a ``QueueCheck`` whose only failure is this error, including the error's file name and line number."""
         return QueueCheck(failures=(Problem("refused", self.label, str(self)),))
 
 
 @contextmanager
 def failing_on_refusal(*, is_check: bool) -> Iterator[None]:
-    """Read a change in this block. In a check, the reader's error about a queue's object becomes a QueueRefused."""
+    """Re-raise an InputError about a Kueue object or a Volcano Queue as ``QueueRefused``, if ``is_check`` is True.
+
+    Wrap this context manager around the code that reads a proposed change to the queues. The caller can then report an
+    invalid queue as a failed check and not as bad input. All other errors pass through unchanged.
+    """
     try:
         yield
     except InputError as error:

@@ -60,7 +60,11 @@ def of_change(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
 
 
 def _lonely_cohorts(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
-    """A cohort needs no object, so Kueue takes a mistyped name for a new cohort."""
+    """Yield a warning for each ClusterQueue or Cohort that the change makes the only member of an undeclared cohort.
+
+    The cohort's name is then probably mistyped. Kueue reports no error, because a cohort can exist without a Cohort
+    object.
+    """
     old, new = before.catalog, after.catalog
     members = Counter(each.parent for each in (*new.cluster_queues.values(), *new.cohorts.values()))
     sides = (("ClusterQueue", old.cluster_queues, new.cluster_queues), ("Cohort", old.cohorts, new.cohorts))

@@ -42,7 +42,11 @@ def problems(queues: QueueSet) -> Iterator[Problem]:
 
 
 def _of_unknown_fields(key: str, manifest: Raw) -> Iterator[Problem]:
-    """kubectl refuses an unknown field. It is only a doubt if a newer release may have added it."""
+    """Yield a problem for each field in a Kueue manifest that Kueue's schema does not have at that position.
+
+    A misplaced field is a failure, because kubectl rejects unknown fields. A field that a newer Kueue release may have
+    added causes only a warning. So does any unknown field in a manifest that came from an API server.
+    """
     unknown: list[tuple[object, Shape]] = []
     if manifest["kind"] in READERS:
         shape(f"Kueue{manifest['kind']}").check(manifest, lambda name, owner: unknown.append((name, owner)))

@@ -24,7 +24,10 @@ _KEPT_WHILE_IN_USE = ("ResourceFlavor", "Topology", "AdmissionCheck")
 
 
 class _Reference(NamedTuple):
-    """The queue with the key ``queue`` is inactive without the object ``target``."""
+    """Records that a Kueue queue depends on another object, and is inactive if that object is missing.
+
+    ``queue`` is the key of the queue, and ``target`` is the key of the object that the queue needs.
+    """
 
     queue: str
     target: str
@@ -35,7 +38,11 @@ class _Reference(NamedTuple):
 
 
 def new_problems(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
-    """The references that lead nowhere after the change, and did not before it."""
+    """Yield a problem for each Kueue queue that the change leaves with a reference to a missing object.
+
+    References that were already broken in ``before`` are skipped. A queue also gets a warning if the queue starts to
+    use an AdmissionCheck whose controller gangsched does not model.
+    """
     earlier = dict.fromkeys(_references(before))
     users_of_removed: dict[str, list[str]] = {}
     for reference in dict.fromkeys(_references(after)):
@@ -59,7 +66,7 @@ def _references(queues: QueueSet) -> Iterator[_Reference]:
 
 
 def _needs(queues: QueueSet, queue: ClusterQueue) -> Iterator[tuple[str, str]]:
-    """The kind and name of each object that the ClusterQueue needs."""
+    """Yield the kind and name of each object that must exist for the ClusterQueue to be active."""
     yield from (("ResourceFlavor", name) for name in _flavor_names(queue))
     if not _checks_by(queues, queue, _MULTIKUEUE_CONTROLLER):  # with MultiKueue, the workers have the Topologies
         yield from (("Topology", flavor.topology) for flavor in queues.catalog.flavors_of(queue))
@@ -72,7 +79,11 @@ def _needs(queues: QueueSet, queue: ClusterQueue) -> Iterator[tuple[str, str]]:
 def _of_dangling(
     reference: _Reference, earlier: list[_Reference], before: QueueSet, after: QueueSet
 ) -> Iterator[Problem]:
-    """The problem of a new reference to an object that is not in the input, which may still be in the cluster."""
+    """Yield at most one problem for a queue that refers to an object which is missing from the input after the change.
+
+    The object may still exist in the cluster. If the input seems to omit the object's whole kind, the problem is only a
+    warning. Nothing is yielded if the earlier queues suggest that the cluster has the object.
+    """
     kind, target = reference.kind, title_of(reference.target)
     users = [each.queue for each in earlier if each.target == reference.target]
     is_kind_left_out = kind not in before.kinds | after.kinds and (
@@ -96,7 +107,10 @@ def _of_dangling(
 
 
 def _was_active(queues: QueueSet, key: str) -> bool:
-    """Whether a cluster has reported the queue as active, which shows that all it needs exists there."""
+    """Return whether the status of the queue or AdmissionCheck with this key has the condition ``Active=True``.
+
+    The condition shows that every object which the queue needs exists in the cluster.
+    """
     conditions = items_at(queues.manifests[key], "status", "conditions")
     return any(each.get("type") == "Active" and each.get("status") == "True" for each in conditions)
 
@@ -109,7 +123,7 @@ def _flavor_names(queue: ClusterQueue) -> list[str]:
 
 
 def unusable_checks(queues: QueueSet) -> Iterator[Problem]:
-    """The ClusterQueues that are inactive although their AdmissionChecks exist."""
+    """Yield a problem for each ClusterQueue that cannot admit jobs because an AdmissionCheck is unusable."""
     for queue in queues.catalog.cluster_queues.values():
         for reason in _faults_of_checks(queues, queue):
             yield problem("unusable", cluster_key("ClusterQueue", queue.name), f"would admit nothing, because {reason}")
@@ -137,7 +151,11 @@ def _is_inactive(condition: Raw) -> bool:
 
 
 def _new_foreign_checks(queues: QueueSet, earlier: set[_Reference]) -> Iterator[Problem]:
-    """A check is inactive until its controller accepts it. Only the controller for ProvisioningRequests is modelled."""
+    """Yield a warning for each ClusterQueue that starts to use an AdmissionCheck whose controller is not modelled.
+
+    The ClusterQueue admits nothing until that controller marks the AdmissionCheck as active. gangsched models only the
+    controller for ProvisioningRequests. ``earlier`` holds the references that the queues had before the change.
+    """
     in_use = {each.target for each in earlier}
     for queue, target in _references(queues):
         if target.startswith("AdmissionCheck/") and target in queues.kueue and target not in in_use:

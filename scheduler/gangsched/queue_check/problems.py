@@ -13,7 +13,11 @@ ProblemKind = Literal["refused", "unusable", "immutable", "doubt"]
 
 @frozen
 class Problem:
-    """``object`` is ``Kind/name`` or ``Kind/namespace/name``. ``message`` is a sentence without its full stop."""
+    """Describes one problem that was found in a Kueue object or a Volcano Queue.
+
+    ``object`` names the object, as ``Kind/name`` or ``Kind/namespace/name``. ``message`` is a sentence for the user,
+    without the final full stop.
+    """
 
     kind: ProblemKind
     object: str
@@ -22,7 +26,10 @@ class Problem:
 
 @frozen
 class QueueCheck:
-    """The problems that a change introduces. ``failures`` fail a check, and ``doubts`` fail nothing."""
+    """Holds the problems that a change to Kueue's or Volcano's queues introduces.
+
+    Any problem in ``failures`` makes the check of the change fail. The problems in ``doubts`` are only warnings.
+    """
 
     failures: tuple[Problem, ...] = ()
     doubts: tuple[Problem, ...] = ()
@@ -32,7 +39,11 @@ class QueueCheck:
         return (*self.failures, *self.doubts)
 
     def lines(self, most: int = 5) -> list[str]:
-        """Sentences to show beside a verdict: at most ``most`` failures, and then at most as many doubts."""
+        """Return the problems as sentences for the user: first the failures, then the warnings (``doubts``).
+
+        Each of the two parts has at most ``most`` sentences. If a part has more problems, its last sentence counts the
+        omitted problems.
+        """
         lines = []
         for problems, prefix, noun in ((self.failures, "", "failures"), (self.doubts, "Doubt: ", "doubts")):
             shown = problems if len(problems) <= most else problems[: most - 1]
@@ -46,7 +57,11 @@ class QueueCheck:
 
 
 def problem(kind: ProblemKind, key: str, predicate: str) -> Problem:
-    """The problem of the object with this key, in a sentence whose subject is that object."""
+    """Return a ``Problem`` about the object with this key.
+
+    The message is the object's kind and name followed by ``predicate``, as in ``ClusterQueue finance has no
+    resourceGroups``.
+    """
     return Problem(kind, label_of(key), f"{title_of(key)} {predicate}")
 
 
@@ -55,11 +70,14 @@ def refusal(key: str, reason: str) -> Problem:
 
 
 def label_of(key: str) -> str:
-    """The key without the namespace that a cluster-scoped object has in it."""
+    """Shorten the key ``Kind/namespace/name`` to ``Kind/name``, unless the object is a LocalQueue.
+
+    A LocalQueue keeps its namespace, because the other kinds of queue object are all cluster-scoped.
+    """
     kind, _, name = key.split("/", 2)
     return key if kind == "LocalQueue" else f"{kind}/{name}"
 
 
 def title_of(key: str) -> str:
-    """``ClusterQueue finance``, or ``LocalQueue team/main``."""
+    """Return the object's kind and name for a message, as in ``ClusterQueue finance`` or ``LocalQueue team/main``."""
     return label_of(key).replace("/", " ", 1)

@@ -20,7 +20,10 @@ from gangsched_framework.objects import Queue
 
 @frozen(slots=False, kw_only=True)
 class QueueSet:
-    """Kueue's objects and Volcano's Queues, as the readers have left them. A key is ``Kind/namespace/name``."""
+    """Holds a cluster's Kueue objects and Volcano Queues, either before or after a proposed change.
+
+    Kueue's objects are stored under keys of the form ``Kind/namespace/name``. Volcano's Queues are stored by name.
+    """
 
     kueue: Mapping[str, str] = {}
     """Each manifest as JSON, by key. Workloads and the Configuration are not among them."""
@@ -33,7 +36,10 @@ class QueueSet:
 
     @classmethod
     def of(cls, decoder: Decoder, core: Scheduler) -> QueueSet:
-        """A copy of what an engine's decoder and core hold now."""
+        """Return a copy of the Kueue objects, Volcano Queues and namespace labels that an engine holds now.
+
+        ``decoder`` is the engine's manifest reader, and ``core`` is the engine's scheduler.
+        """
         tables, world = decoder.context.facts, core.world
         stored = tables.get(KUEUE_OBJECTS, {}).items()
         return cls(
@@ -53,7 +59,7 @@ class QueueSet:
 
     @cached_property
     def kinds(self) -> frozenset[str]:
-        """The kinds of Kueue of which there is an object."""
+        """Return the kinds of the Kueue objects in this set, such as ``ClusterQueue``."""
         return frozenset(key.partition("/")[0] for key in self.kueue)
 
     def of_kind(self, kind: str) -> Iterator[tuple[str, Raw]]:
@@ -64,7 +70,10 @@ class QueueSet:
 
 
 def spec_of(manifest: Raw) -> Raw:
-    """The spec, or an empty one. An AdmissionCheck is kept unchecked, so its spec may be anything."""
+    """Return the manifest's ``spec``, or an empty dict if the ``spec`` is missing or is not a mapping.
+
+    The type must be checked, because AdmissionChecks are stored without validation.
+    """
     spec = manifest.get("spec")
     return spec if isinstance(spec, Mapping) else {}
 

@@ -24,7 +24,11 @@ _DEFAULT_MAX_DEPTH = 5
 
 
 def new_problems(before: QueueSet, after: QueueSet, *, is_applied: bool) -> Iterator[Problem]:
-    """``is_applied`` says that a Queue which ``after`` lacks is deleted from a cluster."""
+    """Yield the problems that the change from ``before`` to ``after`` introduces in Volcano's Queues.
+
+    Set ``is_applied`` if the change is applied to a cluster. A Queue that is missing from ``after`` then counts as
+    deleted.
+    """
     old, new = before.volcano, after.volcano
     for rule in (_broken_parent, *_RULES_OF_SOME_RELEASES):
         known = _breaches(rule, old)
@@ -54,7 +58,10 @@ def _breaches(rule: _Rule, queues: Queues) -> list[tuple[str, str]]:
 
 
 def _ancestors(queues: Queues, queue: Queue) -> list[Queue]:
-    """The Queues above this one and below the root, nearest first. In a cycle, each comes once."""
+    """Return the ancestors of a Volcano Queue, starting with its parent and leaving out the root Queue.
+
+    If the parents form a cycle, each Queue is listed only once.
+    """
     above: dict[str, Queue] = {}
     while queue.parent in queues and queue.parent != ROOT_QUEUE and queue.parent not in above:
         queue = queues[queue.parent]
@@ -88,7 +95,11 @@ def _capability_above_ancestor(queues: Queues, queue: Queue) -> Iterator[str]:
 
 
 def _children_above_parent(queues: Queues, queue: Queue) -> Iterator[str]:
-    """An amount that the parent does not set counts as 0."""
+    """Yield a message for each resource of which a Volcano Queue's children together are promised more than the Queue.
+
+    ``spec.guarantee`` and ``spec.deserved`` are checked separately. An amount that the parent Queue does not set counts
+    as 0.
+    """
     children = [] if queue.name == ROOT_QUEUE else _children(queues, queue.name)
     for field in ("guarantee", "deserved"):
         own, amounts = getattr(queue, field) or {}, [getattr(child, field) or {} for child in children]

@@ -39,9 +39,10 @@ _REMARKS = ("comment", "comments", "note", "notes", "remark", "remarks", "source
 
 
 class Fleet:
-    """The added nodes, speeds and prices of one replay. Its methods raise InputError.
+    """Applies the options ``--add-nodes``, ``--speed`` and ``--price`` to one replay.
 
-    Create it before a table's jobs are read. Call ``match`` or ``matched_with`` before the first event.
+    Create the ``Fleet`` before the jobs of a job table are read. Call ``match`` or ``matched_with`` before the replay
+    plays its first event. The methods raise InputError if an option is invalid.
     """
 
     def __init__(self, options: ReplayOptions, source: EventSource, tell: Tell) -> None:
@@ -71,7 +72,11 @@ class Fleet:
         return [*nodes, *self._added]
 
     def _with_columns_of(self, table: TableTrace) -> list[SpeedRow]:
-        """Return the speed rows with their columns spelt as in the job table, and make the table keep those columns."""
+        """Return the rows of the ``--speed`` table, with their column names respelt to match those of the job table.
+
+        The job table's reader is also told to keep those columns. A row that uses a column which the job table lacks is
+        dropped with a warning. If no row remains, the method raises InputError.
+        """
         spelling = {normal(name): name for name in (*_COLUMNS_OF_EVERY_JOB, *table.reader.header)}
         asked = dict.fromkeys(column for row in self._rows for column, _ in row.cells)
         unknown = [column for column in asked if normal(column) not in (*spelling, *_REMARKS)]
@@ -95,9 +100,11 @@ class Fleet:
     def matched_with(
         self, events: Iterator[TraceEvent], present: Sequence[object], kueue_objects: Mapping[str, str]
     ) -> Iterator[TraceEvent]:
-        """Do what ``match`` does, also for the nodes that the events add. Return the events with durations at speed 1.
+        """Match the GPU models in ``--speed`` and ``--price`` with the nodes, and return the trace's events.
 
-        ``kueue_objects`` has the JSON of the objects that Kueue starts with, by key.
+        The nodes are those in ``present`` and those that the events add later. Job durations are converted to the time
+        that each job would take on a node of speed 1. ``kueue_objects`` maps the key of each initial Kueue object to
+        the object's JSON.
         """
         source = self._source
         if isinstance(source, TableTrace) or not (self or self._shapes):
@@ -124,9 +131,9 @@ class Fleet:
         self.match(_possible_nodes([*present, *(event.obj for event in events)]))
 
     def match(self, nodes: Sequence[Node]) -> None:
-        """Match the model names of ``--speed`` and ``--price`` with those of ``nodes``.
+        """Match the GPU model names in ``--speed`` and ``--price`` with the models of ``nodes``, and store the result.
 
-        ``nodes`` must hold every node that the replay may ever have.
+        ``nodes`` must hold every node that may exist at any time in the replay.
         """
         self._nodes = nodes
         self._advise_flags(nodes)
@@ -150,7 +157,10 @@ class Fleet:
     def _labels(
         self, flag: str, models: Iterable[str], known: Collection[str], without_added: Collection[str]
     ) -> dict[str, tuple[str, ...]]:
-        """Map each model name that the user gave to the node labels that it matches, and warn if it matches none."""
+        """Return a map from each GPU model name that the user gave to the matching model names in the nodes' labels.
+
+        The method warns about each name that matches no node. ``flag`` is the command-line flag to name in the warning.
+        """
         labels = {model: tuple(labels_of_model(model, known, without_added)) for model in models}
         if absent := [printable(model) for model, own in labels.items() if own[0] not in known]:
             existing = listed(map(printable, known), _MOST_NAMED)
@@ -196,9 +206,10 @@ class Fleet:
         return Cost(leases, prices, period_of(records), records.end, pool_minimums)
 
     def doubts_on_added_nodes(self, summary: ReplaySummary) -> Iterator[str]:
-        """Yield a warning if added nodes have a default size that may be wrong, or if no job used them.
+        """Yield warnings about the nodes from ``--add-nodes`` that may distort the estimated benefit of adding them.
 
-        Either would make a purchase look better or worse than it is.
+        One warning says that the nodes' default CPU or memory is unlike that of the existing nodes. Another says that
+        jobs waited, but no pod ran on an added node.
         """
         if self._shapes and any(job.milli_cpu for job in summary.records.jobs):
             own = [node for node in self._nodes if node.name not in self.added_names]
@@ -214,7 +225,10 @@ class Fleet:
                 )
 
     def warnings(self, ledger: Ledger) -> Iterator[str]:
-        """Yield the warnings about speeds that only the finished replay can show, such as a row that matches no job."""
+        """Yield the warnings about ``--speed`` that are known only after the replay has finished.
+
+        For example, a row of the table of speeds may have matched no job.
+        """
         if not self.speeds:
             return
         records = list(ledger.all_pods())

@@ -28,7 +28,10 @@ The last three may be repeated. "by model" is like "several", but is a dict of n
 
 @frozen
 class OptionRow:
-    """Describes one replay option: its flag, help and type. A field without a row exists only in Python."""
+    """Describes the command-line flag of one field of ``ReplayOptions``: the flag's name, help text and value type.
+
+    A field that has no ``OptionRow`` can be set only from Python.
+    """
 
     heading: str
     takes: Takes = "text"
@@ -46,5 +49,8 @@ class OptionRow:
 
 
 def row(heading: str, takes: Takes = "text", metavar: str | None = None, text: str = "", **rest: Any) -> dict[str, Any]:
-    """Return the ``metadata`` that attaches an ``OptionRow`` to a field. ``text`` is the help of its flag."""
+    """Return the attrs ``metadata`` dict that attaches an ``OptionRow`` to a field of ``ReplayOptions``.
+
+    ``text`` is the help text of the field's command-line flag.
+    """
     return {"row": OptionRow(heading, takes, metavar, text, **rest)}

@@ -40,9 +40,9 @@ ONLY_UNDER_KUEUE = "Kueue's quotas and topology requests apply only under --poli
 
 
 def has_queues(options: ReplayOptions) -> bool:
-    """Whether the user gave queues that replace those of the trace.
+    """Return whether the ``queues`` option holds queues that replace the queues in the trace.
 
-    An empty list does not count, because it only asks for a report of the shares.
+    An empty list gives False, because an empty list only asks the replay to report each queue's share of the cluster.
     """
     queues = options.queues
     is_empty = isinstance(queues, Collection) and not isinstance(queues, str | Mapping) and not len(queues)
@@ -62,9 +62,9 @@ class _Given:
 
 
 class OtherObjects:
-    """Filters out what a ``--queues`` file holds beside its queues.
+    """Filters out the objects in a ``--queues`` file that are not queue configuration, and remembers their kinds.
 
-    A rendered chart may also have Kueue's own Deployment, for example, or a sample Job.
+    For example, a rendered Helm chart may also contain Kueue's own Deployment or a sample Job.
     """
 
     def __init__(self, decoder: Decoder, *, in_kueue: bool) -> None:
@@ -88,7 +88,11 @@ class OtherObjects:
 
 
 def apply_queues(engine: Engine, queues: Any) -> OtherObjects:
-    """Apply a path, manifests or objects to the engine, and skip the workloads among them. Raises InputError."""
+    """Apply the queue configuration in ``queues`` to the engine, and skip any workloads in that configuration.
+
+    ``queues`` is a path, manifests or objects. The returned ``OtherObjects`` records the kinds that were skipped.
+    Raises InputError for invalid input.
+    """
     others = OtherObjects(engine.decoder, in_kueue=True)
     with engine.decoder.leaving_out(others.is_left_out):
         engine.apply(queues if isinstance(queues, str | os.PathLike | Mapping) else list(queues))
@@ -96,7 +100,10 @@ def apply_queues(engine: Engine, queues: Any) -> OtherObjects:
 
 
 class ReplayQueues:
-    """Reads the queues, and gives Kueue's objects to the engine. The constructor raises InputError."""
+    """Sets up a replay's queues from the ``--queues`` option and the trace, and applies Kueue's objects to the engine.
+
+    The constructor raises InputError if the queues are invalid.
+    """
 
     def __init__(self, options: ReplayOptions, source: EventSource, engine: Engine, tell: Tell) -> None:
         self._source, self._engine, self._tell = source, engine, tell
@@ -141,9 +148,10 @@ class ReplayQueues:
         return given
 
     def _give_namespaces(self, table: TableTrace) -> None:
-        """Make each job of a table run in the namespace that is named like its queue, if that has a custom object.
+        """Run each job of a table in the namespace named after its queue, if that namespace has a custom resource.
 
-        A table has no namespaces, so an ElasticQuota or a similar object would otherwise apply to no job.
+        Only the custom resources in ``--queues``, such as ElasticQuotas, count. A job table has no namespaces, so those
+        resources would otherwise apply to no job.
         """
         table.queue_namespaces = namespaces = {obj.namespace for obj in self._given.custom} - {""}
         if namespaces and "default" not in namespaces and namespaces.isdisjoint(job.queue for job in table.jobs()):
@@ -152,7 +160,10 @@ class ReplayQueues:
             self._tell(as_warning(f"{text}; choose the column with --columns queue=NAME"))
 
     def _take_listed(self, workloads: WorkloadList) -> None:
-        """Apply the namespaces and queues of a list of Workloads at time 0, because the list has no events for them."""
+        """Apply the namespaces and queues that come with an exported list of Kueue Workloads to the engine, at time 0.
+
+        Unlike a trace, such a list has no events that would create the namespaces and queues.
+        """
         if not self._in_kueue:
             self._tell(as_advice(ONLY_UNDER_KUEUE))
             return
@@ -183,39 +194,42 @@ class ReplayQueues:
 
     @property
     def custom_objects(self) -> tuple[CustomObject, ...]:
-        """The custom objects from ``--queues`` that the replay must still add at time 0.
+        """Return the custom resources from ``--queues``, such as ElasticQuotas, that the replay must add at time 0.
 
-        Under Kueue there are none, because the engine has read the whole file.
+        The result is empty if the replay runs Kueue, because the engine has then already applied the whole file.
         """
         return () if self._in_kueue else self._given.custom
 
     @property
     def may_be_the_traces(self) -> bool:
-        """Whether the trace itself may contain Kueue's queues."""
+        """Return whether the replay runs Kueue and the trace is of a kind that can define its own Kueue queues."""
         source = self._source
         has_none = self._is_plain_table or (isinstance(source, WorkloadList) and not source.has_cluster_queues)
         return self._in_kueue and not has_none
 
     @property
     def declares_others(self) -> bool:
-        """Whether the replay creates a missing Queue, with weight 1, when a job first names it.
+        """Return whether the replay creates a missing Volcano Queue, with weight 1, when a job first names that Queue.
 
-        It does so for tables. A job from a cluster needs its Queue, if any Queues are given.
+        The result is True for a plain job table. For a list of Kueue Workloads, the result is True only if ``--queues``
+        has no Volcano Queues. For any other trace, the result is False.
         """
         return self._is_plain_table or (isinstance(self._source, WorkloadList) and not self._given.volcano)
 
     @property
     def _has_lost_its_queues(self) -> bool:
-        """Whether the change under comparison has removed every queue from the ``--queues`` file.
+        """Return whether the configuration change being compared has removed every queue from the ``--queues`` file.
 
-        A file with only a Topology does not count, because it asks for queues with equal shares.
+        The result is False if the file still has a Topology, because a file with only a Topology asks for default
+        queues that share the cluster equally.
         """
         return removes_local_queues(self._removed) and not self._given.volcano and "Topology" not in self._given.kinds
 
     def kueue_options(self) -> KueueOptions | None:
-        """Return the options of Kueue for this replay, or None if it does not run Kueue.
+        """Return the options for Kueue in this replay, or None if the replay does not run Kueue.
 
-        Call ``without_replaced`` first, because that finds out whether the recorded cluster ran Kueue.
+        Call ``without_replaced`` first. That method finds out whether the recorded cluster ran Kueue, and the options
+        depend on the answer.
         """
         if not self._in_kueue:
             return None
@@ -255,9 +269,10 @@ class ReplayQueues:
         return kind != Queue.__name__ or self._keeps_queue(event.identity)
 
     def _keeps_of_kueue(self, kind: str) -> bool:
-        """Whether the trace's Kueue objects of this kind stay, although ``--queues`` is given.
+        """Return whether the replay keeps the trace's Kueue objects of this kind even though ``--queues`` is given.
 
-        Only LocalQueues may stay, because a file of ClusterQueues often leaves those to the teams.
+        Only LocalQueues can be kept, with a warning, when ``--queues`` has ClusterQueues but no LocalQueues. Teams
+        often manage their LocalQueues outside the file that defines the ClusterQueues.
         """
         kinds = self._given.kinds
         leaves_them_out = "ClusterQueue" in kinds and "LocalQueue" not in kinds
@@ -284,9 +299,9 @@ class ReplayQueues:
         return True
 
     def warnings(self) -> Iterator[str]:
-        """Yield warnings about Queue fields that Kueue ignores, and about objects that ``--queues`` lacks.
+        """Yield warnings about Volcano Queue fields that Kueue ignores, and about objects missing from ``--queues``.
 
-        Call it after the replay.
+        Call this method after the replay has finished.
         """
         kueue = self._engine.api_server.kueue
         if kueue is not None and kueue.catalog.shares_by_weight:
@@ -317,9 +332,10 @@ def _names_a_local_queue(event: TraceEvent) -> bool:
 
 
 def _read_without_kueue(queues: Any, decoder: Decoder) -> _Given:
-    """Read ``--queues`` for a policy without Kueue, and skip Kueue's objects with a warning.
+    """Return the objects in ``--queues`` for a replay that does not run Kueue.
 
-    They are no error, because one file may serve all the policies of a comparison.
+    Kueue's objects are skipped with a warning. They are not an error, because a comparison may use one file for several
+    scheduling policies, of which only some run Kueue.
     """
     before = dict(decoder.skipped)
     objects = cluster_queues(queues, decoder)
@@ -330,9 +346,10 @@ def _read_without_kueue(queues: Any, decoder: Decoder) -> _Given:
 
 
 def _check_without_queues(kinds: frozenset[str], path: str) -> None:
-    """Raise InputError if a ``--queues`` file without queues is probably a mistake.
+    """Raise InputError if a ``--queues`` file that has no ClusterQueue and no Volcano Queue is probably a mistake.
 
-    The replay would otherwise run under default quotas that nobody wrote.
+    ``kinds`` holds the kinds of the Kueue objects in the file. The file is rejected if ``kinds`` is empty, or has a
+    kind that needs a ClusterQueue, such as LocalQueue. The replay would otherwise silently use default quotas.
     """
     dependents = [kind for kind in _NEED_A_CLUSTER_QUEUE if kind in kinds]
     if kinds and not dependents:

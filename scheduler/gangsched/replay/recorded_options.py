@@ -17,7 +17,10 @@ _IN_OTHER_FORMS = ("seed", "until", "grace", "restart_cost", "slowdown", "pool")
 
 
 def recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[str, Any]:
-    """Return the options for run.json: the keys that every such file has, and then each other option that is set."""
+    """Return a replay's options as the dict that is stored in the replay's ``run.json`` file.
+
+    A fixed set of keys is always present. Any other option that can change the result is included only if it is set.
+    """
     always = _always_recorded(options, trace, evicted)
     given = {name: value for name, value in options.keywords().items() if name in ROWS and ROWS[name].recorded}
     further = {name: _as_json(name, value) for name, value in given.items() if name not in (*always, *_IN_OTHER_FORMS)}
@@ -55,7 +58,10 @@ def _always_recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[
 
 
 def _as_json(name: str, value: Any) -> object:
-    """Return an option's value as its flag would take it, or None for a table or an object that came from Python."""
+    """Return the value of the replay option ``name`` in a form that JSON can store and the option's flag accepts.
+
+    An in-memory table or object that was passed from Python has no such form, and becomes None.
+    """
     option = ROWS[name]
     if option.takes == "time":
         return seconds(nanoseconds(value, name))

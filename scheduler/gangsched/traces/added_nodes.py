@@ -22,10 +22,11 @@ _ALIKE = 0.1
 
 
 def added_nodes(shapes: Iterable[object], *, limit_pods: bool = True) -> tuple[list[Node], list[Node]]:
-    """Return the nodes of each ``COUNTxSHAPE``, and one example node of each shape, even if its count is 0.
+    """Build the nodes for ``--add-nodes`` from texts of the form ``COUNTxSHAPE``, such as ``2x8gpu``.
 
-    The nodes get names of their own, so that the cluster's other nodes keep theirs however many are added. Raises
-    InputError for a bad shape.
+    Return two lists: all the new nodes, and one example node for each text, even if the text's count is 0. The new
+    nodes' names contain ``added``, so that the names of the existing nodes do not change. Raises InputError for an
+    invalid text.
     """
     nodes: list[Node] = []
     examples: list[Node] = []
@@ -48,7 +49,11 @@ def added_nodes(shapes: Iterable[object], *, limit_pods: bool = True) -> tuple[l
 
 
 def doubtful_defaults(shape: str, example: Node, cluster: Sequence[Node]) -> str | None:
-    """Return a warning if the shape omits its CPUs or memory, and their default is unlike the cluster's own nodes."""
+    """Return a warning if added nodes get a default CPU or memory size unlike that of the existing nodes, or else None.
+
+    ``shape`` is a value of ``--add-nodes``, such as ``2x8gpu``. The defaults apply if ``shape`` omits CPU or memory.
+    ``example`` is a node built from ``shape``, and ``cluster`` holds the existing nodes.
+    """
     has = example.allocatable
     peers = [node.allocatable for node in cluster if bool(node.allocatable.get(GPU)) == bool(has.get(GPU))]
     defaults = [

@@ -22,7 +22,7 @@ _RECLAIM = NEVER, LOWER_PRIORITY, ANY
 
 @frozen
 class Shortage:
-    """What a Workload lacks in one flavor, and why it cannot preempt for that."""
+    """Describes the quota that a Kueue Workload lacks in one flavor, and why preemption cannot free that quota."""
 
     flavor: str
     usage: Usage
@@ -47,7 +47,14 @@ def suitable_flavors(assigner: Assigner, pod_set: PodSet, queue: Queue, resource
 def _closest(
     assigner: Assigner, queue: Queue, sizes: Iterable[tuple[PodSet, int]], preferred: str = ""
 ) -> tuple[list[dict[str, str]], Usage]:
-    """The flavors and the usage if each pod set takes the ``preferred`` flavor, or else the one that lacks least."""
+    """Choose a flavor for each pod set, and return the choices together with the quota that the pod sets would use.
+
+    ``sizes`` pairs each pod set with its number of pods. A pod set takes the ``preferred`` flavor if that flavor suits
+    the pod set. Otherwise the pod set takes the suitable flavor with the smallest shortfall of free quota.
+
+    The first result has one map from resource to flavor for each pod set. The second result maps each (flavor,
+    resource) pair to the total amount requested.
+    """
     usage: Counter[FlavorResource] = Counter()
 
     def lacking(flavor: str, amounts: Mapping[str, int]) -> float:
@@ -70,13 +77,19 @@ def _closest(
 
 
 def closest_usage(assigner: Assigner, queue: Queue, workloads: Sequence[Workload]) -> Usage:
-    """The total requests of the Workloads. Each pod set counts in the suitable flavor with the smallest shortfall."""
+    """Return the total amount that the Workloads request, by (flavor, resource) pair.
+
+    Each pod set is counted in the suitable flavor whose free quota comes closest to covering the pod set's request.
+    """
     sizes = ((pod_set, pod_set.count) for workload in workloads for pod_set in workload.pod_sets)
     return _closest(assigner, queue, sizes)[1]
 
 
 def shortages(assigner: Assigner, workload: Workload, queue: Queue) -> list[Shortage]:
-    """The shortage in each suitable flavor. A resource group is left out if one of its flavors has enough."""
+    """Return a ``Shortage`` for each flavor that suits the Workload but has too little free quota for the Workload.
+
+    If one flavor of a resource group has enough free quota, no flavor of that resource group is reported.
+    """
     found: list[Shortage] = []
     for group in queue.spec.groups:
         of_group = [each for name in group.flavors if (each := shortage_in(assigner, workload, queue, name))]
@@ -90,7 +103,11 @@ def shortages(assigner: Assigner, workload: Workload, queue: Queue) -> list[Shor
 def shortage_in(
     assigner: Assigner, workload: Workload, queue: Queue, flavor: str, *, lacks_place: bool = False
 ) -> Shortage | None:
-    """The shortage at the smallest size that the Workload accepts. None if no pod set of it can use the flavor."""
+    """Return a ``Shortage`` that says how much quota the Workload lacks in ``flavor`` at its smallest allowed size.
+
+    Return None if none of the Workload's pod sets can use the flavor. Set ``lacks_place`` if the Workload fits no
+    topology domain. The Workload's whole request in the flavor then counts as lacking.
+    """
     sizes = [(pod_set, workload.smallest_size(pod_set)) for pod_set in workload.pod_sets]
     chosen, usage = _closest(assigner, queue, sizes, flavor)
     if not (in_flavor := {key: amount for key, amount in usage.items() if key[0] == flavor}):
@@ -112,7 +129,11 @@ class Barrier(Enum):
 
 
 class Unused(NamedTuple):
-    """An ``amount`` of quota of ``node`` that a ``barrier`` keeps from a queue. Or else its borrowingLimit."""
+    """Describes unused quota that a ClusterQueue cannot borrow, and the ``barrier`` that prevents the borrowing.
+
+    ``node`` is a ClusterQueue or a Cohort, and ``key`` is a (flavor, resource) pair. ``amount`` is the unused quota of
+    ``node``. If the barrier is a borrowing limit, ``amount`` is instead the borrowingLimit of ``node``.
+    """
 
     barrier: Barrier
     node: QuotaNode
@@ -121,7 +142,10 @@ class Unused(NamedTuple):
 
 
 def out_of_reach(queue: Queue, short: Usage, every_queue: Iterable[Queue]) -> Iterator[Unused]:
-    """The unused quota for the ``short`` resources that the ClusterQueue may not borrow."""
+    """Yield the unused quota that the ClusterQueue needs but may not borrow, each amount with the reason.
+
+    ``short`` maps each (flavor, resource) pair that has too little free quota to the amount that a Workload requests.
+    """
     path = list(queue.path())
     others = dict.fromkeys(node for each in every_queue for node in each.path() if node not in path)
     for key, amount in short.items():
@@ -143,14 +167,18 @@ def out_of_reach(queue: Queue, short: Usage, every_queue: Iterable[Queue]) -> It
 
 
 def _unused(node: QuotaNode, key: FlavorResource) -> int:
-    """The part of the node's own nominal quota that nobody uses."""
+    """Return how much nominal quota of a ClusterQueue or Cohort is unused, for the (flavor, resource) pair ``key``."""
     if key not in node.quotas:
         return 0
     return max(0, min(node.quotas[key].nominal, node.total[key] - node.used[key], node.free(key)))
 
 
 def ruled_out_flavors(assigner: Assigner, workload: Workload, queue: Queue, short: Usage) -> dict[str, str]:
-    """The flavors that have enough free quota of a ``short`` resource but suit no pod set, each with the reason."""
+    """Return the flavors that have enough free quota for the Workload, but that suit none of the pod sets in need.
+
+    ``short`` holds the requests that the Workload's own flavors cannot cover, by (flavor, resource) pair. The result
+    maps each flavor's name to the reason for the mismatch, such as a taint that the pods do not tolerate.
+    """
     found = {}
     for (_, resource), amount in short.items():
         asking = [each for each in workload.pod_sets if each.requests.get(resource)]
@@ -162,7 +190,11 @@ def ruled_out_flavors(assigner: Assigner, workload: Workload, queue: Queue, shor
 
 
 def later_free_flavors(assigner: Assigner, workload: Workload, queue: Queue, *, may_borrow: bool) -> list[str]:
-    """The flavors after those of an admitted Workload in which it would fit now without preemption."""
+    """Return the names of other flavors in which an admitted Workload would fit now without preemption.
+
+    Only the flavors that the ClusterQueue lists after the Workload's current flavors are checked. Borrowed quota counts
+    only if ``may_borrow`` is True.
+    """
     sizes = [(pod_set, pod_set.admitted) for pod_set in workload.pod_sets]
     taken, found = {flavor for flavor, _ in workload.usage}, []
     with without([Victim(workload, queue)]):
@@ -177,7 +209,11 @@ def later_free_flavors(assigner: Assigner, workload: Workload, queue: Queue, *, 
 
 
 def quota_without_borrowing(assigner: Assigner, workload: Workload, queue: Queue, contested: Usage) -> Usage:
-    """For the ``contested`` pairs whose nominal quota is too small: the usage of the queue with the Workload in it."""
+    """Return the nominal quota that the ClusterQueue would need to run the Workload without borrowing.
+
+    The result maps a (flavor, resource) pair to the ClusterQueue's usage including the Workload. The result holds only
+    the pairs of ``contested`` for which that usage exceeds the present nominal quota.
+    """
     sizes = [(pod_set, pod_set.count) for pod_set in workload.pod_sets]
     needed: Usage = {}
     for key in contested:
@@ -189,9 +225,10 @@ def quota_without_borrowing(assigner: Assigner, workload: Workload, queue: Queue
 
 
 def admitting_policies(assigner: Assigner, workload: Workload, queue: Queue) -> Iterator[ClusterQueue]:
-    """The queue's spec with each wider set of preemption policies under which Kueue could admit the Workload.
+    """Yield copies of the ClusterQueue's spec with more permissive preemption policies that would admit the Workload.
 
-    The mildest comes first: the one with the fewest changes, and then with the fewest steps from the present policies.
+    The specs that change the fewest policies come first. Among those, the specs closest to the present policies come
+    first.
     """
     spec = queue.spec
     within = _WITHIN_QUEUE[_WITHIN_QUEUE.index(spec.within_queue) :]

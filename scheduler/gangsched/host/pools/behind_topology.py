@@ -30,7 +30,10 @@ def cannot_grow(pool: Pool) -> str:
 
 
 def waiting_for_place(api: Requests, simulation: Simulation, pools: Sequence[Pool]) -> Iterator[tuple[Workload, Pool]]:
-    """Yield each pending Workload that fits no topology domain, paired with each pool whose new nodes would suit it."""
+    """Yield a (Workload, node pool) pair for each pool whose new nodes would suit a Workload that Kueue cannot place.
+
+    Only pending Workloads that fit no domain of Kueue's topology are considered.
+    """
     kueue = next((gate for gate in api.admission.gates if isinstance(gate, Kueue)), None)
     if kueue is None or not (kueue.queues.placing and kueue.queues.line_of and pools):
         return

@@ -42,10 +42,10 @@ _OF_DEVICE_SHARING = ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/")
 
 
 def is_value_read(key: str) -> bool:
-    """Whether an answer may depend on the value of this annotation."""
+    """Return whether gangsched reads the value of the annotation with this key, so that a cluster dump must keep it."""
     return key in _READ or key.startswith((PREFIX, COLUMN))
 
 
 def is_key_read(key: str) -> bool:
-    """Whether this annotation causes a warning, whatever its value is."""
+    """Return whether the mere presence of this annotation key can make gangsched print a warning."""
     return is_mark_of_kueue(key) or is_mark_of_hami(key) or key.startswith(_OF_DEVICE_SHARING) or bool(missing_for(key))

@@ -26,7 +26,11 @@ _LISTED_FOR_SELECTORS = ("Service", "Namespace")
 
 
 def is_about_scheduling(event: Manifest) -> bool:
-    """Whether a snapshot keeps the event."""
+    """Return whether a Kubernetes Event is relevant to scheduling, so that a snapshot of the cluster keeps the Event.
+
+    Relevant Events tell of a lost pod, explain why a pod waits, or concern a PodGroup or a Workload. Any warning about
+    an object other than a pod is relevant too.
+    """
     kind = text_at(event, "involvedObject", "kind")
     reason, message = text_at(event, "reason"), text_at(event, "message")
     if tells_of_loss(kind, reason, message):
@@ -37,9 +41,10 @@ def is_about_scheduling(event: Manifest) -> bool:
 
 
 def without_unrelated_events(objects: Sequence[Manifest], resources: Iterable[Resource]) -> list[Manifest]:
-    """Return the objects, without the events about kinds that have no bearing on scheduling.
+    """Return ``objects`` without the Kubernetes Events that are about objects irrelevant to scheduling.
 
-    The kinds of ``resources`` have one. So has any object that owns a pod, because ``why`` quotes its warnings.
+    An Event is kept if it is about a CronJob or about a kind in ``resources``, other than Service and Namespace. An
+    Event about a pod's owner is kept too, because the command ``gangsched why`` quotes the owner's warnings.
     """
     groups_by_kind = {CRON_JOB: {"batch"}}
     for resource in resources:

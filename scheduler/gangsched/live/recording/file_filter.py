@@ -35,7 +35,10 @@ _CONTENT = ("data", "stringData", "binaryData")
 
 
 class FileFilter:
-    """Filters the objects of one file. ``keep`` has the user's patterns of annotations and fields that must stay."""
+    """Removes possible secrets from the Kubernetes objects that are written to one cluster dump or recording.
+
+    ``keep`` holds the user's glob patterns for the annotations and fields that must not be removed.
+    """
 
     def __init__(self, keep: Sequence[str] = ()) -> None:
         self._keep = keep
@@ -44,7 +47,11 @@ class FileFilter:
         """The keys of the annotations, and of the fields of users' kinds, that have lost their values so far."""
 
     def filtered(self, manifest: Manifest) -> Manifest:
-        """Return what a file may hold of a redacted object. The object itself is not changed."""
+        """Return a copy of the manifest without the annotations, fields and log text that may hold a secret.
+
+        The manifest must already have passed the first filter, in ``live/client/redact.py``. The argument is not
+        changed.
+        """
         kept: Manifest = self._built_in(manifest) if is_built_in(manifest) else self._users_object(manifest)
         return kept
 
@@ -75,7 +82,11 @@ class FileFilter:
         return kept
 
     def _built_in(self, value: Any, field: str = "") -> Any:
-        """Filter the free text in a value of a built-in kind. ``field`` is the name under which the value stands."""
+        """Return a part of a built-in Kubernetes object without the free text that may hold a secret.
+
+        Logs are cut out of messages, annotations are filtered, and opaque device parameters are emptied. ``field`` is
+        the name of the field that holds ``value``.
+        """
         if isinstance(value, str):
             return without_log(value) if field in _MESSAGES else value
         if field in _ONLY_NAMES_AND_NUMBERS:
@@ -130,7 +141,10 @@ def _is_manifest(value: Manifest) -> bool:
 
 
 def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
-    """Whether to drop the field ``name`` of ``holder``, which is a part of a user's kind."""
+    """Return whether a field of a custom resource may hold a secret, and so must be left out of a cluster dump.
+
+    ``name`` and ``value`` are the field's name and value. ``holder`` is the mapping that contains the field.
+    """
     is_resource = "/" in name and is_number(value)
     if value is None or isinstance(value, int | float) or is_resource or _LABELS.search(name) or _has_pods(value):
         return False
@@ -149,14 +163,21 @@ def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
 
 
 def _has_free_text(value: Any) -> bool:
-    """Whether the value is, or lists, a text that is no setting. An object's fields are judged one by one."""
+    """Return whether the value is free text, or is a list that contains free text.
+
+    Free text is a string that does not look like a short, harmless setting: a script, a URL or JSON, for example. A
+    mapping gives False, because the caller checks each field of a mapping separately.
+    """
     if isinstance(value, list):
         return any(map(_has_free_text, value))
     return isinstance(value, str) and not is_setting(value)
 
 
 def _has_pods(value: Any) -> bool:
-    """Whether the value holds a pod's spec. It then stays under any name, such as a role called ``token-server``."""
+    """Return whether the value contains a pod spec at any depth.
+
+    The filter keeps such a field even if the field's name suggests a secret, as the role name ``token-server`` does.
+    """
     if isinstance(value, dict):
         return is_pod_spec(value) or any(map(_has_pods, value.values()))
     return isinstance(value, list) and any(map(_has_pods, value))

@@ -62,7 +62,10 @@ def _suggests_secret(key: str) -> bool:
 
 
 def is_named_as_secret(key: str, value: object) -> bool:
-    """Whether the key suggests that the value is a secret. A switch is none, and neither is a count of tokens."""
+    """Return whether the key's name, such as ``password``, suggests that the value is a secret.
+
+    The values ``true`` and ``false`` never count as secrets. Neither does a number under a key such as ``max_tokens``.
+    """
     if not _suggests_secret(key) or value in ("true", "false"):
         return False
     return not ("tokens" in key.lower() and is_number(value))
@@ -74,25 +77,27 @@ def is_number(value: object) -> bool:
 
 
 def is_plain(text: str) -> bool:
-    """Whether the text is a short name, number or time, or a list of them with commas."""
+    """Return whether the text is a short name, number or time, or a short comma-separated list of such values."""
     if len(text) > _LONGEST_PLAIN or _HAS_TOKEN.search(text):
         return False
     return all(_PLAIN.fullmatch(item.strip(" ")) for item in text.split(","))
 
 
 def is_setting(text: str) -> bool:
-    """Whether the text is one short line that looks like no URL, JSON, command or credential.
+    """Return whether the text is one short line that does not look like a URL, JSON, a command or a credential.
 
-    This allows more than ``is_plain``, because the spec of a user's kind may hold paths, expressions and schedules.
+    This check accepts more texts than ``is_plain`` does, because the spec of a custom resource may hold harmless paths,
+    expressions and schedules.
     """
     return len(text) <= _LONGEST_SETTING and not _NO_SETTING.search(text) and not _HAS_TOKEN.search(text)
 
 
 def without_log(message: str) -> str:
-    """Return the message up to where a log begins, and without the credentials that it visibly quotes.
+    """Return a status message without any program log at its end, and without recognizable credentials.
 
-    A second line counts as a log, because controllers append a program's output in that way. A webhook's refusal keeps
-    its lines, since they name the policy.
+    Each removed part is replaced by ``[dropped]``. Everything after the first line counts as a log, because controllers
+    append a program's output on further lines. An admission webhook's denial keeps its further lines, because those
+    lines name the violated policy.
     """
     kept = message = message.rstrip("\n")
     if _REFUSAL_BY_WEBHOOK not in message:

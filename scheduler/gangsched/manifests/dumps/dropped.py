@@ -12,7 +12,11 @@ _TABLE = "dropped keys"
 
 
 def dropped_in(item: Raw) -> list[str]:
-    """Return the keys that a Snapshot item lists as dropped. The item may be unchecked."""
+    """Return the annotation keys and field names that were removed from a cluster dump when the dump was written.
+
+    ``item`` is the dump's Snapshot object, which lists the names in ``spec.dropped``. The object need not be valid: if
+    that field is not a list, the result is empty.
+    """
     keys = dig(item, "spec", "dropped")
     return [printable(key) for key in keys] if isinstance(keys, list) else []
 

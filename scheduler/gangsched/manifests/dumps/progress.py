@@ -29,7 +29,11 @@ _ROLLOUT_TIMED_OUT = "ProgressDeadlineExceeded"
 
 
 class OpenState(NamedTuple):
-    """A phase or a condition that a running workload does not keep. ``time`` is '' if the status gives none."""
+    """Describes a phase or condition which shows that a workload is not running normally, such as Pending or Failed.
+
+    ``text`` describes the state for the user. ``time`` is when the state began, or '' if the status gives no time.
+    ``is_fault`` is True if the state is a failure.
+    """
 
     text: str
     time: str
@@ -37,7 +41,7 @@ class OpenState(NamedTuple):
 
 
 def open_states(manifest: Raw) -> Iterator[OpenState]:
-    """Yield the phases, and then the conditions, by which the workload is not simply running."""
+    """Yield each phase, and then each condition, in the workload's status that shows it is not running normally."""
     status = manifest.get("status")
     for holder, name in (*places_of_phase(status), (status, "jobStatus")):
         word = text_at(holder, name)
@@ -67,7 +71,10 @@ def times_of_changes(manifest: Raw) -> list[str]:
 
 
 def why_down(containers: Sequence[Raw]) -> str:
-    """Return why the first container that waits or has failed is down, or '' if there is none."""
+    """Return a clause about the first container that is waiting or has exited with an error, or '' if there is none.
+
+    ``containers`` holds a pod's container statuses. An example result is ``container main waits (ImagePullBackOff)``.
+    """
     for each in containers:
         if reason := text_at(each, "state", "waiting", "reason"):
             return f"container {text_at(each, 'name')} waits ({reason})"
@@ -77,10 +84,11 @@ def why_down(containers: Sequence[Raw]) -> str:
 
 
 def is_unready_by_design(pod: Pod, containers: Sequence[Raw]) -> bool:
-    """Return whether a healthy pod of this sort may stay unready. ``containers`` are its containers' statuses.
+    """Return whether this pod may stay unready even though it is healthy.
 
-    A pod is never ready again once one of its containers has completed, as the first step of a Tekton task does.
-    A worker of a RayService is ready only while it hosts a replica of Ray Serve.
+    There are two such cases. A pod never becomes ready again after one of its containers has completed, as happens
+    after the first step of a Tekton task. A worker pod of a RayService is ready only while the pod hosts a replica of
+    Ray Serve. ``containers`` holds the pod's container statuses.
     """
     completed = {text_at(each, "name") for each in containers if dig(each, "state", "terminated", "exitCode") == 0}
     if pod.spec.restart_policy != "Always" and any(each.name in completed for each in pod.spec.containers):

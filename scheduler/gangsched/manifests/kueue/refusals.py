@@ -35,7 +35,11 @@ _NEVER_EMPTY = (
 
 
 def refusals(manifest: Raw) -> list[InputError]:
-    """Why a cluster would refuse a manifest that the reader has accepted. Each error has the path of its field."""
+    """Return an error for each rule of Kueue's CRDs and webhooks that the manifest breaks.
+
+    The manifest must be a Kueue object that gangsched has already parsed. Each error holds the path of the invalid
+    field.
+    """
     kind, spec = manifest["kind"], manifest.get("spec") or {}
     version = version_of(manifest)
     if kind == "WorkloadPriorityClass":
@@ -54,12 +58,18 @@ def version_of(manifest: Raw) -> str:
 
 
 def cohort_fields(version: str) -> tuple[str, str]:
-    """The ClusterQueue's field for its cohort in this version, and the field of the other version."""
+    """Return two names of the ClusterQueue field that names the cohort: in API ``version``, and in the other version.
+
+    The field is ``cohortName`` in v1beta2 and ``cohort`` in v1beta1.
+    """
     return ("cohortName", "cohort") if version == "v1beta2" else ("cohort", "cohortName")
 
 
 def lacks_node_labels(flavor: Raw) -> bool:
-    """Whether the spec of a ResourceFlavor has a Topology but no node label, which a cluster refuses."""
+    """Return whether a ResourceFlavor's spec sets ``topologyName`` without ``nodeLabels``.
+
+    Kueue rejects such a spec.
+    """
     return bool(flavor.get("topologyName")) and not flavor.get("nodeLabels")
 
 

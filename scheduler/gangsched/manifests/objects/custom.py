@@ -17,7 +17,11 @@ _MAX_VALUES = 1_000_000
 
 
 def read_custom_object(kind: CustomKind, _context: Context, manifest: Raw, meta: Metadata) -> CustomObject:
-    """Return the manifest as a read-only object that the kind's ``validate`` has accepted. Raises InputError."""
+    """Convert the manifest of a custom resource that a plugin has declared into a read-only ``CustomObject``.
+
+    Raises InputError if the manifest is malformed or too large, or if the function ``kind.validate`` rejects the
+    object.
+    """
     _require_bounded(manifest)
     for part in ("spec", "status"):
         if not isinstance(manifest.get(part), Mapping | None):

@@ -34,10 +34,11 @@ def with_pod_group(
     size: int,
     template: Raw | None,
 ) -> list[ClusterObject]:
-    """Return the PodGroup that the scheduling ``block`` at ``path`` asks for, followed by its pods.
+    """Return a list with the PodGroup that a workload's scheduling ``block`` asks for, followed by the group's pods.
 
-    ``default`` is the policy if the block names none, and ``size`` is a gang's minimum if the block gives none. The
-    group gets the priority of the pod ``template``.
+    ``path`` locates the block in the manifest. ``default`` is the scheduling policy to use if the block names no
+    policy. ``size`` is the gang's ``minCount`` if the block gives no ``minCount``. The PodGroup gets the priority of
+    the pod ``template``. If PodGroups are switched off, the function warns and returns only the pods.
     """
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, path_text(path))
@@ -59,7 +60,11 @@ def priority_of(template: Raw | None) -> dict[str, object]:
 
 
 def check_minimum(workload: Workload, block: Raw, path: tuple[Step, ...], most: int, counted_by: str) -> None:
-    """Raise InputError if a gang's ``minCount`` exceeds ``most``, the pods that the field ``counted_by`` allows."""
+    """Raise InputError if the gang's ``minCount`` in the scheduling ``block`` exceeds ``most`` pods.
+
+    ``counted_by`` names the workload's field that sets this limit, for the error message. The check applies only when
+    manifests are read strictly.
+    """
     minimum = dig(block, *MIN_COUNT) or 0
     if minimum > most and workload.context.strict:
         raise found(describe(minimum), f"at most {most}, the {counted_by}", *path, *MIN_COUNT)
@@ -70,5 +75,8 @@ def is_gang(block: Raw, default: Literal["basic", "gang"]) -> bool:
 
 
 def sets_group(block: Raw) -> bool:
-    """Whether the block describes a group itself, and does not only hold the blocks of a lower level."""
+    """Return whether a ``scheduling`` block sets a PodGroup's policy, constraints or disruption mode directly.
+
+    The result is False for a block that only contains nested blocks.
+    """
     return any(block.get(name) is not None for name in GROUP_FIELDS)

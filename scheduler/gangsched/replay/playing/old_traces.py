@@ -32,7 +32,10 @@ from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 
 
 class OldTraceClient(Client):
-    """A ``Client`` that only warns about events that are errors today, if an earlier release accepted them."""
+    """Sends a trace's events to the engine, and tolerates the invalid events that earlier gangsched releases accepted.
+
+    Such an event causes a warning, whereas the base class ``Client`` treats the event as an error.
+    """
 
     def __init__(self, engine: Engine, complaints: Complaints, known: dict[Identity, ClusterObject]) -> None:
         super().__init__(engine, complaints, known)
@@ -62,9 +65,10 @@ class OldTraceClient(Client):
         self._optional.discard(identity)
 
     def _make_way(self, event: TraceEvent) -> None:
-        """Remove the object that a workload has created, so that the trace can add its own of the same name.
+        """Remove a pod or group that a workload created, so that the trace can add an object of the same name.
 
-        A trace for 0.1.0 lists the pods and groups that 0.1.0 did not create itself.
+        Traces written for gangsched 0.1.0 add such pods and groups explicitly, because that release did not create them
+        from the workload.
         """
         self._optional.remove(event.identity)
         if (made := self.known.get(event.identity)) is not None:
@@ -80,9 +84,10 @@ class OldTraceClient(Client):
         super()._change(event)
 
     def _may_have_existed(self, identity: Identity) -> bool:
-        """Whether this unknown pod or group may have existed when 0.3.0 replayed the trace.
+        """Return whether a missing pod or group may have existed when gangsched 0.3.0 replayed this trace.
 
-        That release had no controllers, so a workload that changed could have other pods than it has today.
+        gangsched 0.3.0 did not model workload controllers. After an update, a workload could therefore have different
+        pods in that release than in the current release.
         """
         if identity in self._optional:
             return True
@@ -91,9 +96,10 @@ class OldTraceClient(Client):
         return is_owned and any(self._was_changed.get((identity.namespace, stem)) for stem in stems)
 
     def _update_pod(self, event: TraceEvent, current: Pod, new: Pod) -> None:
-        """Update a pod, but keep its group if the update only omits it.
+        """Update a pod, but keep the pod in its workload's PodGroup if the update names no group.
 
-        A trace for 0.1.0 omits that group, because 0.1.0 did not create it.
+        This applies only to PodGroups that gangsched 0.1.0 did not create, because a trace written for that release
+        cannot name them. Keeping the group causes a warning.
         """
         if not new.group_name and Identity("PodGroup", new.namespace, current.group_name) in self._optional:
             moved = at(event.identity, found("another group", "the same as before"))
@@ -136,7 +142,11 @@ class OldTraceClient(Client):
         return objects
 
     def _expanded(self, event: TraceEvent, content: Raw) -> list[ClusterObject]:
-        """Return the objects that the workload creates. If it is invalid today, warn and read it as 0.1.0 did."""
+        """Return the pods and groups that the workload's manifest creates.
+
+        If the current release rejects the manifest, the method warns and treats the manifest as gangsched 0.1.0 did:
+        the manifest is skipped, or only the fields known to 0.1.0 are read. If neither helps, the InputError is raised.
+        """
         try:
             return super()._expanded(event, content)
         except InputError as problem:
@@ -151,9 +161,10 @@ class OldTraceClient(Client):
             return objects
 
     def _takes(self, event: TraceEvent, content: Raw, obj: ClusterObject) -> bool:
-        """Whether to apply this object of a workload.
+        """Return whether the replay should apply ``obj``, a pod or group that was created from a workload's manifest.
 
-        An object that 0.1.0 did not create is left out if the trace has added its own of that name.
+        The result is False if gangsched 0.1.0 did not create such an object and the trace has already added an object
+        with the same name. An object of that name that is left over from a deleted workload is removed first.
         """
         identity, is_optional = Identity.of(obj), not was_created(obj, content)
         if self._api.admission.known(obj) is None:
@@ -171,7 +182,7 @@ class OldTraceClient(Client):
         return super()._takes(event, content, obj)
 
     def _was_spared(self, identity: Identity, content: Raw) -> bool:
-        """Whether the object is left over from a deleted workload of this name."""
+        """Return whether the object is left over from a deleted workload named like the manifest ``content``."""
         key = key_of_manifest(content)
         return key not in self._api.workloads.applied and key in owner_keys(self.known[identity])
 
@@ -221,7 +232,10 @@ class OldTraceClient(Client):
         return others if len(others) < len(deleted) and self._keeps_its_objects(event, manifest) else list(deleted)
 
     def _keeps_its_objects(self, event: TraceEvent, manifest: Manifest) -> bool:
-        """Whether this change must keep the workload's pods and groups, because a later line names one of them."""
+        """Return whether the workload's pods and groups must survive the event that updates or deletes the workload.
+
+        They must survive if a later line of the trace names one of those pods or groups. The method then also warns.
+        """
         workload = self._api.workloads.applied.get(key_of_manifest(manifest.content))
         if workload is None or not any(Identity.of(obj) in manifest.spared for obj in workload.objects):
             return False

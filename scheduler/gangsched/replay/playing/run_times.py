@@ -13,7 +13,11 @@ from gangsched_framework.speeds import NORMAL, at_speed
 
 @define(eq=False)
 class _Run:
-    """Tracks one job's progress. The work ``done`` so far took the time ``took``, and the rest runs at ``speed``."""
+    """Tracks one job's progress on nodes of different speeds.
+
+    ``done`` is the work finished so far, in nanoseconds at speed 1. ``took`` is the simulated time that this work took,
+    in nanoseconds. The remaining work runs at ``speed``.
+    """
 
     first_pods: list[PodRecord]
     speed: Fraction = NORMAL
@@ -22,9 +26,10 @@ class _Run:
 
 
 class RunTimeMeter:
-    """Replaces each job's duration in the ledger by the time that it really took on its nodes.
+    """Replaces each job's duration in the replay's records by the time that the job took on its assigned nodes.
 
-    The given durations are for speed 1, so time on a slow node would otherwise count as waiting.
+    The durations in the input assume nodes of speed 1. Without this correction, the extra time on a slow node would
+    count as waiting time.
     """
 
     def __init__(self, ledger: Ledger) -> None:

@@ -19,9 +19,10 @@ from gangsched_framework.objects import Pod
 
 
 def with_whole_jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Iterator[TraceEvent]:
-    """Yield the events, with each pod annotated with its job and its LocalQueue.
+    """Yield the trace's events, with annotations added to the pods that name each pod's job and LocalQueue.
 
-    A job is a Workload of Kueue, or a Volcano Job.
+    A job here is a Kueue Workload or a Volcano Job whose pods are not a single gang. The annotations let the replay's
+    results count such a job once, and not once for each pod.
     """
     pods = {at: event.obj for at, event in enumerate(events) if event.verb == "add" and isinstance(event.obj, Pod)}
     jobs = _scattered(_jobs(pods, kinds), pods, events)
@@ -43,7 +44,10 @@ def with_whole_jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Itera
 
 
 def _jobs(pods: dict[int, Pod], kinds: WorkloadKinds) -> dict[int, str]:
-    """Map each pod's position in the trace to the key of its job. A job that reuses a name gets a number after it."""
+    """Return a map from the position of each pod's event in the trace to the key of the pod's job.
+
+    If a later job reuses an earlier job's name, the later job's key gets a suffix such as ``#2``.
+    """
     submissions: defaultdict[str, dict[str, int]] = defaultdict(dict)
     jobs = {}
     for position, pod in pods.items():
@@ -61,7 +65,11 @@ def _jobs(pods: dict[int, Pod], kinds: WorkloadKinds) -> dict[int, str]:
 
 
 def _scattered(jobs: dict[int, str], pods: dict[int, Pod], events: Sequence[TraceEvent]) -> dict[int, str]:
-    """Return ``jobs`` without those that the results count once anyway: a single pod, or one tree of groups."""
+    """Return only the entries of ``jobs`` whose job would otherwise be counted more than once in the results.
+
+    ``jobs`` maps each pod's position in the trace to the key of the pod's job. A job is left out if it has a single
+    pod, or if all its pods belong to one PodGroup or one tree of groups.
+    """
     parents = parents_in(events)
     rows: defaultdict[str, set[object]] = defaultdict(set)
     for position, job in jobs.items():
@@ -71,7 +79,10 @@ def _scattered(jobs: dict[int, str], pods: dict[int, Pod], events: Sequence[Trac
 
 
 def _queue_names(pods: dict[int, Pod]) -> dict[tuple[str, str], str]:
-    """Map each LocalQueue to the name that the results show: ``NAMESPACE/NAME`` if several namespaces use its name."""
+    """Return a map from each LocalQueue's (namespace, name) to the name shown in the replay's results.
+
+    The shown name is ``NAMESPACE/NAME`` if several namespaces have a LocalQueue of that name, and ``NAME`` otherwise.
+    """
     namespaces: defaultdict[str, set[str]] = defaultdict(set)
     for pod in pods.values():
         if queue := kueues_queue_of(pod):

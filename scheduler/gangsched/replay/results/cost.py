@@ -22,10 +22,11 @@ COST_COLUMNS = ("node", "model", "pool", "ordered", "removed", "price")
 
 @frozen
 class Cost:
-    """The cost of a replay's nodes, from the time that each was in the cluster and its price.
+    """Computes the cost of a replay's nodes from each node's price and the time that the node was in the cluster.
 
-    ``prices`` has the price of a node for an hour, by ``Lease.models``. The cost is a mean from time 0 to ``period``.
-    ``end`` is the end of the replay, and ``pool_minimums`` has the least number of nodes of each pool.
+    ``leases`` has one item for each stay of a node in the cluster. ``prices`` maps a node's GPU models
+    (``Lease.models``) to the node's hourly price. The cost is averaged from time 0 to ``period``, and ``end`` is the
+    end of the replay, both in nanoseconds. ``pool_minimums`` maps each node pool to its minimum number of nodes.
     """
 
     leases: Sequence[Lease]
@@ -42,9 +43,10 @@ class Cost:
         return round(float(24 * Fraction(within + after) / period), 6)
 
     def _paid_after(self, period: int, pool: str, minimum: int) -> Fraction:
-        """Return what a pool pays after the period's end to finish the period's jobs, in price × nanoseconds.
+        """Return what a node pool costs from the time ``period`` to the replay's end, while the last jobs finish.
 
-        The pool's minimum is left out, because those nodes are paid for with or without jobs, as fixed nodes are.
+        The unit is hourly price × nanoseconds. The pool's ``minimum`` number of nodes is not counted, because those
+        nodes are paid for whether or not any job runs.
         """
         times = [(lease, lease.paid(self.end) - lease.paid(period)) for lease in self.leases if lease.pool == pool]
         whole_time = sum(time for _, time in times)
@@ -65,9 +67,10 @@ class Cost:
 
 
 def period_of(records: Records) -> int:
-    """Return the length of time that the cost covers.
+    """Return the length of the period over which a replay's cost is averaged, in nanoseconds from time 0.
 
-    It ends at the last arrival, so that all runs of one trace cover the same time.
+    The period ends when the last job arrives, so that all replays of one trace cover the same period. If all jobs
+    arrive at once, the period ends when the replay ends.
     """
     all_at_once = len({job.created for job in records.jobs}) <= 1
     return records.end if all_at_once or not records.arrived else records.arrived

@@ -9,9 +9,10 @@ from gangsched.replay.results.records import Records
 
 
 class Estimated(NamedTuple):
-    """Counts the jobs whose duration is estimated, because they had not ended in the history.
+    """Counts the jobs whose duration is estimated, because the jobs had not ended when the job history was recorded.
 
-    ``gpu_time`` is their fraction of all GPU time, or None if no job uses a GPU.
+    ``gpu_time`` is the fraction of all jobs' GPU time that belongs to these jobs. It is None if no duration is
+    estimated, or if no job uses a GPU.
     """
 
     jobs: int = 0

@@ -16,15 +16,20 @@ from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 
 
 def shown_queue(pod: Pod | None, of_scheduler: str) -> str | None:
-    """Return the LocalQueue under which the results list the pod's job, or None if its scheduler has a queue for it.
+    """Return the name of the LocalQueue under which the replay's results list the pod's job, or None.
 
-    That gives every policy of a comparison the same rows.
+    ``of_scheduler`` is the queue that the scheduler used for the job. The result is None if that is a queue other than
+    the default queue, or if the pod names no LocalQueue. Falling back on the LocalQueue lets a comparison list the same
+    queues for every scheduling policy, including policies that do not run Kueue.
     """
     return pod.annotations.get(SHOWN_QUEUE) if pod is not None and of_scheduler in ("", DEFAULT_QUEUE) else None
 
 
 def pods_by_job(ledger: Ledger) -> dict[str, list[PodRecord]]:
-    """Group the records of pods by the job that they are annotated with. Each list is in the order of arrival."""
+    """Return a map from each job's key to the records of the job's pods, in order of arrival.
+
+    Only the pods that have an annotation naming their job are included.
+    """
     jobs: dict[str, list[PodRecord]] = {}
     for record in sorted(ledger.all_pods(), key=lambda record: (record.arrived, record.restarts)):
         if key := record.pod.annotations.get(WHOLE_JOB):
@@ -33,10 +38,10 @@ def pods_by_job(ledger: Ledger) -> dict[str, list[PodRecord]]:
 
 
 def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: Reasons, end: int) -> JobRecord:
-    """Combine the records of a job's pods into one record of the job.
+    """Return one result record for a job, built from the records of the job's pods in ``runs``.
 
-    The job starts when all its first pods have started, as for Kueue's PodsReady. ``like`` is the record of its first
-    pod, which supplies the other fields.
+    The job counts as started when all its initial pods have started, as with Kueue's PodsReady condition. ``like`` is
+    the result record of the job's first pod, and supplies the fields that are not computed here.
     """
     pods = [each for each in runs if not each.restarts]
     first = [each for each in pods if STARTS_JOB in each.pod.annotations] or pods
@@ -70,14 +75,18 @@ def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: R
 
 
 def _recorded(first: Sequence[PodRecord], pods: Sequence[PodRecord], created: int) -> Recorded:
-    """Return the job's wait and time queued as the history recorded them, counted from the job's creation."""
+    """Return the waiting times that the job had in the real cluster, according to the recorded history.
+
+    The times are counted from ``created``, the job's creation time. ``first`` holds the job's initial pods, and
+    ``pods`` holds all the job's pods.
+    """
     of_first = [Recorded.of(each.pod).later_by(each.created - created) for each in first]
     is_estimated = any(Recorded.of(each.pod).is_estimated for each in pods)
     return recorded_of_job(of_first, len(first), is_estimated=is_estimated)
 
 
 def _finished(last_runs: Sequence[PodRecord]) -> int | None:
-    """Return when the job's last pod finished, or None if one has not.
+    """Return the time at which the job's last pod finished, or None if any pod has not finished.
 
     A pod that was deleted before it ever ran is ignored.
     """
@@ -87,6 +96,6 @@ def _finished(last_runs: Sequence[PodRecord]) -> int | None:
 
 
 def _left(last_runs: Sequence[PodRecord]) -> int | None:
-    """Return when the last of the pods ended or was removed, or None if one is still there."""
+    """Return the time at which the job's last pod finished or was deleted, or None if any pod is still active."""
     ends = [time for each in last_runs if (time := each.gone if each.finished is None else each.finished) is not None]
     return max(ends) if len(ends) == len(last_runs) else None

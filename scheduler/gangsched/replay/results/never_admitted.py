@@ -34,9 +34,10 @@ class _Stuck(NamedTuple):
 
 
 def never_admitted(engine: Engine, records: Records, *, is_over: bool) -> Iterator[str]:
-    """Yield a warning for each queue and fix, about the jobs that can never start in that queue.
+    """Yield warnings about the jobs of a replay that can never start in their queue, with the cause and a fix.
 
-    ``is_over`` is True if no running job will still end and return its share.
+    Jobs that have the same queue and need the same fix share one warning. ``is_over`` is True if no running job will
+    still finish and free resources in its queue.
     """
     waiting = [job for job in records.jobs if job.placed is None and job.deleted is None]
     if not waiting:
@@ -102,9 +103,9 @@ def _in_volcanos_queues(engine: Engine, waiting: list[JobRecord], *, is_over: bo
 
 
 def _fix_of(cause: Refusal, engine: Engine, *, is_over: bool) -> str:
-    """Return the change to the queues that would lift this refusal.
+    """Return advice on how to change Volcano's Queues so that a job which Volcano refused for ``cause`` can start.
 
-    Return '' if the queues are not the cause, or if the job may still start.
+    Return '' if the Queues are not the cause, or if the job may still start without a change.
     """
     if cause.reason == "QueueHierarchy":
         return "correct the Queues' parents"

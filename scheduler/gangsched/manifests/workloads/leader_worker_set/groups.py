@@ -25,10 +25,10 @@ _EXCLUSIVE = "leaderworkerset.sigs.k8s.io/exclusive-topology"
 
 
 class _Level(NamedTuple):
-    """One block of ``spec.scheduling``, with the pods that it groups.
+    """Describes one scheduling block in a LeaderWorkerSet's ``spec.scheduling``, and which pods the block groups.
 
-    ``covers`` is ``set``, ``replica`` or the name of a role. ``default`` is the scheduling policy if the block names
-    none.
+    ``covers`` is ``set`` for all pods, ``replica`` for the pods of each replica, or the role ``leader`` or ``worker``.
+    ``default`` is the scheduling policy to use if the block names no policy.
     """
 
     covers: str
@@ -38,7 +38,10 @@ class _Level(NamedTuple):
 
 
 def with_native_groups(workload: Workload, replicas: Sequence[list[Pod]]) -> list[ClusterObject]:
-    """Return the pods of the ``replicas`` together with their PodGroups. Each replica lists its leader first."""
+    """Return a LeaderWorkerSet's pods together with the PodGroups that its ``spec.scheduling`` asks for.
+
+    ``replicas`` holds one list of pods for each replica, with the leader pod first.
+    """
     levels = _levels(workload.spec["scheduling"])
     if workload.context.strict:
         _validate(workload, levels)
@@ -64,7 +67,10 @@ def with_native_groups(workload: Workload, replicas: Sequence[list[Pod]]) -> lis
 
 
 def _levels(scheduling: Raw) -> list[_Level]:
-    """Return the scheduling blocks that apply: one for the set or the replica, or one for each of the two roles.
+    """Return the blocks of a LeaderWorkerSet's ``spec.scheduling`` that define PodGroups.
+
+    The result is one block for the whole set, or one block for all replicas, or two blocks: the leader's and the
+    workers'.
 
     Upstream: ``SchedulingModeFor``.
     """
