@@ -24,15 +24,19 @@ _OTHER_GROUP = "other.k8s.io"
 
 
 def is_client_model(value: object) -> bool:
-    """Whether the value is of a generated class, or is the dynamic client's ``ResourceInstance``."""
+    """Return whether the value is an object of the official ``kubernetes`` Python client.
+
+    Both the generated classes, such as ``V1Pod``, and the dynamic client's ``ResourceInstance`` count.
+    """
     kind = type(value)
     return hasattr(kind, "attribute_map") or (kind.__name__ == "ResourceInstance" and hasattr(kind, "to_dict"))
 
 
 def wire_fields(model: Any) -> dict[str, Any]:
-    """The fields that are set, by their names in JSON. Their values may be models again.
+    """Return the fields that are set in a ``kubernetes`` client object, keyed by their JSON names.
 
-    A resource gets its ``apiVersion`` and ``kind`` from its class if it lacks them, as the items of a list do.
+    The values may be client objects too. If a resource lacks ``apiVersion`` or ``kind``, as the items of a list do, the
+    missing field is derived from the name of the resource's class.
     """
     if not hasattr(type(model), "attribute_map"):
         return dict(model.to_dict())

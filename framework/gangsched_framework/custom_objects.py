@@ -35,9 +35,10 @@ _EMPTY = ReadOnlyDict()
 
 @frozen(kw_only=True)
 class CustomObject(Stored):
-    """One object of a ``CustomKind``. In its read-only ``manifest``, lists are tuples.
+    """One custom resource that a plugin reads, such as an ElasticQuota.
 
-    ``namespace`` is empty for a cluster-wide kind. ``key`` is ``namespace/name``, or the name alone.
+    ``manifest`` is a read-only copy of the resource's manifest, in which lists have become tuples. ``key`` is
+    ``namespace/name``. For a cluster-scoped resource, ``namespace`` is empty and ``key`` is the name alone.
     """
 
     api_version: str
@@ -56,16 +57,16 @@ class CustomObject(Stored):
 
     @property
     def labels(self) -> Mapping[str, str]:
-        """The labels in its metadata."""
+        """The custom resource's ``metadata.labels``, or an empty mapping."""
         return self.manifest.get("metadata", _EMPTY).get("labels") or _EMPTY
 
     @property
     def annotations(self) -> Mapping[str, str]:
-        """The annotations in its metadata."""
+        """The custom resource's ``metadata.annotations``, or an empty mapping."""
         return self.manifest.get("metadata", _EMPTY).get("annotations") or _EMPTY
 
     def index_keys(self) -> Iterable[Hashable]:
-        """Return its namespace, so that ``Lister.indexed(namespace)`` finds the objects of one namespace."""
+        """Return the object's namespace as its only index key, so that ``Lister.indexed(namespace)`` finds it."""
         return (self.namespace,)
 
 
@@ -104,7 +105,11 @@ class CustomKind:
 
 
 def declared_kinds(plugins: Iterable[Any]) -> tuple[CustomKind, ...]:
-    """Return the ``custom_kinds`` of these plugin classes or instances, each once. Raises ConfigurationError."""
+    """Return the custom resource kinds that these plugins list in ``custom_kinds``, without duplicates.
+
+    Each plugin may be a class or an instance. Raises ConfigurationError if a plugin's ``custom_kinds`` is not a list of
+    ``CustomKind``.
+    """
     kinds: dict[CustomKind, None] = {}
     for plugin in plugins:
         declared = getattr(plugin, "custom_kinds", ())
@@ -116,5 +121,8 @@ def declared_kinds(plugins: Iterable[Any]) -> tuple[CustomKind, ...]:
 
 
 def not_declared(kind: CustomKind) -> ConfigurationError:
-    """Return the error for a plugin that uses a kind without declaring it, because it would see no such object."""
+    """Return the error for a plugin that uses a custom resource kind which is missing from its ``custom_kinds``.
+
+    Objects of an undeclared kind are not loaded, so without this error the plugin would silently see none.
+    """
     return ConfigurationError(f"the kind {kind.kind} is not declared; add it to custom_kinds in the plugin's class")

@@ -13,10 +13,13 @@ _NEED = re.compile(r"([^,=]*)=([0-9]{1,9})")
 
 
 def needs_text(pods_by_task: Mapping[str, int]) -> str:
-    """Return the value of the annotation."""
+    """Format the number of pods that each task needs as the annotation ``gangsched.dev/needs``: ``ps=1,worker=4``."""
     return ",".join(f"{task}={count}" for task, count in pods_by_task.items())
 
 
 def needs_in(annotations: Mapping[str, str]) -> Counter[str]:
-    """Return the pods needed for each task. The result is empty if the group's own minimum is enough."""
+    """Return the minimum number of pods for each task name, from a PodGroup's ``gangsched.dev/needs`` annotation.
+
+    The result is empty if the annotation is absent. The PodGroup's own minimum is then all that the job needs.
+    """
     return Counter({task: int(count) for task, count in _NEED.findall(annotations.get(NEEDS, ""))})

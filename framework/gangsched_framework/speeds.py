@@ -18,10 +18,11 @@ _KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
 
 
 class SpeedRule(NamedTuple):
-    """One row of a table of speeds: which jobs run how fast on which GPU models.
+    """One row of the user's speed table, which says how fast certain jobs run on certain GPU models.
 
-    ``cells`` selects the jobs, by pairs of a column of the job table and its text. ``models`` selects the nodes, and is
-    empty for all nodes. ``speed`` is a fraction, as its numerator and denominator.
+    ``cells`` selects the jobs: it holds pairs (column name, value) that a job's row in the job table must match.
+    ``models`` lists the GPU models of the nodes, and is empty if the rule holds on all nodes. ``speed`` is the relative
+    speed as a pair (numerator, denominator).
     """
 
     models: tuple[str, ...]
@@ -30,9 +31,9 @@ class SpeedRule(NamedTuple):
 
 
 class Speeds:
-    """The relative speed of each job on each node of a replay.
+    """Looks up how fast each job runs on each node of a replay. At speed 2, a job takes half its stated duration.
 
-    The object is false if the user gave no speeds. Every speed is then 1.
+    ``bool(speeds)`` is False if the user gave no speed rules. Every speed is then 1.
     """
 
     def __init__(self, rules: Iterable[SpeedRule] = (), nodes: Iterable[Node] = ()) -> None:
@@ -57,11 +58,17 @@ class Speeds:
         return speed
 
     def cells_of(self, pod: Pod) -> tuple[str, ...]:
-        """Return the pod's value in each column that the rules read. Pods with equal values have equal speeds."""
+        """Return the values that the pod's job has in the job table columns on which the speed rules match.
+
+        Two pods with equal values run at the same speed on any given node.
+        """
         return tuple([cell_of(pod, column) for column in self.columns])
 
     def cells_of_no_job(self) -> list[tuple[tuple[str, str], ...]]:
-        """Return the ``cells`` of each rule that has matched no job so far, because such a rule may be misspelt."""
+        """Return the job selectors of the speed rules that have matched no job so far, and so may be misspelt.
+
+        Each selector is a tuple of pairs (column name, value).
+        """
         jobs = [dict(zip(self.columns, cells, strict=True)) for cells in {cells for _, cells in self._known}]
         wanted = dict.fromkeys(rule.cells for rule in self.rules if rule.cells)
         column_sets = {tuple(column for column, _ in cells) for cells in wanted}
@@ -91,10 +98,10 @@ class Speeds:
 
 
 def models_of(node: Node) -> tuple[str, ...]:
-    """Return the model names that a speed or a price may use for this node.
+    """Return the hardware model names by which a speed rule or a price can select this node.
 
-    A node with GPUs has the name of its GPU model, or ``gpu`` if it has no such label. A node without GPUs has the name
-    ``cpu``.
+    A node with GPUs has one name: the value of its GPU model label, or ``gpu`` if the label is missing. A node without
+    GPUs has the name ``cpu``, and also the value of that label if the label is set.
     """
     model = node.labels.get(GPU_MODEL)
     for resource, amount in node.allocatable.scalars.items():
@@ -104,9 +111,10 @@ def models_of(node: Node) -> tuple[str, ...]:
 
 
 def cell_of(pod: Pod, column: str) -> str:
-    """Return the value of the pod's job in this column of the job table.
+    """Return the value that the pod's job has in this column of the job table, or '' if there is none.
 
-    A pod from a cluster has no table, so its label, queue or namespace of that name stands in.
+    A pod from a real cluster has no row in a job table. For such a pod, the label with the column's name is used.
+    Without that label, the columns ``queue`` and ``namespace`` give the pod's queue and namespace.
     """
     if text := pod.annotations.get(COLUMN + column) or pod.labels.get(column):
         return text.removesuffix(".0")
@@ -116,9 +124,11 @@ def cell_of(pod: Pod, column: str) -> str:
 
 
 def runs_with(pod: Pod, forest: Forest) -> EntityKey | None:
-    """Return the key of the group that runs at one common speed with this pod, or None if the pod runs alone.
+    """Return the key of the pod group whose pods all run at the same speed as this pod.
 
-    That is the pod's whole tree if the root is a gang or has a duration, and otherwise the pod's own gang.
+    The group is the root of the pod's group hierarchy, if that root is a gang or has a duration annotation. Otherwise
+    it is the pod's own group, if that group is a gang. In all other cases the pod runs at its own speed, and the result
+    is None.
     """
     if pod.group_key is None:
         return None
@@ -129,5 +139,5 @@ def runs_with(pod: Pod, forest: Forest) -> EntityKey | None:
 
 
 def at_speed(length: int, speed: Fraction) -> int:
-    """Return the time that work of this length takes at this speed, rounded up."""
+    """Return how many nanoseconds a job takes at ``speed``, rounded up, if it takes ``length`` at speed 1."""
     return length if length == FOREVER else min(LATEST, -(-length * speed.denominator // speed.numerator))

@@ -27,7 +27,7 @@ from gangsched_framework.api import (
 
 
 class Quota(NamedTuple):
-    """An ElasticQuota. Without a ``max`` there is no limit."""
+    """The parsed ``min`` and ``max`` of one ElasticQuota. ``max`` is None if the quota sets no upper limit."""
 
     source: CustomObject
     min: Resources
@@ -35,7 +35,11 @@ class Quota(NamedTuple):
 
 
 class Excess(NamedTuple):
-    """``wanted`` of a resource is above ``allowed``, which is the ``max`` of a quota or the sum of every ``min``."""
+    """Records that the amount ``wanted`` of one resource is above the amount ``allowed`` by ElasticQuotas.
+
+    ``limit`` is ``"max"`` if the namespace's own maximum is exceeded. It is ``"min"`` if a guaranteed minimum, or the
+    sum of all quotas' minimums, is exceeded.
+    """
 
     limit: str
     resource: str
@@ -55,7 +59,11 @@ ELASTIC_QUOTA = CustomKind("scheduling.x-k8s.io/v1alpha1", "ElasticQuota", valid
 
 
 class CapacityScheduling(Preemption):
-    """Refuses a pod that exceeds the ElasticQuotas, and evicts pods to take back what other namespaces borrowed."""
+    """A plugin that enforces ElasticQuotas, which give each namespace a guaranteed minimum and a maximum.
+
+    The plugin rejects a pod that would exceed the quotas. When a namespace needs its guaranteed minimum, the plugin
+    evicts pods of namespaces that use more than their own minimum.
+    """
 
     name = "CapacityScheduling"
     custom_kinds = (ELASTIC_QUOTA,)
@@ -70,7 +78,7 @@ class CapacityScheduling(Preemption):
 
     @property
     def quotas(self) -> Mapping[str, Quota]:
-        """The quota of each namespace that has one. Of several, the first by name counts."""
+        """Maps each namespace to its ElasticQuota. If a namespace has several, the first in name order is used."""
         if self._read_at != self._lister.version:
             last_first = sorted(self._lister.all(), key=lambda obj: obj.key, reverse=True)
             self._read_at, self._quotas = self._lister.version, {obj.namespace: read_quota(obj) for obj in last_first}
@@ -93,7 +101,7 @@ class CapacityScheduling(Preemption):
         return None, unschedulable(f"Pod {pod.key} is rejected in PreFilter because {why}")
 
     def excesses(self, pods: Sequence[Pod]) -> Iterator[Excess]:
-        """The limits that these waiting pods of one job would exceed together."""
+        """Yield each ElasticQuota limit that would be exceeded if all these waiting pods of one job were scheduled."""
         quota = self.quotas.get(pods[0].namespace)
         if quota is None:
             return
@@ -105,7 +113,12 @@ class CapacityScheduling(Preemption):
         yield from _above("min", total, _sum(each.min for each in self.quotas.values()), total.scalars)
 
     def _requests_with_nominated(self, pods: Sequence[Pod]) -> tuple[Resources, Resources]:
-        """What the pods and the nominated pods ahead of them request: in their namespace, and in the others."""
+        """Return two sums of resource requests that count against the ElasticQuotas when these pods are scheduled.
+
+        The first sum covers ``pods``, plus the nominated pods of other jobs in the same namespace that have at least
+        the same priority. The second sum covers the nominated pods of other namespaces that have a quota and use no
+        more than its minimum.
+        """
         own, of_others = [pod.incoming.requested for pod in pods], list[Resources]()
         pod, nominations = pods[0], self.handle.nominations
         for other in (each for node in nominations.nodes() for each in nominations.nominated_pods(node)):
@@ -137,7 +150,11 @@ class CapacityScheduling(Preemption):
         return self._borrowed(unit for unit in running if unit.namespace != namespace and unit.namespace in self.quotas)
 
     def _borrowed(self, units: Iterable[PreemptionUnit]) -> Iterator[PreemptionUnit]:
-        """The first units of each namespace, for as long as what it has left is above its minimum."""
+        """Yield the victims that may be evicted because their namespace uses more than its ElasticQuota's minimum.
+
+        ``units`` are taken in order. Each victim's requests are subtracted from its namespace's usage, and a namespace
+        gives no more victims once its remaining usage is within the minimum.
+        """
         left: dict[str, Resources] = {}
         for unit in units:
             used = left.get(unit.namespace) or self._used(unit.namespace)
@@ -148,12 +165,15 @@ class CapacityScheduling(Preemption):
     # --- declarations -------------------------------------------------------------------------------------------------
 
     def reserve(self, state: CycleState, pod: Pod, node_name: str) -> None:
-        """Do nothing, because the snapshot counts reserved pods. Upstream's configurations enable this point."""
+        """Do nothing at Reserve, because the snapshot already counts reserved pods in their namespace's usage.
+
+        The method exists because upstream's configurations enable this plugin at Reserve.
+        """
 
     def unreserve(self, state: CycleState, pod: Pod, node_name: str) -> None: ...
 
     def export_state(self) -> None:
-        """Nothing, because a fork or a checkpoint can read the quotas again."""
+        """Export no state, because a forked or restored engine can read the ElasticQuota objects again."""
 
     def restore_state(self, state: None) -> None: ...
 
@@ -161,14 +181,20 @@ class CapacityScheduling(Preemption):
         return pod.namespace not in self.quotas
 
     def rests_on(self, pods: Sequence[Pod]) -> Hashable:
-        """All that the answers depend on. A refusal names its pod."""
+        """Return a cache key that changes whenever the plugin's quota decision for these pods could change.
+
+        If the pods' namespace has a quota, the key includes the pods' names, because a rejection message names the pod.
+        """
         if self.clears(pods[0]):
             return pods[0].namespace, self._lister.version
         amounts = (*self._requests_with_nominated(pods), *map(self._used, self.quotas))
         return tuple(pod.key for pod in pods), self._lister.version, repr(amounts)
 
     def powerless(self, priority: int) -> bool:
-        """Never, as it evicts any priority. Defining this lets a replay skip the retries on an unchanged cluster."""
+        """Return False, meaning that preemption may always help, because this plugin can evict pods of any priority.
+
+        The method is defined because a replay can then skip a pod's retries while the cluster is unchanged.
+        """
         return False
 
 
@@ -177,6 +203,10 @@ def _sum(amounts: Iterable[Resources]) -> Resources:
 
 
 def _above(limit: str, wanted: Resources, allowed: Resources, extended: Iterable[str]) -> list[Excess]:
-    """Compare cpu, memory, storage and the ``extended`` resources. One that ``allowed`` does not list counts as 0."""
+    """Return an ``Excess``, labelled with ``limit``, for each resource of which more is ``wanted`` than ``allowed``.
+
+    The resources compared are CPU, memory, ephemeral storage and the names in ``extended``. A resource that is missing
+    from ``allowed`` has a limit of 0.
+    """
     names = ("cpu", "memory", "ephemeral-storage", *sorted(extended))
     return [Excess(limit, n, wanted.get(n), allowed.get(n)) for n in names if wanted.get(n) > allowed.get(n)]

@@ -16,7 +16,11 @@ _DEFAULT_WEIGHTS = {"cpu": 1 << 20, "memory": 1}
 
 
 class NodeResourcesAllocatable:
-    """Arguments: ``mode`` (``Least`` or ``Most``), and ``resources``, each with a ``name`` and a ``weight``."""
+    """A Score plugin that prefers the nodes with the least, or the most, allocatable resources.
+
+    The argument ``mode`` is ``Least`` (the default) or ``Most``. The argument ``resources`` lists the resources to
+    compare, each with a ``name`` and a ``weight``.
+    """
 
     name = "NodeResourcesAllocatable"
     locality = "node"
@@ -30,17 +34,25 @@ class NodeResourcesAllocatable:
         return self._raw_score(node.node)
 
     def normalize_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo], scores: list[int]) -> None:
-        """Stretch the scores of the feasible nodes over 0 to 100."""
+        """Rescale the feasible nodes' scores in place, so that the lowest becomes 0 and the highest 100."""
         lowest, highest = min(scores), max(scores)
         scores[:] = [(score - lowest) * 100 // max(highest - lowest, 1) for score in scores]
 
     def _raw_score(self, node: Node) -> int:
-        """The weighted mean of what the node offers, whatever its pods use. As upstream, pod slots count as 0."""
+        """Return the weighted mean of the node's allocatable resources, negated in the mode ``Least``.
+
+        The requests of the node's pods are not subtracted. As in the upstream plugin, the resource ``pods`` counts as
+        0.
+        """
         total = sum(node.allocatable.get(name) * weight for name, weight in self._weights.items() if name != "pods")
         return self._sign * (total // sum(self._weights.values()))
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """The same scores for all nodes at once. This is optional, and only saves time."""
+        """Return a vectorised form of this plugin's scoring, with which the engine scores all nodes at once.
+
+        The scores equal those of ``score`` and ``normalize_score``, so this method only saves time. Returns None if the
+        scores would overflow 64-bit integers.
+        """
         raw = np.array([self._raw_score(node) for node in table.nodes], np.int64)
         sizes, size_of_row = np.unique(raw, return_inverse=True)
         if len(sizes) <= 1:

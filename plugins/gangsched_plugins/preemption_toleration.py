@@ -12,7 +12,11 @@ _SECOND = 10**9
 
 
 class PreemptionToleration(LowerPriorityPreemption):
-    """Takes DefaultPreemption's arguments. A group that is evicted as a whole is exempt if one of its pods is."""
+    """A plugin that preempts like DefaultPreemption, except that a PriorityClass can exempt its pods by annotation.
+
+    The plugin takes the same arguments as DefaultPreemption. A pod group that can only be evicted as a whole is exempt
+    if any of its pods is exempt.
+    """
 
     name = "PreemptionToleration"
 
@@ -42,7 +46,10 @@ class PreemptionToleration(LowerPriorityPreemption):
 
 
 def _number(priority_class: PriorityClass, annotation: str, default: int, bits: int) -> int | None:
-    """The annotation's value, or None if it is not a signed integer of that many bits."""
+    """Return the integer in a preemption toleration annotation of the PriorityClass, or ``default`` if it is absent.
+
+    Returns None if the annotation's text is not a signed integer that fits in ``bits`` bits.
+    """
     text = priority_class.annotations.get(_PREFIX + annotation)
     if text is None:
         return default

@@ -46,24 +46,27 @@ class Preemption:
     # --- the policy ---------------------------------------------------------------------------------------------------
 
     def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterable[PreemptionUnit]:
-        """Return the units of ``running`` that the preemptor may evict.
+        """Return the items of ``running`` that the preemptor may evict.
 
-        By default, these are the units of lower priority.
+        By default, these are the items of lower priority.
 
-        ``running`` holds the units of one node, or for a group also those of the whole cluster, least important first.
-        It has every priority, but not the preemptor's own running pods. Only the units that are in the way are evicted,
-        and the last that you return are spared first.
+        Each item is a ``PreemptionUnit``: one pod, or several pods that must be evicted together. ``running`` holds the
+        units of one node, least important first. If the preemptor is a pod group, ``running`` may also hold the units
+        of the whole cluster. Units of every priority are included, but the preemptor's own running pods are not.
 
-        One attempt may call it many times, always before any victim is removed from the snapshot. Keep a count that
-        depends on earlier victims in a local variable.
+        The scheduler evicts only as many of the returned units as the preemptor needs in order to fit. It tries to
+        spare the units at the end of your result first.
+
+        One scheduling attempt may call this method many times, always before any victim is removed from the snapshot.
+        So if your rule counts the victims that it has already chosen, keep the count in a local variable.
         """
         return (unit for unit in running if unit.priority < preemptor.priority)
 
     def why_not_eligible(self, preemptor: PreemptionUnit) -> str | None:
-        """Return the reason why the preemptor may not evict, such as ``"it has waited less than a minute"``, or None if
-        it may.
+        """Return the reason why the preemptor may not evict any pod, or None to allow preemption.
 
-        You need not check ``preemptionPolicy: Never``, or whether its earlier victims are still terminating.
+        An example of a reason is ``"it has waited less than a minute"``. An override need not check ``preemptionPolicy:
+        Never``, or whether the preemptor's earlier victims are still terminating, because the base class checks both.
         """
         return None
 
@@ -72,32 +75,38 @@ class Preemption:
     def post_filter(
         self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
     ) -> tuple[PostFilterResult | None, Status | None]:
-        """Choose the node with the cheapest victims for a pod without a group."""
+        """Run preemption for a pod that belongs to no group, by choosing the node whose victims cost least.
+
+        Returns a result, which holds the nominated node and the pods to evict, and the status of the attempt.
+        """
         return self._victim_search.for_pod(self, state, pod, statuses)
 
     def pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
     ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
-        """Find victims and nodes for a whole tree of groups, or evict nothing."""
+        """Run preemption for a pod group and all its subgroups. No pod is evicted unless the group would then fit.
+
+        Returns a result, which holds the nominated nodes and the pods to evict, and the status of the attempt.
+        """
         return self._victim_search.for_group(self, state, root, schedule)
 
 
 class LowerPriorityPreemption(Preemption):
-    """A ``Preemption`` that evicts only pods of lower priority. Its ``victims`` method receives no others.
+    """The base class of a preemption plugin that evicts only pods of lower priority than the preemptor.
 
-    Prefer it if your rule only spares some of DefaultPreemption's victims. A replay can then skip the retries of a gang
-    while no pod or group has a lower priority.
+    The ``victims`` method is offered only such pods. Prefer this class to ``Preemption`` if your plugin only spares
+    some of the pods that DefaultPreemption would evict. A trace replay then runs faster, because it can skip a waiting
+    gang's retries while no pod or group has a lower priority than the gang.
     """
 
     _may_read_clock = True
 
     def powerless(self, priority: int) -> bool:
-        """Whether preemption cannot help, because no pod or group has a lower priority and no pod is on an unknown
-        node.
+        """Return True if a preemptor of this priority certainly has nothing to evict. The check takes constant time.
 
-        Takes constant time.
-
-        It is always False if you override ``why_not_eligible``, because your reason may differ at each attempt.
+        The result is True when no pod or group has a lower priority, and no pod is bound to a node that the scheduler
+        does not know. The result is always False if a subclass overrides ``why_not_eligible``, because the override may
+        give a different reason at each attempt.
         """
         if type(self).why_not_eligible is not Preemption.why_not_eligible:
             return False
@@ -105,14 +114,20 @@ class LowerPriorityPreemption(Preemption):
 
 
 def guard_preemption(plugins: Iterable[object], guard: Guard) -> None:
-    """Make each ``Preemption`` among the plugins obey the stricter rules of a host that deletes real pods."""
+    """Install ``guard`` in each preemption plugin among ``plugins``.
+
+    The guard holds the stricter eviction rules that apply when the scheduler deletes pods of a real cluster.
+    """
     for plugin in plugins:
         if isinstance(plugin, Preemption):
             plugin._victim_search.guard = guard
 
 
 class _Search:
-    """The settings and caches of one ``Preemption``. It starts each attempt, and applies the guard to the result."""
+    """Runs the search for victims on behalf of one preemption plugin, and holds that plugin's settings and caches.
+
+    If a ``guard`` is installed to protect a real cluster, the guard may refuse the evictions that a search proposes.
+    """
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.guard: Guard | None = None
@@ -156,7 +171,11 @@ class _Search:
         return result, status
 
     def _custom_rule(self, plugin: Preemption, preemptor: PreemptionUnit) -> CustomRule | None:
-        """None if ``victims`` is not overridden. The search may then use what it has cached by priority."""
+        """Wrap the plugin's own ``victims`` method for one preemption attempt.
+
+        Returns None if the plugin does not override ``victims``. The search may then reuse the candidate victims that
+        it has cached for the preemptor's priority.
+        """
         if type(plugin).victims is Preemption.victims:
             return None
         below = preemptor.priority if isinstance(plugin, LowerPriorityPreemption) else ANY_PRIORITY

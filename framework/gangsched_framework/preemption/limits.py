@@ -12,10 +12,12 @@ from gangsched_framework.state.node_info import NodeInfo
 
 
 class Limits:
-    """The profile's ``JudgesPodAlone`` plugins, for the attempts of one preempting ``plugin``.
+    """Checks a preemptor against the limits that do not depend on a node, such as a namespace's quota.
 
-    That plugin may evict pods to get below a limit, unless the limit is *foreign*: it belongs to another plugin that
-    preempts. Only that other plugin knows which pods its limit protects.
+    Each limit is enforced by a PreFilter plugin of the profile that implements ``JudgesPodAlone``. ``plugin`` is the
+    plugin that is preempting, and it may evict pods to bring the preemptor below a limit. The exception is a *foreign*
+    limit, which is a limit enforced by another plugin that also preempts. Only that other plugin knows which pods its
+    limit protects.
     """
 
     def __init__(self, framework: PluginRunner, plugin: object) -> None:
@@ -30,15 +32,25 @@ class Limits:
         return bool(self._foreign)
 
     def clear(self, pod: Pod) -> bool:
-        """Whether every limit that is not foreign is sure to admit the pod's whole job."""
+        """Return whether the pod's whole job is certain to stay within every node-independent limit, such as a quota.
+
+        Limits that another preempting plugin enforces are not checked.
+        """
         return not self._own or all(judge.clears(pod) for judge in self._own)
 
     def refuse(self, state: CycleState, pod: Pod, node: NodeInfo) -> bool:
-        """Whether the pod exceeds a limit that is not foreign, on the snapshot as it is now."""
+        """Return whether the pod exceeds a node-independent limit, such as a quota, in the current snapshot.
+
+        Limits that another preempting plugin enforces are not checked.
+        """
         return bool(_first_refusing(self._own, state, pod, (node,)))
 
     def foreign_refusal(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> str:
-        """The end of a message if the pod exceeds a foreign limit; '' if it does not."""
+        """Return why the pod may not preempt if it exceeds a limit that another preempting plugin enforces.
+
+        The text names that plugin, and is meant as the end of a status message. Returns '' if no such limit is
+        exceeded.
+        """
         name = _first_refusing(self._foreign, state, pod, nodes)
         return name and f"not eligible, as it exceeds a limit of {name}."
 

@@ -25,7 +25,11 @@ Pairs = tuple[tuple[int, int], ...]
 
 
 class VictimRanking:
-    """A ``RankNodes`` for one trial. It does nothing until it is called."""
+    """Ranks nodes by the cost of evicting their pods, during one trial placement of a preempting gang.
+
+    Calling the object returns lists of nodes of equal cost, the cheapest list first. Nothing is computed before the
+    first call.
+    """
 
     def __init__(self, handle: Handle, potential: PotentialVictims) -> None:
         self._handle, self._potential = handle, potential
@@ -47,12 +51,17 @@ class VictimRanking:
 
     @cached_property
     def _by_node(self) -> dict[str, list[Unit]]:
-        """The potential victims with a pod on each node, most important first."""
+        """Maps each node's name to the potential victims that have a pod on that node, most important victim first."""
         return by_node(self._potential.units())
 
 
 def _cost(victims: Sequence[Unit]) -> tuple[Pairs, Pairs]:
-    """The number of pods of each priority, highest first. Then each victim's kind and size, most important first."""
+    """Return a sort key for the cost of evicting these victims. A smaller key means a cheaper eviction.
+
+    The first part of the key has a pair (priority, number of pods) for each priority, highest priority first. The
+    second part breaks ties. It has a pair (kind, number of pods) for each victim, most important victim first, where
+    the kind is a number that orders pod, PodGroup and CompositePodGroup.
+    """
     pods: Counter[int] = Counter()
     for unit in victims:
         pods[unit.priority] += len(unit.pods)

@@ -34,13 +34,13 @@ class PreemptionUnit:
 
     @property
     def namespace(self) -> str:
-        """The namespace of all its pods."""
+        """The namespace that all pods of this preemptor or victim share."""
         return self.pods[0].namespace
 
 
 @frozen(eq=False)
 class CustomRule:
-    """An overridden ``Preemption.victims``, for one attempt of one preemptor."""
+    """Applies a plugin's own ``victims`` method, which says what may be evicted, during one preemption attempt."""
 
     _victims: Callable[[PreemptionUnit, Sequence[PreemptionUnit]], Iterable[PreemptionUnit]]
     _preemptor: PreemptionUnit
@@ -49,7 +49,11 @@ class CustomRule:
     """The rule is offered only the units of a priority less than this."""
 
     def among(self, units: Sequence[Unit]) -> list[Unit]:
-        """The units that the rule allows, in the order in which to spare them. ``units`` are most important first."""
+        """Return the candidate victims in ``units`` that the plugin's ``victims`` method allows to be evicted.
+
+        ``units`` must be sorted most important first. In the result, the victim that should be spared first comes
+        first.
+        """
         low_enough = (unit for unit in reversed(units) if unit.priority < self.below)
         offered = {_public(unit): unit for unit in low_enough if not self._is_preemptor(unit)}
         if not offered:
@@ -68,7 +72,11 @@ class CustomRule:
 
 
 def awaits_victim(node: NodeInfo, priority: int, finder: UnitFinder, custom: CustomRule | None) -> bool:
-    """Whether a preempted pod is still terminating on the node, and a preemptor of this priority could evict it."""
+    """Return whether the node has a pod that is still terminating after a preemption and that the preemptor may evict.
+
+    By default, the preemptor may evict pods whose priority is below ``priority``. If the plugin has its own rule for
+    choosing victims, given as ``custom``, that rule decides instead.
+    """
     leaving = {pod.key: pod for pod in node.pods.values() if terminating_by_preemption(pod)}
     if custom is None or not leaving:
         return any(finder.priority(pod) < priority for pod in leaving.values())

@@ -33,14 +33,17 @@ def prepares_state(each: NodePlugin) -> bool:
 
 
 def hears_every_attempt(each: NodePlugin) -> bool:
-    """Return whether an attempt may call the plugin even if no node reaches its Filter or Score."""
+    """Return whether a scheduling attempt may call the plugin even if its Filter and Score run for no node.
+
+    This is the case if the plugin implements PreEnqueue, QueueSort, PreFilter or Reserve.
+    """
     return any(hasattr(each.plugin, method) for method in _CALLED_IN_EVERY_ATTEMPT)
 
 
 def only_ranks_nodes(each: NodePlugin) -> bool:
-    """Return whether a failing attempt calls the plugin for nothing but scores that may be cached.
+    """Return whether a failed scheduling attempt would call the plugin only for node scores that may be cached.
 
-    Such a plugin can change which node a pod gets, but not whether it gets one. It keeps no state, so it cannot tell
-    that an attempt was skipped.
+    Such a plugin can change which node a pod gets, but not whether the pod gets a node. The plugin also keeps no state,
+    so the engine may skip an attempt without the plugin noticing.
     """
     return not each.filters and is_cacheable(each) and not prepares_state(each) and not hears_every_attempt(each)

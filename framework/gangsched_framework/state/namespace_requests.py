@@ -8,9 +8,11 @@ from gangsched_framework.state.node_table import NodeTable
 
 
 class NamespaceRequests:
-    """A read costs as much as the pods that came or went since the last one.
+    """Keeps, for each namespace, the total resource requests of the pods that are assigned to nodes.
 
-    It counts all pods again only when the table restarts its log, as it does after nodes are added or removed.
+    Each read updates the totals from the node table's log of added and removed pods, so a read processes only the
+    changes since the previous read. All pods are counted again only when the table restarts that log, which happens
+    after nodes are added or removed.
     """
 
     def __init__(self, table: NodeTable) -> None:

@@ -14,7 +14,11 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
 
 @frozen(eq=False)
 class PodSums:
-    """What some pods add to a row together. ``any_large`` says that one of them has requests that are ``large``."""
+    """The totals that a set of pods adds to one node's row in the node table, such as their resource requests.
+
+    ``priorities`` counts the pods of each priority. ``any_large`` is True if some pod has ``usage.large`` set, which
+    marks unusually large requests.
+    """
 
     used: Mapping[str, int]
     nonzero_cpu: int

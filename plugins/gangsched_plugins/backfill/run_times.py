@@ -21,7 +21,10 @@ class RunTimes:
         self._of_gangs: dict[Hashable, Fraction] = {}
 
     def of_waiting(self, pods: Sequence[Pod], length: int) -> int:
-        """Return how long a waiting job would take on the slowest node that it may get."""
+        """Return how many nanoseconds a waiting job would run on the slowest node that one of its pods could use.
+
+        ``length`` is the job's run time at speed 1.
+        """
         if not self._handle.speeds:
             return length
         return at_speed(length, min(map(self._slowest_for, {pod.spec: pod for pod in pods}.values())))
@@ -37,13 +40,17 @@ class RunTimes:
         return self._slowest[key]
 
     def pods_moved(self) -> None:
-        """Forget the cached speeds of gangs. Call it before a series of calls to ``of_running``."""
+        """Clear the cached speed of each running gang, because the gang's pods may have changed nodes.
+
+        Call this method before each series of calls to ``of_running``.
+        """
         self._of_gangs.clear()
 
     def of_running(self, pod: Pod, row: int, length: int) -> int:
-        """Return how long a running pod takes on the node in this row of the node table.
+        """Return a running pod's total run time in nanoseconds, given that it takes ``length`` at speed 1.
 
-        A member of a gang runs only as fast as the gang's slowest node.
+        ``row`` is the index of the pod's node in the node table. A member of a gang runs only as fast as the gang's
+        slowest node.
         """
         handle = self._handle
         if not handle.speeds:
@@ -62,7 +69,11 @@ class RunTimes:
 
 
 def _may_take(node: Node, spec: PodSpec) -> bool:
-    """Whether the pod would fit the node if that were empty. A cordon is ignored, because it may be lifted."""
+    """Return whether a pod with this spec could run on the node if the node had no other pods.
+
+    Resources, the node selector, required node affinity and taints are checked. ``spec.unschedulable`` of the node is
+    ignored, because the node may be uncordoned later.
+    """
     required = None if spec.node_affinity is None else spec.node_affinity.required
     return (
         all(node.allocatable.get(name) >= amount for name, amount in request_of(spec.requests.requested))

@@ -12,7 +12,11 @@ Row = Mapping[str, Any]
 
 
 def plugin_table(rows: Sequence[Row], saved: Sequence[Row] | None = None) -> str:
-    """Return the rows as a table. Beside the rows of a ``saved`` run, the one that grew most comes first."""
+    """Return a text table of the CPU time of each plugin at each extension point.
+
+    If ``saved`` holds the rows of an earlier benchmark run, the table also shows the earlier time and the change. The
+    rows are then sorted so that the largest increase in CPU time comes first.
+    """
     if not rows:
         return "No plugin was called while the clock ran."
     header = ("PLUGIN", "EXTENSION POINT", "CALLS", "CPU MS")

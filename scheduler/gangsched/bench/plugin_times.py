@@ -36,7 +36,10 @@ _POINT_OF_METHOD = {
 
 @frozen
 class PluginTime:
-    """The calls of one plugin at one extension point, and their CPU time without that of other plugins."""
+    """The number of calls to one plugin at one extension point, and the CPU seconds that those calls took.
+
+    Time that those calls spent inside other timed plugin calls is not included.
+    """
 
     plugin: str
     extension_point: str
@@ -44,7 +47,7 @@ class PluginTime:
     cpu_seconds: float
 
     def document(self) -> dict[str, Any]:
-        """Return the row for JSON."""
+        """Return the plugin's name, the extension point, the call count and the CPU seconds as a dict for JSON output."""
         return {
             "plugin": self.plugin,
             "extension_point": self.extension_point,
@@ -60,7 +63,10 @@ class _Total:
 
 
 class PluginTimer:
-    """Adds up the time of the plugins that its registries build. Calls count only while ``is_on`` is True."""
+    """Adds up the CPU time of each plugin at each extension point, while ``is_on`` is True.
+
+    Only plugins that were built through this timer's ``registry`` or ``engine`` method are timed.
+    """
 
     def __init__(self) -> None:
         self.is_on = False
@@ -73,7 +79,7 @@ class PluginTimer:
         return tuple(sorted(rows, key=lambda row: -row.cpu_seconds))
 
     def registry(self, registry: Registry) -> Registry:
-        """Return a registry with the same classes, which builds timed plugins."""
+        """Return a copy of the plugin registry that builds plugins whose calls this timer measures."""
         return _TimingRegistry(registry, self)
 
     def engine(self, *arguments: Any, **options: Any) -> Engine:
@@ -89,10 +95,10 @@ class PluginTimer:
     def timed(
         self, plugin: str, point: str, function: Callable[..., Any], calls: Callable[[Sized], int] = lambda _: 1
     ) -> Callable[..., Any]:
-        """Wrap ``function`` so that its time goes to this row. ``calls`` tells from a result how many calls it holds.
+        """Wrap ``function`` so that its CPU time is charged to this plugin and extension point.
 
-        The time of timed functions that it calls is subtracted, because a slow Filter would otherwise show as slow
-        preemption.
+        ``calls`` receives the function's result and returns how many plugin calls to count for it. Time spent in nested
+        timed functions is subtracted, because otherwise a slow Filter plugin would make preemption look slow.
         """
         total = self._totals.setdefault((plugin, point), _Total())
 
@@ -117,7 +123,10 @@ class _TimingRegistry(Registry):
         self._timer = timer
 
     def build(self, name: str, args: Mapping[str, Any], handle: Handle) -> Plugin:
-        """Build the plugin, and replace its methods by timed ones. The classes that other engines use stay the same."""
+        """Build the named plugin, and wrap its extension point methods so that their CPU time is measured.
+
+        The wrappers are set on a subclass that only this instance uses, so the plugins of other engines stay untimed.
+        """
         plugin = super().build(name, args, handle)
         methods = _timed_methods(plugin, self._timer)
         cls = type(plugin)
@@ -147,7 +156,10 @@ def _timed_methods(plugin: Any, timer: PluginTimer) -> dict[str, Callable[..., A
 
 
 def _timed_columns(columns: Columns | None, plugin: str, timer: PluginTimer) -> Columns | None:
-    """Return the columns with their functions timed, as the plugin's Filter and Score."""
+    """Return a copy of a plugin's vectorised filter and score (``columns``) whose functions are timed.
+
+    Their CPU time is charged to the plugin's Filter and Score extension points.
+    """
 
     def timed(part: Any, point: str) -> Any:
         if part is None:
@@ -168,7 +180,11 @@ def _timed_columns(columns: Columns | None, plugin: str, timer: PluginTimer) -> 
 
 @frozen
 class _ColumnFunction:
-    """A timed function of a column. Two wrappers of one function are equal, so that columns still share ``facts``."""
+    """Wraps one function of a plugin's vectorised filter or score, so that its CPU time is measured.
+
+    Two wrappers of the same function compare equal, so that timing does not stop the engine from sharing that
+    function's cached results (``facts``).
+    """
 
     _plain: Callable[..., Any]
     _timed: Callable[..., Any] = field(eq=False)

@@ -18,7 +18,10 @@ _VERDICT = "The check FAILS, because the queues are invalid. No job was judged."
 
 
 def reporting_refused_queues(command: Callable[_Parameters, int]) -> Callable[_Parameters, int]:
-    """Make a command with a check print a verdict and exit with 1 for a QueueRefused, as for any failed check."""
+    """Decorate a CLI command so that invalid queue objects count as a failed check, and not as an input error.
+
+    If the command raises QueueRefused, the wrapper prints that the check fails and why, and returns exit code 1.
+    """
 
     @wraps(command)
     def reporting(*args: _Parameters.args, **options: _Parameters.kwargs) -> int:

@@ -16,10 +16,10 @@ NOT_CALLED = "the scheduler's extenders are not called, and they may refuse or p
 
 
 def without_extenders(config: SchedulerConfig, extenders: Sequence[Mapping[str, Any]]) -> SchedulerConfig:
-    """Return the configuration with the extenders marked as not modelled in every profile, because all share them.
+    """Return a copy of the scheduler configuration in which every profile lists the HTTP extenders as not modelled.
 
-    As in kube-scheduler's buildExtenders, the resources that they mark ``ignoredByScheduler`` replace the
-    ``ignoredResources`` of NodeResourcesFit.
+    One effect of the extenders is kept, as in kube-scheduler's ``buildExtenders``: the resources that an extender marks
+    ``ignoredByScheduler`` replace the ``ignoredResources`` argument of NodeResourcesFit.
     """
     lists = (each.get("managedResources") for each in extenders)
     managed = (each for found in lists if isinstance(found, list | tuple) for each in found)

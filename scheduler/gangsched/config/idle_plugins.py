@@ -21,13 +21,16 @@ _PLACED_BY_KUEUE = dict.fromkeys(
 
 
 def users_plugins_at(point: str, config: SchedulerConfig, registry: Registry) -> list[str]:
-    """The third-party plugins that a profile enables at the extension point."""
+    """Return the names of the third-party plugins that any profile enables at this extension point."""
     names = (ref.name for profile in config.profiles for ref in profile.points.get(point, ()))
     return list(filter(registry.is_third_party, dict.fromkeys(names)))
 
 
 def idle_behind_kueue(config: SchedulerConfig, registry: Registry) -> list[str]:
-    """The warnings that hold if Kueue admits the jobs."""
+    """Return warnings about third-party plugins whose decisions Kueue makes instead when Kueue admits the jobs.
+
+    For example, a QueueSort plugin cannot order the jobs that wait for admission.
+    """
     reasons = _DECIDED_BY_KUEUE | (_PLACED_BY_KUEUE if config.kueue_places else {})
     texts = (
         f'plugin "{name}": {reason}'
@@ -38,7 +41,10 @@ def idle_behind_kueue(config: SchedulerConfig, registry: Registry) -> list[str]:
 
 
 def replaced_by_preset(before: SchedulerConfig, after: SchedulerConfig, registry: Registry) -> Iterator[str]:
-    """A warning for each third-party plugin of the configuration ``before`` that a preset has taken from its point."""
+    """Yield a warning for each third-party QueueSort or backfill plugin that the chosen policy preset has replaced.
+
+    ``before`` and ``after`` are the scheduler configuration before and after the preset was applied.
+    """
     for point in ("queueSort", "backfill"):
         for name in users_plugins_at(point, before, registry):
             if name not in users_plugins_at(point, after, registry):

@@ -26,19 +26,26 @@ _WORDS = {"True": True, "False": False, "None": None}
 
 
 class Argument(NamedTuple):
-    """One argument. ``values`` has several if its text lists them with commas, for a study that varies it."""
+    """One plugin argument, parsed from the text ``PLUGIN.NAME=VALUE``.
+
+    ``values`` has several items if VALUE is a comma-separated list, which ``gangsched compare`` and ``gangsched sweep``
+    accept in order to try each value.
+    """
 
     plugin: str
     name: str
     values: tuple[str, ...]
 
     def texts(self) -> list[str]:
-        """``PLUGIN.NAME=VALUE`` for each value."""
+        """Return one string of the form ``PLUGIN.NAME=VALUE`` for each value of this plugin argument."""
         return [f"{self.plugin}.{self.name}={value}" for value in self.values]
 
 
 def argument_texts(given: PluginArguments) -> tuple[str, ...]:
-    """The arguments as they are written on the command line. Raises ConfigurationError."""
+    """Convert plugin arguments, given as a mapping or as text, to strings of the form ``PLUGIN.NAME=VALUE``.
+
+    Raises ConfigurationError if an argument is malformed.
+    """
     if isinstance(given, Mapping):
         texts = [f"{name}={_as_json(name, value)}" for name, value in _by_full_name(given).items()]
     else:
@@ -66,7 +73,10 @@ def _as_json(name: str, value: object) -> str:
 
 
 def parse_argument(text: object) -> Argument:
-    """Raises ConfigurationError."""
+    """Parse a plugin argument of the form ``PLUGIN.NAME=VALUE``. Raises ConfigurationError for any other form.
+
+    VALUE is split at commas into several values, unless it starts like a JSON list, object or string.
+    """
     match = ASSIGNMENT.fullmatch(text) if isinstance(text, str) else None
     if match is None:
         raise _error(f"found {describe(text)}, but expected PLUGIN.NAME=VALUE, such as DecayedUsage.halfLife=24h")
@@ -77,7 +87,11 @@ def parse_argument(text: object) -> Argument:
 
 
 def _value_of(argument: Argument) -> Any:
-    """The value as JSON, or else as text."""
+    """Return a plugin argument's value decoded as JSON, or as a plain string if the value is not JSON.
+
+    Raises ConfigurationError if the argument has several values, or if its value is a malformed JSON list, object or
+    string.
+    """
     text, *others = argument.values
     full_name = f"{argument.plugin}.{argument.name}"
     if others:
@@ -91,7 +105,10 @@ def _value_of(argument: Argument) -> Any:
 
 
 def with_arguments(config: SchedulerConfig, registry: Registry, given: PluginArguments) -> SchedulerConfig:
-    """The configuration with these arguments laid over its own. Of two values for one, the later counts."""
+    """Return a copy of the scheduler configuration in which the ``given`` plugin arguments override the existing ones.
+
+    If the same argument is given twice, the later value is used.
+    """
     by_plugin: dict[str, dict[str, Any]] = {}
     for argument in map(parse_argument, argument_texts(given)):
         by_plugin.setdefault(argument.plugin, {})[argument.name] = _value_of(argument)
@@ -128,14 +145,18 @@ def _with_arguments_of(
 
 
 def running_plugins(config: SchedulerConfig, registry: Registry) -> list[str]:
-    """The names of the plugins that a profile or Volcano enables, and of the controllers."""
+    """Return the names of the plugins enabled in a profile or in Volcano's tiers, and of all controller plugins."""
     in_profiles = (name for profile in config.profiles for name in profile.plugin_names())
     in_sessions = config.volcano.plugins if config.volcano is not None else ()
     return list(dict.fromkeys((*in_profiles, *in_sessions, *map(controller_name, registry.controller_plugins))))
 
 
 def _checked(plugin: str, values: dict[str, Any], registry: Registry) -> dict[str, Any]:
-    """An in-tree plugin's arguments are checked as those of a file are. Any other plugin checks its own."""
+    """Validate the arguments of an in-tree plugin, and return them with the defaults filled in.
+
+    Raises ConfigurationError if they are invalid. The arguments of any other plugin are returned unchanged, because
+    such a plugin validates its own arguments.
+    """
     if plugin not in registry or registry.is_third_party(plugin):
         return values
     if (arguments := ARGUMENTS.get(plugin)) is None:
@@ -151,7 +172,7 @@ def _checked(plugin: str, values: dict[str, Any], registry: Registry) -> dict[st
 
 
 def controller_name(plugin: Any) -> str:
-    """The name of a controller's class or instance."""
+    """Return the ``name`` attribute of a controller plugin (a class or an instance), or else its class name."""
     name = plugin.name
     return name if name and isinstance(name, str) else (plugin if isinstance(plugin, type) else type(plugin)).__name__
 

@@ -8,9 +8,9 @@ MOST_LINES = 60
 
 
 class ShownAsText:
-    """A base class for results that show their ``__str__`` in a notebook.
+    """A base class for result objects, which makes a notebook display the text of their ``__str__`` method.
 
-    IPython shows all of that text, and ``repr`` shows at most 60 lines of it.
+    IPython displays the whole text. ``repr()`` returns at most 60 lines of the text.
     """
 
     __slots__ = ()

@@ -19,10 +19,11 @@ _Record = tuple[int, int]
 
 
 class GpuTimes:
-    """A job is a tree of groups, or a pod without a group.
+    """Tracks how much GPU time each job has used. A job is a hierarchy of pod groups, or a pod without a group.
 
-    A record holds for the job of its name that existed at the record's time. So a victim's replacement continues it,
-    because it has the victim's name and is created at once. A job that takes the name later starts from 0.
+    Usage is recorded under the job's name, and counts only for a job that already existed when the record was last
+    updated. So the replacement of an evicted pod keeps the usage, because the replacement has the same name and is
+    created at once. A job that reuses the name later starts from 0.
     """
 
     def __init__(self, clock: Clock, forest: Forest, pods: Mapping[str, Pod]) -> None:
@@ -31,7 +32,7 @@ class GpuTimes:
         self._most_records = _FEW_RECORDS
 
     def pod_leaving(self, pod: Pod) -> None:
-        """Keep what a bound pod has used."""
+        """Add the GPU time of a pod that is leaving its node to the recorded total of the pod's job."""
         if used := self._used_by(pod):
             job = self.job_of(pod)
             self._records[job] = self._recorded(job, pod) + used, self._clock.time
@@ -39,7 +40,10 @@ class GpuTimes:
                 self._drop_ended_jobs()
 
     def seconds(self, pod: Pod) -> float:
-        """The GPU-seconds of the pod's job. This reads the clock only if the job has GPUs now."""
+        """Return the GPU-seconds that the pod's job has used so far, in both its past and its running pods.
+
+        The clock is read only if the job currently holds GPUs.
+        """
         job = self.job_of(pod)
         used = self._recorded(job, pod) + sum(map(self._used_by, self._bound_pods(job, pod)))
         return used / (WHOLE_GPU * SECOND)

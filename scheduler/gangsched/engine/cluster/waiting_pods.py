@@ -27,9 +27,11 @@ NODE_DELETED = unschedulable("the node was deleted while the pod waited at Permi
 
 @define(eq=False)
 class WaitingPod:
-    """Implements ``gangsched_framework.handle.WaitingPod``.
+    """A pod that waits at the Permit extension point until plugins allow or reject it.
 
-    ``timeouts`` holds the plugins that have not allowed the pod yet, each with its timeout in nanoseconds.
+    ``timeouts`` maps each plugin that has not allowed the pod yet to that plugin's timeout in nanoseconds. ``verdict``
+    is the status that ends the wait, or None until then. The class implements
+    ``gangsched_framework.handle.WaitingPod``.
     """
 
     _all: WaitingPods
@@ -57,16 +59,20 @@ class WaitingPod:
             self._all.decide(self, unschedulable(str(message), plugin=str(plugin_name)))
 
     def description(self) -> str:
-        """Return a sentence without its subject that says where the pod waits, and for which plugins."""
+        """Return a phrase such as ``waits at Permit on node n1 for the plugin X (timeout 30s)``, to follow a pod's
+        name.
+        """
         plugins = " and ".join(f"{name} (timeout {go_duration(timeout)})" for name, timeout in self.timeouts.items())
         return f"waits at Permit on node {self.node_name}{f' for the plugin {plugins}' if plugins else ''}"
 
 
 class WaitingPods:
-    """The waiting pods, in the order in which they began to wait. A pod with a verdict stays until ``remove``.
+    """The pods that wait at Permit, in the order in which they began to wait.
 
-    ``is_dry_run`` says whether a cycle is only rehearsed. A plugin's verdicts are ignored then, because ``explain``
-    calls Unreserve and PostFilter, and must change nothing.
+    A pod that has been allowed or rejected stays in this collection until ``remove`` is called.
+
+    ``is_dry_run`` returns True while a scheduling cycle is only simulated, as in ``explain``. Plugins' calls to allow
+    or reject a pod are ignored then, because a dry run calls Unreserve and PostFilter but must change nothing.
     """
 
     def __init__(self, is_dry_run: Callable[[], bool]) -> None:
@@ -86,7 +92,10 @@ class WaitingPods:
         return len(self.by_uid)
 
     def add(self, outcome: PodOutcome, since: int, timeouts: Mapping[str, int]) -> WaitingPod:
-        """Let an assumed pod wait from the time ``since``, with one timer for each plugin."""
+        """Register an assumed pod as waiting at Permit from the time ``since``, and return its ``WaitingPod``.
+
+        ``timeouts`` maps each plugin that asked for the wait to its timeout in nanoseconds, capped here at 15 minutes.
+        """
         capped = {plugin: min(timeout, MAX_TIMEOUT) for plugin, timeout in timeouts.items()}
         waiting = self.by_uid[outcome.info.pod.uid] = WaitingPod(self, outcome, since, capped)
         for plugin, timeout in capped.items():
@@ -94,19 +103,20 @@ class WaitingPods:
         return waiting
 
     def remove(self, waiting: WaitingPod) -> None:
-        """Drop a pod whose verdict is being carried out."""
+        """Remove a pod that was allowed or rejected at Permit, when the scheduler goes on to bind or requeue it."""
         del self.by_uid[waiting.pod.uid], self.decided[waiting.pod.uid]
 
     def decide(self, waiting: WaitingPod, verdict: Status) -> None:
-        """Note the verdict, unless the pod has one already."""
+        """Record the status that allows or rejects a pod waiting at Permit, unless a status is already recorded."""
         if waiting.verdict is None:
             waiting.verdict = verdict
             self.decided[waiting.pod.uid] = waiting
 
     def interrupt(self, uid: str, verdict: Status) -> bool:
-        """End a pod's wait for a reason of the scheduler's own. Returns False if the pod does not wait.
+        """End a pod's wait at Permit with the status ``verdict``, on behalf of the scheduler and not of a plugin.
 
-        This replaces an ``allow`` that is not carried out yet, because the pod must not be bound any more.
+        Returns True if the pod was waiting, and False otherwise. If plugins have allowed the pod but it is not bound
+        yet, ``verdict`` replaces their approval, because the pod must no longer be bound.
         """
         waiting = self.by_uid.get(uid)
         if waiting is None:
@@ -117,7 +127,7 @@ class WaitingPods:
         return True
 
     def next_timeout(self) -> int | None:
-        """Return the time at which the next timer runs out, or None."""
+        """Return the earliest time, in nanoseconds, at which a pod's wait at Permit times out, or None if none will."""
         timers = self._timers
         while timers:
             deadline, _, waiting, plugin = timers[0]
@@ -127,7 +137,10 @@ class WaitingPods:
         return None
 
     def time_out(self, now: int) -> None:
-        """Reject each pod whose timer has run out, in the name of that timer's plugin."""
+        """Reject each pod whose Permit timeout has expired by ``now``.
+
+        The status names the plugin that set the timeout.
+        """
         while (deadline := self.next_timeout()) is not None and deadline <= now:
             _, _, waiting, plugin = heappop(self._timers)
             waited = go_duration(waiting.timeouts[plugin])

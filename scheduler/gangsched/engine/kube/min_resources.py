@@ -13,15 +13,20 @@ COSCHEDULING = "Coscheduling"
 
 
 def states_min_resources(group: Group) -> bool:
-    """Whether ``min_resources_refusal`` may refuse the group. Volcano's ``minResources`` count only in its sessions."""
+    """Return whether the group is a Coscheduling PodGroup that sets ``minResources``.
+
+    A Volcano PodGroup gives False, because its ``minResources`` is checked only in Volcano's scheduling sessions.
+    """
     return group.min_resources is not None and group.api_group == COSCHEDULING_API
 
 
 def min_resources_refusal(group: Group, snapshot: Snapshot) -> Status | None:
-    """A rejection if all nodes together have less free than the group's ``minResources``, or too few pod slots.
+    """Return a rejection if the whole cluster lacks the free resources for a Coscheduling PodGroup's ``minResources``.
 
-    What the group's own pods hold counts as free. Taints and priorities play no part, and the rejection is
-    unresolvable, so such a group does not preempt.
+    The group is also rejected if the nodes cannot hold its minimum number of pods. Otherwise the result is None.
+
+    Resources held by the group's own pods count as free. Taints and priorities are ignored. The rejection is
+    UnschedulableAndUnresolvable, so a rejected group does not preempt.
     """
     if not states_min_resources(group):
         return None

@@ -24,7 +24,11 @@ from gangsched_queue.checkpoint import export_pod, restore_pod
 
 @frozen(eq=False)
 class EndedWaits:
-    """What became of some waiting pods of one entity. It is kept until a report tells the host."""
+    """The results for some pods of one job whose wait at Permit has ended, so that they were bound or requeued.
+
+    ``entity`` is the key of the pods' root group, or of the pod itself if it has no group. The record is kept until the
+    program that drives the engine receives it in a ``CycleReport``.
+    """
 
     entity: EntityKey
     attempt: int
@@ -34,10 +38,10 @@ class EndedWaits:
 
 
 class Permits:
-    """Carries out what plugins ask for through the handle: their verdicts on waiting pods, and ``activate``.
+    """Carries out the requests that plugins make through their handle to allow, reject or activate pods.
 
-    A plugin asks in the middle of a cycle, when neither the queue nor the node table may change. So the core calls
-    this class between cycles.
+    A plugin makes such a request in the middle of a scheduling cycle, when neither the queue nor the node table may
+    change. So the request is only recorded then, and the engine calls this class between cycles to carry it out.
     """
 
     def __init__(self, context: CycleContext, waiting: WaitingPods, retries: Retries) -> None:
@@ -47,15 +51,16 @@ class Permits:
 
     @property
     def has_work(self) -> bool:
-        """Whether a verdict, an activation or a report is due now."""
+        """Whether a pod's wait at Permit has an outcome still to be applied or reported, or a pod awaits activation."""
         return bool(self._waiting.decided or self._to_activate or self._unreported)
 
     # --- activation ---------------------------------------------------------------------------------------------------
 
     def activate(self, pods: Iterable[Pod]) -> None:
-        """Note the pods for ``activate_noted``.
+        """Record that a plugin wants these pods moved to activeQ. ``activate_noted`` moves them after the cycle.
 
-        As upstream, a pod that is in flight is not moved. If its attempt fails, it backs off instead of being parked.
+        As in kube-scheduler, a pod that is being scheduled right now is not moved. If that pod's attempt fails, the pod
+        goes to backoffQ instead of the pool of unschedulable pods.
         """
         queue = self._context.queue
         for pod in pods:
@@ -65,7 +70,7 @@ class Permits:
                 self._to_activate.append(pod)
 
     def activate_noted(self) -> None:
-        """Move the pods that plugins have named to activeQ."""
+        """Move to activeQ the pods that plugins have asked to activate since the last call."""
         if self._to_activate:
             pods, self._to_activate = self._to_activate, []
             self._retries.changed()
@@ -74,27 +79,32 @@ class Permits:
     # --- verdicts -----------------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
-        """Return the entity of the next report, or None if no wait has ended."""
+        """Return the key of the next pod or root pod group whose ended wait at Permit is to be reported, or None."""
         if self._unreported:
             return self._unreported[0][1].entity
         first = next(iter(self._waiting.decided.values()), None)
         return None if first is None else self._entity_of(first)
 
     def next_cycle(self, number: int) -> PermitCycle:
-        """Return the cycle that reports on the entity of ``peek``."""
+        """Return a cycle, numbered ``number``, that reports on the next pods whose wait at Permit has ended."""
         first = self._unreported[0][0] if self._unreported else next(iter(self._waiting.decided.values())).outcome.info
         return PermitCycle(self, first, number)
 
     def take_next(self) -> EndedWaits:
-        """Carry out the oldest verdicts of one entity, unless some that were carried out still await their report."""
+        """Return the results for the next pod or pod group whose wait at Permit has ended.
+
+        Results that were already applied but not yet reported come first. If there are none, this method binds or
+        requeues the pods that were allowed or rejected earliest, and returns their results.
+        """
         if self._unreported:
             return self._unreported.popleft()[1]
         return self._end_waits(self._of_first_entity(self._waiting.decided.values()))
 
     def release_rejected(self, now: int) -> None:
-        """Fire the timers, and requeue the rejected pods at once.
+        """Apply the Permit timeouts that have expired by ``now``, and requeue all rejected pods at once.
 
-        The clock may move on before the next cycle runs. Their nodes must be free by then, and their backoff begun.
+        This cannot wait for the next scheduling cycle, because the clock may advance before that cycle runs. By then
+        the rejected pods must have released their nodes and begun their backoff.
         """
         self._waiting.time_out(now)
         while rejected := self._of_first_entity(
@@ -103,7 +113,10 @@ class Permits:
             self._unreported.append((rejected[0].outcome.info, self._end_waits(rejected)))
 
     def _of_first_entity(self, decided: Iterable[WaitingPod]) -> list[WaitingPod]:
-        """Return the first pod and those right behind it that belong to its tree, because a report has one entity."""
+        """Return the first pod of ``decided``, and the pods directly after it that have the same root pod group.
+
+        The pods are batched in this way because one ``CycleReport`` covers only one root group or one ungrouped pod.
+        """
         rest = iter(decided)
         if (first := next(rest, None)) is None:
             return []
@@ -131,7 +144,10 @@ class Permits:
         return context.submitter.end_wait(context.frameworks[pod.scheduler_name], waiting.outcome, verdict)
 
     def _write_groups(self, root: EntityKey) -> None:
-        """Mark the groups that have their minimum as scheduled, once no pod of their tree waits any more."""
+        """Mark as scheduled each pod group at or below ``root`` that has reached its minimum number of members.
+
+        Nothing is marked while any pod below ``root`` still waits at Permit.
+        """
         forest = self._context.world.forest
         if any(self._entity_of(each) == root for each in self._waiting.by_uid.values()):
             return
@@ -181,9 +197,10 @@ def _exported(waiting: WaitingPod) -> tuple[object, ...]:
 
 @define(eq=False)
 class PermitCycle:
-    """The end of some waits, in the form of a cycle, so that a host gets it from ``step`` and from ``pop`` alike.
+    """Presents the end of some pods' wait at Permit as if it were a scheduling cycle.
 
-    ``entity`` is the first of the pods.
+    A program that drives the engine thus receives the result in the usual way, whether it calls ``step`` or ``pop``.
+    ``entity`` is the queue entry of the first of those pods.
     """
 
     _permits: Permits
@@ -191,7 +208,7 @@ class PermitCycle:
     _number: int
 
     def decide(self) -> None:
-        """Do nothing, because the pods have their nodes."""
+        """Do nothing, because pods that have waited at Permit were already given nodes in an earlier cycle."""
 
     def submit(self, _outcome: None) -> CycleReport:
         ended = self._permits.take_next()
@@ -206,4 +223,4 @@ class PermitCycle:
         )
 
     def rehearse(self) -> None:
-        """Do nothing, because only a queued entity is rehearsed."""
+        """Do nothing, because a dry run applies only to queued pods and groups, and not to pods that waited at Permit."""

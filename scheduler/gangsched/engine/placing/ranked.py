@@ -20,9 +20,10 @@ from gangsched_framework.status import Status
 
 @define(eq=False, kw_only=True)
 class RankedAlgorithm(PodAlgorithm):
-    """Searches the nodes in groups of equal victim cost, the cheapest group first.
+    """Finds a node for a preempting pod, trying first the nodes where the evictions would cost least.
 
-    Scores decide only within the first group that has a feasible node.
+    Nodes of equal eviction cost form a tier, and the tiers are searched from the cheapest on. Score plugins choose only
+    among the nodes of the first tier that has a feasible node.
     """
 
     rank_nodes: RankNodes

@@ -17,9 +17,10 @@ def is_scheduler(pod: Pod) -> bool:
 
 
 def eviction_ranks(table: NodeTable, tried_last: Container[str]) -> Rows:
-    """Return each node's position in Volcano's list, indexed by the node's row in the table.
+    """Return each node's position in the order in which Volcano tries nodes for evictions.
 
-    The nodes in ``tried_last`` move to the end of the list.
+    The result is an array indexed by the node's row in the node table. The nodes named in ``tried_last`` are moved to
+    the end of the order.
     """
     nodes = table.nodes
     rows = list(range(len(nodes)))
@@ -36,10 +37,10 @@ def _scheduler_start(table: NodeTable) -> int | None:
 
 
 def _arrival(node: Node, scheduler_start: int | None) -> tuple[int, int, str]:
-    """Return a key that sorts nodes by when the scheduler saw them.
+    """Return a key that sorts nodes by when Volcano's scheduler first saw them.
 
-    The nodes that existed at its start come first, then those that joined later, and last those that the simulation
-    created.
+    The nodes that existed when the scheduler started come first, by name. The nodes that joined later follow, by
+    creation time. The nodes that the simulation created come last.
     """
     if not node.is_dated:
         return 2, node.creation_timestamp, node.name

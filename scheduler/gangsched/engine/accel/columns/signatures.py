@@ -15,10 +15,13 @@ _MAX_SPECS = 16_384
 
 
 class Signatures(dict[PodSpec, tuple[Hashable, Hashable]]):
-    """Caches the signature of each pod spec for one set of plugins. The cache is valid until a Node changes.
+    """Maps each pod spec to its signature: a key made of the spec fields that vectorised plugins may read.
 
-    Most jobs have an image of their own. In-tree plugins cannot tell apart the images that no node holds, so those
-    count as equal. A user's plugin may read any image's name.
+    Pods with equal signatures share cached Filter and Score results. The mapping is valid until a Node changes.
+
+    If all plugins are in-tree, the container images that no node holds count as equal, because in-tree plugins cannot
+    tell such images apart. This matters because most jobs have an image of their own. With a third-party plugin, every
+    image name is part of the signature.
     """
 
     def __init__(self, table: NodeTable, plugins: Iterable[object]) -> None:

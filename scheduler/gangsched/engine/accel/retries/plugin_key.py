@@ -13,7 +13,11 @@ from gangsched_framework.runtime.stateless import hears_every_attempt, only_rank
 
 
 class PluginKey(NamedTuple):
-    """The fields ``signed`` and ``undeclared`` of a ``MemoKey``."""
+    """The part of a failed scheduling attempt's cache key that covers the plugins which are called node by node.
+
+    ``signed`` holds the pod signatures on which those plugins' results depend. ``undeclared`` is True if some pod has
+    no such signature. Both values are copied into a ``MemoKey``.
+    """
 
     signed: tuple[Hashable, ...] = ()
     undeclared: bool = False
@@ -28,9 +32,12 @@ def plugin_key(
     may_preempt: bool,
     nominated: bool,
 ) -> PluginKey | None:
-    """Return the key for a tree's ``pods``, each with its column; None if every attempt has to run.
+    """Return the part of a failed attempt's cache key that covers the plugins which are called node by node.
 
-    ``is_plain_gang`` says that the tree is one group without a constraint, and that every node is searched for it.
+    Returns None if a failure must not be cached, so that every scheduling attempt has to run.
+
+    ``pods`` are the pods of one group hierarchy, and ``columns`` holds the cached per-node results for each pod.
+    ``is_plain_gang`` is True if the pods form a single group without a constraint, for which every node is searched.
     """
 
     def signature(plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
@@ -66,6 +73,9 @@ def plugin_key(
 
 
 def are_interchangeable(pods: Sequence[Pod], columns: Sequence[SignatureColumn]) -> bool:
-    """Return whether the pods fit on the same nodes, and each takes a slot only from the node that it gets."""
+    """Return whether the pods have the same priority and the same Filter results, and affect only their own nodes.
+
+    Placing one such pod then reduces only the capacity of the chosen node for the other pods.
+    """
     first, priority = columns[0], pods[0].priority
     return first.local and all(each is first for each in columns) and all(pod.priority == priority for pod in pods)

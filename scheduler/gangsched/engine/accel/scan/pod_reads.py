@@ -21,13 +21,13 @@ _FIELDS = tuple(name for name in fields_dict(Pod) if name not in _NAMES)
 
 
 class PodReads:
-    """What one plugin has read of any pod so far.
+    """Records which Pod fields one stateless plugin has read, so that pods equal in those fields share cached results.
 
-    ``writes_state`` is True once it has changed the cycle state. Its answers are then not cached, because a later call
-    may expect to find what the earlier one wrote.
+    ``writes_state`` becomes True once the plugin writes to the cycle state. The plugin's results are then not cached,
+    because a later call may expect to find what an earlier call wrote.
 
-    A plugin that ``prepares`` with a PreFilter or PreScore counts as reading every field. Those methods get the real
-    pod, and may pass what they read to Filter or Score in an attribute of the plugin.
+    ``prepares`` is True if the plugin has a PreFilter or PreScore. Such a plugin counts as reading every field, because
+    those methods receive the real pod and may pass what they read on to Filter or Score.
     """
 
     def __init__(self, *, prepares: bool) -> None:
@@ -35,24 +35,28 @@ class PodReads:
         self.writes_state = False
 
     def signature(self, pod: Pod) -> Hashable:
-        """Return a key that is equal for pods that agree on ``fields``, or None if no answer may be cached.
+        """Return a cache key made of the pod's values in the fields that the plugin has read so far.
 
-        The key includes the names of the fields. So whatever was cached before the plugin read one more field is never
-        found again.
+        Returns None if the plugin's results must not be cached. The key includes the field names, so once the plugin
+        reads one more field, no earlier cache entry matches any more.
         """
         if self.writes_state:
             return None
         return self.fields, *[_hashable(getattr(pod, name)) for name in self.fields]
 
     def watched(self, state: CycleState, pod: Pod) -> tuple[CycleState, Pod]:
-        """Return the state and the pod to pass to the plugin."""
+        """Return stand-ins for the cycle state and the pod that record what a plugin reads from them."""
         watched_pod = object.__new__(_WatchedPod)
         object.__setattr__(watched_pod, "_watch", (pod, self))
         return _WatchedState(state, self), watched_pod
 
 
 class _WatchedPod(Pod):
-    """A Pod whose slots start empty. Python calls ``__getattr__`` for an empty slot, which records and fills it."""
+    """A stand-in for a Pod that records which fields a plugin reads.
+
+    The slots start empty, so Python calls ``__getattr__`` on the first read of each field. That method records the
+    field's name and copies the value from the real pod.
+    """
 
     __slots__ = ("_watch",)
     _watch: tuple[Pod, PodReads]
@@ -68,7 +72,10 @@ class _WatchedPod(Pod):
 
 
 class _WatchedState(CycleState):
-    """A view of a cycle state. Reading it counts as reading the whole pod, from which PreFilter may have filled it."""
+    """A stand-in for a cycle state that records whether a plugin reads or writes the state.
+
+    Any read counts as reading every field of the pod, because a PreFilter may have copied any field into the state.
+    """
 
     __slots__ = ("_reads", "_state")
 
@@ -88,7 +95,7 @@ class _WatchedState(CycleState):
 
 
 def _hashable(value: object) -> Hashable:
-    """Return a field's value as part of a key. A PodSpec stays as it is, and is compared by identity."""
+    """Convert the value of a Pod field to a hashable form for a cache key. A PodSpec is compared by identity."""
     if isinstance(value, PodStatus):
         return _hashable(astuple(value, recurse=False))
     if isinstance(value, tuple | list):
