@@ -17,10 +17,12 @@ _NO_FIGURES = Figures(Measured({}), {})
 
 @frozen(kw_only=True, eq=False)
 class Candidate:
-    """One setting of a sweep, with the figures of its replays. Those of a replay that failed are None.
+    """One setting of a sweep (a trace, policy, cluster and load), with the metrics of its replays.
 
-    ``labels`` name the setting. Its cluster is ``base`` plus the node shapes in ``added``. ``queue_check`` has the
-    problems that its queues have and those of the first setting do not.
+    ``labels`` holds the setting's trace, policy, nodes and load. The cluster is ``base`` plus the nodes in ``added``.
+    ``on_trace`` has the metrics on the unchanged trace, and ``resamples`` has those on each resampled trace. A failed
+    replay is represented by None. ``queue_check`` lists the problems in this setting's queue configuration that the
+    sweep's first setting does not have.
     """
 
     labels: Row
@@ -32,9 +34,9 @@ class Candidate:
 
     @property
     def demand(self) -> tuple[str, float]:
-        """The setting's trace and load.
+        """The pair (trace, load factor) with which this setting of the sweep was replayed.
 
-        Only settings with the same demand are compared, because a lighter load is always cheaper to serve.
+        Costs are compared only between settings with the same pair, because a lighter load is always cheaper to serve.
         """
         return self.labels["trace"], self.labels["load"]
 
@@ -44,9 +46,10 @@ class Candidate:
 
 @frozen(eq=False)
 class Judged:
-    """One setting of a sweep, with its verdict on each goal.
+    """One setting of a sweep, together with whether it meets each of the user's goals.
 
-    ``verdicts`` are those on the unchanged trace. ``met_in`` counts the resamples that meet all goals at once.
+    ``verdicts`` holds the results of checking the goals on the unchanged trace. ``met_in`` is the number of resampled
+    traces on which the setting meets all goals at once.
     """
 
     candidate: Candidate
@@ -72,9 +75,10 @@ class Judged:
 
 @frozen(slots=False)
 class Choice:
-    """Chooses among the settings of a sweep, which it holds in the order of the grid.
+    """Checks each setting of a sweep against the user's goals, and finds the cheapest setting that meets them.
 
-    If ``by`` names a column, such as the queue, the jobs of each of its values must meet the goals.
+    ``candidates`` holds the settings in the order of the sweep's grid. If ``by`` names a job column, such as ``queue``,
+    the goals must be met separately for each value of that column, such as for each queue.
     """
 
     candidates: Sequence[Candidate] = ()
@@ -93,7 +97,10 @@ class Choice:
 
     @cached_property
     def judged(self) -> list[Judged]:
-        """Each setting with its verdicts. A relative goal refers to the first setting with the same trace and load."""
+        """Every setting of the sweep, with the results of checking it against the goals.
+
+        A goal that is relative to a baseline uses, as that baseline, the first setting with the same trace and load.
+        """
         firsts: dict[object, Candidate] = {}
         return [self._judge(each, firsts.setdefault(each.demand, each)) for each in self.candidates]
 
@@ -115,9 +122,10 @@ class Choice:
             yield from goal.verdicts(ours, theirs, by_rows=self.by is not None)
 
     def by_cost(self, judged: Sequence[Judged]) -> list[Judged]:
-        """Sort the settings by cost, the cheapest first.
+        """Return these settings of a sweep sorted by cost, the cheapest first.
 
-        At equal cost, the one that meets the goals in more resamples comes first, and then the earlier one.
+        Among settings of equal cost, the setting that meets the goals on more resampled traces comes first. Remaining
+        ties keep their order.
         """
         return sorted(judged, key=lambda each: (round(self.cost_of(each), 6), -each.met_in))
 
@@ -131,9 +139,10 @@ class Choice:
 
     @cached_property
     def cheapest(self) -> Judged | None:
-        """The cheapest cluster and policy that meet the goals for every trace and load, or None.
+        """The sweep setting with the cheapest cluster and policy that meet the goals for every trace and load, or None.
 
-        Of that cluster's settings, this is the one that costs most.
+        A cluster and policy have one setting for each trace and load. The most expensive of those settings represents
+        them, both in the comparison and as the result.
         """
         by_cluster: dict[object, list[Judged]] = {}
         for each in self.judged:

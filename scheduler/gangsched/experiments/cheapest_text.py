@@ -37,7 +37,7 @@ class Names:
         return {"trace": labels["trace"], "policy": labels["policy"], **own}
 
     def counts(self, candidate: Candidate) -> dict[str, int]:
-        """Return how many nodes the setting adds, by the short name of their shape."""
+        """Return how many nodes of each type a sweep setting adds to the cluster, keyed by the type's short name."""
         counts = dict.fromkeys(self.shapes.values(), 0)
         for count, _, shape in (each.partition("x") for each in candidate.added):
             counts[self.shapes[shape]] += int(count)
@@ -56,7 +56,7 @@ class Names:
         return " at ".join(text for axis, text in named.items() if axis in self.axes)
 
     def of(self, candidate: Candidate) -> str:
-        """Return the setting's name for a sentence, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
+        """Return a sweep setting's name for use in a sentence, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
         parts = self._parts(candidate)
         counts = {name: count for name, count in self.counts(candidate).items() if count}
         words = [candidate.base] if candidate.base and "nodes" in self.axes else []
@@ -69,9 +69,11 @@ class Names:
 
 
 def sentences(choice: Choice) -> list[str]:
-    """Return the sweep's verdict: a line for each trace and load, and one for all of them if there are several.
+    """Return lines of text that name the cheapest setting of a sweep that meets the user's goals.
 
-    A line is of the type ``Missed`` if no setting meets the goals.
+    There is one line for each combination of trace and load. If there are several combinations, a last line names the
+    setting that is enough for all of them. A line which says that no setting meets the goals has the ``str`` subclass
+    ``Missed``.
     """
     names = Names(choice.candidates)
     lines = []
@@ -120,7 +122,10 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
 
 
 def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:
-    """Yield a sentence for each failure of the queue check, which names the cheapest setting that it rules out."""
+    """Yield a sentence for each distinct set of errors in the queue configurations of a sweep's settings.
+
+    Each sentence lists the errors, and names the cheapest setting that has them.
+    """
     by_failures = {each.candidate.queue_check.failures: each.candidate for each in reversed(rivals)}
     for failures, candidate in by_failures.items():
         if failures:
@@ -163,7 +168,10 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
 
 
 def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
-    """Return the setting's cost as text, compared with the same setting without added nodes if the sweep has that."""
+    """Return the cost of the sweep setting ``own`` as text: money per day, or node hours if there are no prices.
+
+    If the sweep also tried the same priced setting without added nodes, the text gives the difference in cost too.
+    """
 
     def rest_of(each: Judged) -> tuple[object, ...]:
         return each.candidate.base, each.candidate.labels["policy"]
@@ -180,9 +188,10 @@ def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
 
 
 def _distance(judged: Judged) -> tuple[int, int, float]:
-    """Return a key that sorts settings by how far they are from the goals.
+    """Return a key that sorts the settings of a sweep by how far they are from meeting the goals, closest first.
 
-    It compares the unserved jobs first, then the number of missed verdicts, and then the largest relative gap.
+    The key holds the number of jobs that never start, fail or get stuck, then the number of missed goal checks, and
+    then the largest relative gap between a measured value and its goal's limit.
     """
     missed = [each for each in judged.verdicts if not each["met"]]
     gaps = (abs((each["measured"] or 0) - (each["limit"] or 0)) / abs(each["limit"] or 1) for each in missed)
@@ -199,7 +208,10 @@ def _why_missed(judged: Judged, choice: Choice) -> str:
 
 
 def measured(judged: Judged, goal: Goal) -> float | None:
-    """Return the value of the goal's metric on the unchanged trace. With ``--by``, return the worst row's value."""
+    """Return the value that the goal's metric has for one sweep setting on the unchanged trace, or None if unknown.
+
+    If ``--by`` splits the jobs, for example by queue, the worst value among those sets of jobs is returned.
+    """
     values = [each["measured"] for each in judged.verdicts if each["goal"] == goal.text]
     return (max if goal.is_upper_bound else min)((each for each in values if each is not None), default=None)
 
@@ -213,9 +225,10 @@ def title_of(goal: Goal, choice: Choice) -> str:
 
 
 def table(choice: Choice, most: int | None = None) -> Cells:
-    """Return a table with a row for each setting, the cheapest first.
+    """Return the cells of a table with a header and one row for each setting of a sweep.
 
-    ``most`` limits it to that many rows around the first setting that meets the goals.
+    Within each trace and load, the cheapest setting comes first. If ``most`` is given, the table keeps only about that
+    many rows, around the cheapest setting that meets the goals.
     """
     names, cost = Names(choice.candidates), METRICS[choice.cost_metric]
     goals = list(

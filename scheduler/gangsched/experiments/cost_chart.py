@@ -25,7 +25,10 @@ _STYLES: dict[str, Any] = {
 
 
 def cost_against_goal(choice: Choice) -> Chart:
-    """Draw each setting's cost against the first goal's metric, in one panel for each trace and load."""
+    """Return a chart that plots the cost of each setting of a sweep against the metric of the user's first goal.
+
+    The chart has one panel for each combination of trace and load, up to six panels.
+    """
     groups, names = choice.rivals[:_MOST_PANELS], Names(choice.candidates)
     figure = Chart((9, 0.4 + 3.4 * len(groups)), layout="constrained")
     if len(groups) < len(choice.rivals):
@@ -60,15 +63,19 @@ def _heights(rivals: Sequence[Judged], goal: Goal | None) -> dict[Judged, float]
 
 
 def _limit(rivals: Sequence[Judged], goal: Goal | None) -> float | None:
-    """Return the goal's limit, or None if it differs between rows, as it may for a relative goal."""
+    """Return the threshold that the goal sets for its metric, or None if there is no single threshold to draw.
+
+    A goal that is relative to a baseline may, for example, have a different threshold for each queue.
+    """
     limits = {each["limit"] for own in rivals for each in own.verdicts if goal and each["goal"] == goal.text}
     return limits.pop() if len(limits) == 1 else None
 
 
 def _mark(axes: Any, points: Mapping[Judged, tuple[float, float]], choice: Choice, names: Names) -> None:
-    """Plot the points, and label the cheapest setting that meets the goals.
+    """Plot one point for each setting of a sweep, and label the cheapest setting that meets the goals.
 
-    If none does, label all the points, unless there are too many. ``points`` must be sorted by cost.
+    If no setting meets the goals, every point is labelled, provided that there are at most 12 points. ``points`` maps
+    each setting to its coordinates, and must be sorted by cost.
     """
     for label, style in _STYLES.items():
         if own := [point for each, point in points.items() if _state(each, choice) == label]:

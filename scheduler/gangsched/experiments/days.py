@@ -12,9 +12,9 @@ _ROUNDING = SECOND // 1000
 
 
 class Days(NamedTuple):
-    """The day on which each job arrived.
+    """The day on which each job of a trace arrived, counted from the first job's arrival.
 
-    ``whole`` is the number of whole days since the first arrival. ``of_jobs`` has each job's day, counted from 0.
+    ``whole`` is the number of whole days that the arrivals span. ``of_jobs`` has each job's day number, from 0.
     """
 
     whole: int
@@ -22,11 +22,14 @@ class Days(NamedTuple):
 
     @classmethod
     def of(cls, arrivals: Sequence[int], load: float = 1, cut: int | None = None) -> Days:
-        """Split the arrival times into days. A partial day at the end joins the last whole one.
+        """Assign each job's arrival time, in nanoseconds, to a day.
 
-        ``cut`` is the time at which the replay ended, if it left later arrivals out.
+        A partial last day is merged into the day before.
 
-        The days are those of the trace, before ``load`` divided its times. So each has the same jobs in every run.
+        ``cut`` is the time at which the replay ended, if the replay left out later arrivals.
+
+        ``load`` is the factor by which the replay divided the trace's arrival times. Days are measured on the original
+        times, so a day holds the same jobs at every load.
         """
         first = min(arrivals, default=0)
 

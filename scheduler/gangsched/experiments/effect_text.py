@@ -12,7 +12,10 @@ _YEAR = 365
 
 
 def change_text(effect: Effect) -> str:
-    """Return the effect on the unchanged trace, such as ``21% less``, ``5m more`` or ``no clear difference``."""
+    """Describe how a metric differs between two runs on the unchanged trace, such as ``21% less`` or ``5m more``.
+
+    Returns ``no clear difference`` if the difference is not statistically clear.
+    """
     if effect["direction"] is None or effect["on_trace"] is None:
         return "no clear difference"
     return " ".join(_amount(effect, effect["on_trace"]))
@@ -29,9 +32,10 @@ def percent_text(before: float, after: float) -> str:
 
 
 def evidence_text(effect: Effect) -> str:
-    """Return the evidence for an effect, such as ``95%: 9% to 32% less; less in 8 of 8 resamples``.
+    """Return the statistical evidence for the difference in a metric between two runs, as text.
 
-    If the effect has no confidence interval, give the range of its resamples instead.
+    An example is ``95%: 9% to 32% less; less in 8 of 8 resamples``. If the difference has no confidence interval, the
+    text gives its range over the resampled traces instead.
     """
     if _is_always_equal(effect):
         return f"equal in {_every_resample(effect)}"
@@ -41,7 +45,10 @@ def evidence_text(effect: Effect) -> str:
 
 
 def other_days_text(effect: Effect) -> str:
-    """Return a clause that says whether the effect would hold on other days, and if unclear, what would settle it."""
+    """Return a clause that says whether two runs' difference in mean time queued would hold for other days' jobs.
+
+    If the answer is uncertain, the clause also says whether more days of history or more seeds would settle it.
+    """
     if _is_always_equal(effect):
         return f"the mean time queued is equal in {_every_resample(effect)}"
     if (interval := _interval(effect)) is None:
@@ -55,7 +62,11 @@ def other_days_text(effect: Effect) -> str:
 
 
 def advice(effects: Iterable[Effect]) -> Iterator[str]:
-    """Yield sentences that say what would settle the unclear effects, and that warn if the history is short."""
+    """Yield sentences of advice about the measured differences between runs (``effects``).
+
+    One sentence says whether more days of history or more seeds would settle the statistically unclear differences.
+    Another warns if a confidence interval rests on less than two weeks of jobs.
+    """
     effects = list(effects)
     if remedy := _what_would_settle(effects):
         yield f"{remedy[0].upper()}{remedy[1:]}."
@@ -64,7 +75,10 @@ def advice(effects: Iterable[Effect]) -> Iterator[str]:
 
 
 def size_warning(effects: Iterable[Effect]) -> str:
-    """Return a warning about an effect's size if its confidence interval rests on less than two weeks, or else ''."""
+    """Return a warning if the confidence interval of a difference between runs rests on under two weeks of jobs.
+
+    The warning says that the true difference may lie outside the interval. Returns '' if no warning is needed.
+    """
     sized = (each for each in effects if each["ci_low"] is not None and (each["direction"] or each["needs"]))
     days = min((each["days"] for each in sized), default=DAYS_FOR_A_SIZE)
     if days >= DAYS_FOR_A_SIZE:
@@ -73,7 +87,10 @@ def size_warning(effects: Iterable[Effect]) -> str:
 
 
 def _what_would_settle(effects: Sequence[Effect]) -> str:
-    """Return a clause that says whether more days or more seeds would settle the unclear effects, or ''."""
+    """Return a clause that says whether more days of history or more seeds would settle unclear differences.
+
+    ``effects`` are the measured differences between runs. Returns '' if none of them is statistically unclear.
+    """
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
         days = min(short) or "at most 1"  # without its only day, a run has no value, so that day is not counted
@@ -130,7 +147,7 @@ def _neutral(effect: Effect) -> int:
 
 
 def _amount(effect: Effect, value: float) -> tuple[str, str]:
-    """Return the size of a change as text, and its direction as ``less`` or ``more``."""
+    """Return two strings for a change in a metric: its size, such as ``21%``, and the word ``less`` or ``more``."""
     change = value - _neutral(effect)
     if effect["kind"] == "ratio":
         return _percent(change)

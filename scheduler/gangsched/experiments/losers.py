@@ -26,9 +26,10 @@ _MOST_TESTED = 200
 
 
 class RowChange(NamedTuple):
-    """How the time queued of one row, such as a queue, differs between the first run and a later one.
+    """How the time queued of one set of jobs, such as one queue's jobs, differs between two runs of a comparison.
 
-    ``run`` is the later run's index. ``times`` has each statistic's value in both runs.
+    ``value`` names the set of jobs. ``run`` is the index of the run that is compared with the first run. ``times`` maps
+    each statistic (mean, p90, maximum) to its seconds in the first run and in the later run.
     """
 
     run: int
@@ -37,32 +38,40 @@ class RowChange(NamedTuple):
 
     @property
     def loss(self) -> float:
-        """The largest growth among the mean, the p90 and the maximum time queued, in seconds."""
+        """The largest increase from the first run to the later run in the mean, p90 or maximum time queued, in seconds."""
         return max(after - before for before, after in self.times.values())
 
     @property
     def gain(self) -> float:
-        """How many seconds the mean time queued falls."""
+        """The decrease in the mean time queued from the first run to the later run, in seconds."""
         before, after = self.times.get(HEADLINE, (0, 0))
         return before - after
 
     def moved(self, direction: str) -> list[str]:
-        """Return the metrics that are noticeably ``more`` or ``less`` than in the first run, as ``direction`` says."""
+        """Return the names of the statistics of time queued that changed noticeably from the first run to the later
+        run.
+
+        ``direction`` is ``"more"`` to select the increases, or ``"less"`` to select the decreases.
+        """
         sign = 1 if direction == "more" else -1
         return [name for name, (before, after) in self.times.items() if sign * (after - before) > NEGLIGIBLE_SECONDS]
 
 
 @frozen(slots=False)
 class RowChanges:
-    """Writes the sentences that name who loses and who gains in time queued. A sentence is '' if nobody does."""
+    """Writes sentences about which set of jobs, such as a queue, is queued longer or shorter than in the first run.
+
+    Each method that writes a sentence returns '' if there is no such set of jobs.
+    """
 
     _outcome: Outcome
 
     @cached_property
     def _changes(self) -> list[RowChange]:
-        """The change of each row in each later run.
+        """The change in time queued from the first run to each later run, for each set of jobs, such as each queue.
 
-        A row is left out if that run leaves more of its jobs unserved, because its times cannot be compared then.
+        A set is left out if some of its jobs never start, fail or get stuck only in the later run, because the times of
+        the two runs are then not comparable.
         """
         changes = []
         for index in self._outcome.changed_runs:
@@ -76,12 +85,19 @@ class RowChanges:
 
     @cached_property
     def losers(self) -> Sequence[RowChange]:
-        """The rows whose mean, p90 or maximum time queued grows. The one with the largest growth comes first."""
+        """The sets of jobs, such as queues, whose mean, p90 or maximum time queued is higher than in the first run.
+
+        The set with the largest increase comes first.
+        """
         return sorted((each for each in self._changes if each.moved("more")), key=lambda each: -each.loss)
 
     @cached_property
     def sure_losers(self) -> Sequence[RowChange]:
-        """The rows whose loss is statistically clear. Without seeds, these are all the rows that lose."""
+        """The sets of jobs, such as queues, whose increase in time queued over the first run is statistically clear.
+
+        If the comparison ran without ``--seeds``, no statistical test is possible, so every set with an increase
+        counts.
+        """
         if not self._outcome.seed_count:
             return self.losers
         return [each for each in self.losers[:_MOST_TESTED] if any(self._clear_metrics(each, "more"))]
@@ -97,7 +113,11 @@ class RowChanges:
         return as_sentence(facts + self._on_other_days(worst, "more"))
 
     def gainer_sentence(self) -> str:
-        """Name the row whose mean falls most, among those that lose nothing, so that none is named on both sides."""
+        """Return a sentence that names the set of jobs, such as a queue, whose mean time queued falls most, or ''.
+
+        A set that is worse off in another statistic or in lost GPU time is skipped, so that the same set is never named
+        as both a winner and a loser.
+        """
         gainers = sorted(
             (each for each in self._changes if HEADLINE in each.moved("less")), key=lambda each: -each.gain
         )
@@ -110,7 +130,12 @@ class RowChanges:
         return as_sentence(among + self._facts(best, "gains", "less") + self._on_other_days(best, "less"))
 
     def other_losers_sentence(self) -> str:
-        """Name the further rows that lose in the same run. With seeds, name only those whose loss is clear."""
+        """Return a sentence that lists the sets of jobs, such as queues, that are queued longer, besides the worst-hit
+        set.
+
+        Only the run that contains the worst-hit set is considered. With ``--seeds``, only statistically clear increases
+        are listed. Returns '' if there is nothing to list.
+        """
         others = [each for each in self.sure_losers if each is not self.losers[0] and each.run == self.losers[0].run]
         has_seeds = self._outcome.seed_count > 0
         if not others:
@@ -119,9 +144,10 @@ class RowChanges:
         return f"Time queued also {'clearly ' * has_seeds}grows for {self._outcome.column} {names}."
 
     def _is_hurt(self, change: RowChange) -> bool:
-        """Whether the row's time queued or its lost work grows.
+        """Return whether a set of jobs, such as a queue, is queued longer or loses more GPU time than in the first run.
 
-        An older run folder has only the total of lost work, so any of its rows may be the one that lost it.
+        Results saved by older versions record lost GPU time only for the whole run. An increase in that total then
+        counts against every set of jobs.
         """
         is_recorded = None not in self._outcome.pair(change.run, change.value).values(LOST_WORK)
         lost = more_lost(self._outcome, change.run, change.value if is_recorded else None)

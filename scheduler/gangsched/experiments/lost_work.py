@@ -9,20 +9,30 @@ from gangsched.experiments.wording import MOST_RUNS_NAMED, joined
 
 
 def more_lost(outcome: Outcome, index: int, value: Value | None = None) -> float:
-    """The GPU hours that the run at ``index`` loses beyond the first run. It is 0 if either has not recorded them."""
+    """Return how many more GPU hours of work the jobs lose in the run at ``index`` than in the comparison's first run.
+
+    ``value`` restricts the count to one set of jobs, such as a queue. The result is 0 if either run has not recorded
+    its lost work.
+    """
     before, after = outcome.pair(index, value).values(LOST_WORK)
     return 0 if before is None or after is None else round(after - before, 6)
 
 
 def rows_that_differ(outcome: Outcome) -> list[Value]:
-    """The rows whose lost work differs from the first run's. That which grows most comes first."""
+    """Return the names of the sets of jobs, such as queues, whose lost GPU time differs between the compared runs.
+
+    The set with the largest increase over the first run comes first.
+    """
     later = range(1, len(outcome.runs))
     changes = {value: [more_lost(outcome, index, value) for index in later] for value in outcome.named_values}
     return sorted((value for value in changes if any(changes[value])), key=lambda value: -max(changes[value]))
 
 
 def lost_work_sentence(outcome: Outcome) -> str:
-    """Give each run's lost work and the row in which it grows most, or '' if the runs do not differ in it."""
+    """Return a sentence that gives the GPU hours of work lost in each compared run, or '' if the runs do not differ.
+
+    The sentence also names the set of jobs, such as a queue, whose loss grows most.
+    """
     totals = zip(outcome.labels, (run.metric(LOST_WORK) for run in outcome.runs), strict=True)
     known = [(label, hours) for label, hours in totals if hours is not None]
     if len({hours for _, hours in known}) < 2 and not rows_that_differ(outcome):
@@ -47,5 +57,8 @@ def _where_it_grows(outcome: Outcome) -> str:
 
 
 def hours_text(hours: float) -> str:
-    """Whole hours from 10 on, and two digits below that, so that a small loss does not look like none."""
+    """Format a number of hours as a whole number if it is at least 10, and otherwise with two significant digits.
+
+    The extra digits keep a small amount from being shown as 0.
+    """
     return f"{hours:,.0f}" if hours >= 10 else f"{float(f'{hours:.2g}'):f}".rstrip("0").rstrip(".")

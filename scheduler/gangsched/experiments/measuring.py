@@ -29,7 +29,10 @@ def whole_job(row: Row, queued: str, lost: str, *, has_failed: bool = False, is_
 
 
 def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -> Row:
-    """Compute the metrics that any set of jobs has, such as the mean wait. ``metrics`` limits them to those."""
+    """Return, by name, the metrics that can be computed from a list of jobs alone, such as the mean wait.
+
+    If ``metrics`` is given, only those metrics are computed.
+    """
     metrics = METRICS.values() if metrics is None else metrics
 
     @cache
@@ -40,7 +43,10 @@ def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -
 
 
 def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dict[int, float | None]]:
-    """Compute each metric once for each day, from the jobs of all other days. ``days`` has the day of each job."""
+    """Recompute each job metric with one day's jobs left out, once for each day.
+
+    ``days`` holds each job's day of arrival. The result maps a metric's name, and then the omitted day, to the value.
+    """
 
     @cache
     def samples(value_of: Any) -> dict[int, Sample]:
@@ -55,7 +61,7 @@ def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dic
 
 
 def of_run(summary: Summary, jobs: Sequence[WholeJob]) -> Row:
-    """Compute every metric that applies to the run. A value is None if there is nothing to measure."""
+    """Return, by name, every metric that applies to a replay. A value is None if there was nothing to measure."""
     columns = [metric for metric in COLUMNS if metric.applies(summary)]
     values = {metric.name: metric.of_run and metric.of_run(summary, jobs) for metric in columns}
     values |= of_jobs(jobs, [metric for metric in columns if values[metric.name] is None])
@@ -63,10 +69,10 @@ def of_run(summary: Summary, jobs: Sequence[WholeJob]) -> Row:
 
 
 def with_sizes(values: Row, jobs: Sequence[Row], every_run: Sequence[Sequence[Row]] = ()) -> tuple[Row, Row, Row]:
-    """Split a run's metrics into three parts, in the order of the output: the main ones, those by size, and the rest.
+    """Return three dicts of a run's metrics, in output order: the main metrics, the waits by job size, and the rest.
 
-    ``values`` comes from ``of_run``, and ``jobs`` are the run's rows. The jobs of ``every_run`` together decide whether
-    sizes are in GPUs, CPUs or pods.
+    ``values`` holds the metrics from ``of_run``, and ``jobs`` holds the run's job records. ``every_run`` holds the job
+    records of all compared runs, which together decide whether job size is measured in GPUs, CPUs or pods.
     """
     runs = every_run or [jobs]
     first = {name: value for name, value in values.items() if name in METRICS and METRICS[name].place == Place.FIRST}
@@ -79,7 +85,10 @@ def with_sizes(values: Row, jobs: Sequence[Row], every_run: Sequence[Sequence[Ro
 
 
 def as_recorded(jobs: Sequence[Row]) -> list[Row]:
-    """Return the jobs whose real start the trace records, with their recorded times in place of the simulated ones."""
+    """Return copies of the job records with the real cluster's wait and completion times instead of the simulated ones.
+
+    Jobs whose real start the trace does not record are left out.
+    """
 
     def completion(job: Row, wait: float) -> float | None:
         is_estimated = str(job.get("estimated")) == "True"  # a run folder has it as text
@@ -96,7 +105,11 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
 
 
 def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
-    """Compute the metrics of the times that the trace recorded. ``rows`` comes from ``as_recorded``."""
+    """Return metrics, such as the mean wait, for the times that the trace recorded on the real cluster.
+
+    ``rows`` are the job records from ``as_recorded``. ``unit`` is the measure of job size: ``gpus``, ``cpus`` or
+    ``pods``.
+    """
     queued = queued_column_in(rows[0])
     jobs = [whole_job(row, queued, lost_column_in(rows[0])) for row in rows]
     known = ("jobs", "wait_", "completion_", "slowdown_")
@@ -107,6 +120,9 @@ def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
 
 
 def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:
-    """Return the metrics of the recorded waits, from a summary's ``recorded.waiting_seconds`` alone."""
+    """Return the wait metrics of the real cluster, computed from summary statistics instead of job records.
+
+    ``waits`` is the field ``recorded.waiting_seconds`` of a replay's summary.
+    """
     metrics = {f"wait_{name}": value for name, value in waits.items() if f"wait_{name}" in METRICS}
     return {"waiting_seconds": dict(waits), "jobs": waits["count"], **metrics}

@@ -48,7 +48,11 @@ def _of_trace(run: Run) -> Iterator[str]:
 
 
 def of_all_runs(labels: Sequence[str], of_each: Sequence[Sequence[str]]) -> list[str]:
-    """Merge the sentences of all runs, each once. A sentence that holds for only some runs names them."""
+    """Merge the caveats of several compared runs into one list without duplicates.
+
+    ``of_each`` has one list of sentences for each run in ``labels``. A sentence that applies to only some of the runs
+    is prefixed with the labels of those runs.
+    """
     users: dict[str, list[str]] = {}
     for label, texts in zip(labels, of_each, strict=True):
         for text in texts:

@@ -22,7 +22,11 @@ _LOSS_METRICS = (LOST_WORK, "gpu_lost")
 
 
 def check_sentences(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
-    """Say whether the check passes and why, and then what is doubtful about the last run's queues."""
+    """Yield sentences that say whether the last run of a comparison passes the check against the user's goals, and why.
+
+    Errors in that run's queue configuration also fail the check. A final sentence mentions any lesser doubts about the
+    queue configuration.
+    """
     label, check = outcome.labels[-1], outcome.queue_check
     missed = [verdict for verdict in outcome.verdicts if not verdict["met"]]
     if check.failures:
@@ -38,14 +42,21 @@ def check_sentences(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
 
 
 def _first_of(problems: Sequence[Problem], noun: str) -> str:
-    """The first problem as the end of a sentence, with a count of the others, which stand below the tables."""
+    """Return the message of the first problem, worded to end a sentence, with a count of the remaining problems.
+
+    The remaining problems are printed further down in the output, below the tables.
+    """
     more = len(problems) - 1
     text = problems[0].message + f" (and {counted(more, f'more {noun}')} below)" * bool(more)
     return text if text.endswith("?") else f"{text}."
 
 
 def _what_is_missed(outcome: Outcome, missed: Sequence[Verdict]) -> str:
-    """The goal and the row that matter most, with the evidence, and then the other rows and goals by name."""
+    """Return a phrase that lists the goals that a run misses.
+
+    The most important miss comes first, with its measured value and the set of jobs, such as a queue, in which it
+    occurs. The other sets of jobs and the other missed goals follow by name only.
+    """
     goals = [goal.text for goal in outcome.goals]
 
     def rank(verdict: Verdict) -> tuple[bool, int, int, float]:
@@ -78,7 +89,11 @@ def _what_is_met(outcome: Outcome) -> str:
 
 
 def _reservations(outcome: Outcome, rows: RowChanges) -> str:
-    """What a reader should know before merging a change that passes: harm that no goal looks at, and luck."""
+    """Return caveats to append to the sentence which says that a change meets its goals, or '' if there are none.
+
+    The caveats name any harm that no goal limits, such as more lost GPU time. They also say if a goal is met on so few
+    resampled traces that the pass may be luck.
+    """
     goals, harms = outcome.goals, []
     if not any(goal.needs_served_jobs for goal in goals):
         harms += _unserved_harm(outcome)
@@ -100,7 +115,9 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
 
 
 def ranking_sentence(outcome: Outcome, rows: RowChanges) -> str:
-    """Say which of several runs has the least time queued, and how sure that is."""
+    """Return a sentence that says in which of the compared runs jobs spend the least time queued, and how certain that
+    is.
+    """
     if len(outcome.runs) > 2:
         return _of_many_runs(outcome)
     first, label = outcome.labels
@@ -119,7 +136,10 @@ def ranking_sentence(outcome: Outcome, rows: RowChanges) -> str:
 
 
 def _direction(outcome: Outcome) -> str | None:
-    """``less`` or ``more`` for the second of two runs. With seeds, the difference must be clear."""
+    """Return ``less`` or ``more`` if the mean time queued is lower or higher in the second run than in the first.
+
+    Returns None if the difference is negligible or unknown or, with ``--seeds``, is not statistically clear.
+    """
     if outcome.seed_count:
         return {None: None, 0: "more", 1: "less"}[outcome.best(HEADLINE)]
     before, after = outcome.pair(1).values(HEADLINE)
@@ -141,7 +161,10 @@ def _no_direction(outcome: Outcome) -> str:
 
 
 def _of_many_runs(outcome: Outcome) -> str:
-    """Name the best run, among those that serve most jobs."""
+    """Return a sentence that names the run with the least time queued, for a comparison of three or more runs.
+
+    Only the runs that serve the most jobs can be named.
+    """
     if outcome.seed_count:
         if (best := outcome.best(HEADLINE)) is None:
             return f"None of these {len(outcome.runs):,} runs clearly has the least time queued."

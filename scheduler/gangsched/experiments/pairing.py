@@ -16,7 +16,7 @@ _NO_JOBS = Measured({"never_placed": 0})
 
 @frozen(slots=False)
 class Pair:
-    """The same row in the first run and in a later one."""
+    """The measurements of one set of jobs, such as a queue's jobs, in a comparison's first run and in a later run."""
 
     before: Measured
     after: Measured
@@ -30,7 +30,7 @@ class Pair:
 
     @cached_property
     def stuck_in_both(self) -> Sequence[Unserved]:
-        """The jobs that never start, fail or get stuck in both runs, as they are in the later one."""
+        """The jobs that never start, fail or get stuck in both compared runs. The records come from the later run."""
         earlier = Counter(job.key for job in self.before.unserved_jobs)  # a later group may reuse a name
         both = []
         for job in self.after.unserved_jobs:
@@ -54,9 +54,11 @@ class Pair:
         return self.after.unserved - len(self.stuck_in_both)
 
     def values(self, metric: str) -> tuple[float | None, float | None]:
-        """The metric's value in each run. If a job is stuck in both, a time is that of the served jobs alone.
+        """Return the metric's value in the first run and in the later run. An unknown value is None.
 
-        A stuck job is queued until its replay ends. Its time would hide a loss of the others, or pass for one.
+        If some job never starts, fails or gets stuck in both runs, a time metric covers only the jobs that were served.
+        The reason is that a stuck job stays queued until the replay ends, so its time could hide a real change for the
+        other jobs, or be mistaken for one.
         """
         is_skewed = self.stuck_in_both and metric_named(metric).needs_served_jobs
         before, after = (

@@ -18,10 +18,13 @@ from gangsched_framework.errors import GangschedError
 
 
 def check_runs(runs: Sequence[ReplayOptions], *, is_check: bool) -> list[QueueCheck]:
-    """What each run's queues introduce, compared with the first run's. A single run is compared with its history's.
+    """Return, for each run, the problems in its queue configuration that the first run's configuration does not have.
 
-    The runs' files must be readable more than once. Raises QueueRefused if ``is_check`` and a changed object cannot be
-    loaded. Other bad input gives an empty result, because the replay reports it.
+    If there is only one run, its queues are compared with the queues recorded in its trace. The runs' files must be
+    readable more than once.
+
+    Raises QueueRefused if ``is_check`` is True and a changed queue object cannot be loaded. Any other bad input gives a
+    result without problems, because the replay reports that input later.
     """
     if len(runs) == 1:
         return [_check(None, runs[0], is_check=is_check)]
@@ -56,7 +59,7 @@ def _read(queues: Any) -> QueueSet:
 
 
 class _History:
-    """The queues that a run's trace ends with, and the nodes that the run has at some time."""
+    """Holds the queue objects that exist at the end of a run's trace, and every node that the run has at any time."""
 
     def __init__(self, run: ReplayOptions) -> None:
         self._is_recorded = True
@@ -73,7 +76,11 @@ class _History:
         self.queues = QueueSet.of(engine.decoder, engine.core)
 
     def completing(self, queues: QueueSet, given_kinds: Container[str]) -> QueueSet:
-        """The queues, with the history's objects of each kind that the files leave out, which the cluster still has."""
+        """Return ``queues``, which come from the user's files, completed with queue objects from the trace.
+
+        Kueue objects are added for each kind that is not in ``given_kinds``, because the cluster would still have those
+        objects. If the trace was not recorded from a cluster, its Volcano Queues are added too.
+        """
         own = self.queues
         if not self._is_recorded:  # the author of a trace may add Queues to the given ones
             queues = evolve(queues, volcano={**own.volcano, **queues.volcano})

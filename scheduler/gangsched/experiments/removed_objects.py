@@ -34,9 +34,10 @@ class _Keys(NamedTuple):
 
 
 def with_removed_objects(runs: Sequence[ReplayOptions]) -> list[ReplayOptions]:
-    """Return the runs, each with ``removed_objects`` set to Kueue's objects that its queues lack and others have.
+    """Return the runs' options, with ``removed_objects`` listing the Kueue objects that each run's queue file removes.
 
-    They are passed as an option, so that the key of a sweep's cache covers them.
+    An object counts as removed if the run's file lacks it, while the file of a run that it is compared with has it. The
+    list is stored in the options so that it becomes part of a sweep's cache key.
     """
     files = {identity_of(run.queues): run.queues for run in runs if _takes_kueues_objects(run)}
     if len(files) < 2:
@@ -57,7 +58,7 @@ def _takes_kueues_objects(run: ReplayOptions) -> bool:
 
 
 def identity_of(queues: object) -> object:
-    """Return a value that is equal for two runs if they were given the same file or the same objects as queues."""
+    """Return a key for a run's ``queues`` option. Keys are equal for the same file path or the same Python object."""
     return os.fspath(queues) if isinstance(queues, str | os.PathLike) else id(queues)
 
 
@@ -73,10 +74,10 @@ def _keys_in(queues: Any) -> _Keys:
 
 
 def _removed(own: _Keys, earlier: Sequence[_Keys], every: Sequence[_Keys]) -> list[str]:
-    """Return the objects that this file has removed, compared with the earlier files.
+    """Return the keys of the Kueue objects that an ``earlier`` queue file has and that the file ``own`` lacks.
 
-    An object that only a later file has is not missing from this one. LocalQueues are the exception if this file has
-    none at all.
+    Objects that only a later file has do not count, with one exception: if ``own`` has no LocalQueue at all, the
+    LocalQueues of every file count as removed.
     """
     removed = {key for other in earlier for key in other.cluster_wide - own.cluster_wide}
     if own.local_queues:

@@ -12,7 +12,7 @@ from gangsched.replay.results.spread import nearest_rank
 
 @frozen
 class Sample:
-    """A sorted list of values, from which those at the positions ``left_out`` are hidden.
+    """A sorted list of the jobs' values for one metric, in which the positions listed in ``left_out`` are skipped.
 
     Leaving out a day copies nothing, so that a trace of many days costs no more than one sort.
     """
@@ -63,7 +63,11 @@ def percentile(percent: int) -> Statistic:
 
 
 def total(sample: Sample) -> float | None:
-    """Return the sum of the sample. If a day is left out, scale the sum up so that it stands for all days."""
+    """Return the sum of the sample's values.
+
+    If one day's values are left out of the sample, the sum is scaled up to estimate the sum over all days. Returns None
+    if the omitted day was the only day.
+    """
     if not sample.left_out:
         return sample.total
     return sample.total * sample.days / (sample.days - 1) if sample.days > 1 else None

@@ -20,15 +20,19 @@ def without_size(name: str) -> str:
 
 
 def with_real_size(name: str) -> str:
-    """Replace the size in a metric's name by its class: ``wait_mean_8_gpus`` becomes ``wait_mean_5-8_gpus``."""
+    """Replace the job size in a metric's name by the size class that contains it.
+
+    For example, ``wait_mean_8_gpus`` becomes ``wait_mean_5-8_gpus``. A name without a size is returned unchanged.
+    """
     of_size = _OF_SIZE.fullmatch(name)
     return name.replace(of_size[2], _size_label(_size_class(int(of_size[3])))) if of_size else name
 
 
 def size_unit(runs: Sequence[Sequence[Row]]) -> str:
-    """Return the column that measures a job's size.
+    """Return the unit in which to measure job size for these runs: ``cpus``, ``gpus`` or ``pods``.
 
-    That is ``cpus`` if over ten times as many jobs request CPUs as GPUs, and otherwise ``gpus`` or ``pods``.
+    The unit is ``cpus`` if, in every run, over ten times as many jobs request CPUs as request GPUs. Otherwise it is
+    ``gpus`` if every run has a job with GPUs, and ``pods`` if not.
     """
 
     def asking(jobs: Sequence[Row], unit: str) -> int:
@@ -43,7 +47,11 @@ def gpus_or_pods(runs: Sequence[Sequence[Row]]) -> str:
 
 
 def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
-    """Return the mean wait of each size class that has jobs. The classes are 0, 1, 2, 3-4, 5-8 and so on."""
+    """Group the jobs by size, and return one dict for each size class with its job counts and mean wait in seconds.
+
+    Size is measured in ``unit`` (``gpus``, ``cpus`` or ``pods``). The classes are 0, 1, 2, 3-4, 5-8 and so on. A class
+    without jobs is left out.
+    """
     classes: dict[int, list[float | None]] = {}
     for job in whole_job_rows(jobs):
         size = int(-(-(job[unit] or 0) // 1))
@@ -58,7 +66,9 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
 
 
 def _size_class(size: int) -> int:
-    """Return the upper bound of this size's class, which is 0 or a power of two."""
+    """Return the upper bound of the class that a job size belongs to: 0 for 0, or else the size rounded up to a power
+    of 2.
+    """
     return 1 << (size - 1).bit_length() if size else 0
 
 

@@ -53,10 +53,11 @@ _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 
 
 class Sweep(ShownAsText):
-    """A finished sweep.
+    """The results of a sweep, which replays every combination of the given traces, policies, clusters and loads.
 
-    ``runs`` has one row per run, in the order of the grid. ``reused`` counts the runs that came from the cache.
-    ``warnings`` holds each distinct warning once. ``not_judged`` says what the runs leave out or do not model.
+    ``runs`` has one dict for each replay, in the order of the grid. ``reused`` is the number of replays whose results
+    came from the cache. ``warnings`` holds each distinct warning once. ``not_judged`` holds sentences that say what the
+    replays leave out or do not model.
     """
 
     def __init__(
@@ -80,29 +81,37 @@ class Sweep(ShownAsText):
 
     @cached_property
     def settings(self) -> list[Row]:
-        """Return one row per setting, with its metrics on the unchanged trace and whether it meets the goals.
+        """Return one dict for each setting (a trace, policy, cluster and load) that the sweep tried.
 
-        The sweep must have been given ``require``.
+        Each dict has the setting's metrics on the unchanged trace, and says whether the setting meets the goals. The
+        list is empty unless goals were given with the argument ``require``.
         """
         return [each.row() for each in self._choice.judged] if self._choice.goals else []
 
     @cached_property
     def cheapest(self) -> Row | None:
-        """Return the cheapest of the ``settings`` that meet the goals, or None if none does.
+        """Return the item of ``settings`` that meets the sweep's goals at the lowest cost, or None if no item meets
+        them.
 
-        Without prices, the setting with fewer node hours counts as cheaper. With several traces or loads, its cluster
-        and policy must meet the goals for all of them.
+        Without prices, cost is measured in node hours. If the sweep has several traces or loads, the chosen cluster and
+        policy must meet the goals for every trace and load.
         """
         return None if self._choice.cheapest is None else self._choice.cheapest.row()
 
     @property
     def goals_met(self) -> bool:
-        """Whether some setting meets the goals, or there are no goals. If not, the command exits with 1."""
+        """True if some setting of the sweep meets the goals, or if no goals were given.
+
+        When this is False, ``gangsched sweep`` exits with code 1.
+        """
         return not self._choice.goals or self.cheapest is not None
 
     @cached_property
     def verdict(self) -> list[str]:
-        """Return the sentences that name the cheapest setting for each trace and load, if ``require`` was given."""
+        """Return sentences that name, for each trace and load, the cheapest setting of the sweep that meets the goals.
+
+        The list is empty unless goals were given with the argument ``require``.
+        """
         return (
             [*cheapest_text.sentences(self._choice), *map(as_sentence, self._own_advice)] if self._choice.goals else []
         )
@@ -122,12 +131,11 @@ class Sweep(ShownAsText):
 
     @cached_property
     def effects(self) -> list[Row]:
-        """Return how each setting differs from its baseline, in rows like those of ``Comparison.effects``.
+        """Return how each metric differs between each setting of the sweep and that setting's baseline.
 
-        The key ``against`` names the baseline.
-
-        The baseline is the first policy on the same trace, cluster and load. If there is only one policy, it is the
-        trace's first setting.
+        Each item is a dict like those of ``Comparison.effects``, and its key ``against`` names the baseline. The
+        baseline is the setting with the first policy and the same trace, cluster and load. If the sweep has only one
+        policy, the baseline is the first setting with the same trace.
         """
         by_seed: dict[Setting, dict[int, Row]] = {}
         for run in self.runs:
@@ -155,9 +163,9 @@ class Sweep(ShownAsText):
         return tables | (judged if self._choice.goals else {}) | rest
 
     def chart(self) -> Figure:
-        """Return a matplotlib figure of each setting's cost against the first goal's metric.
+        """Return a matplotlib figure that plots the cost of each setting of the sweep against the first goal's metric.
 
-        Without a goal, the figure uses the p90 time queued.
+        If the sweep has no goals, the cost is plotted against the p90 time queued.
         """
         require_charts("chart")
         from gangsched.experiments import charts, cost_chart
@@ -165,7 +173,10 @@ class Sweep(ShownAsText):
         return charts.as_figure(cost_chart.cost_against_goal, self._choice)
 
     def write_report(self, path: File, command: str = "") -> None:
-        """Write the report as one self-contained HTML file, which shows ``command`` as the way to reproduce it."""
+        """Write the sweep's results to ``path`` as one self-contained HTML page.
+
+        The page shows ``command`` as the command line that reproduces the results.
+        """
         check_report(path)
         cells = cheapest_text.table(self._choice) if self._choice.goals else self._means()
         page = sweep_page(self._choice, self.verdict, cells, self.not_judged, command)
@@ -176,9 +187,10 @@ class Sweep(ShownAsText):
         return self.text()
 
     def text(self, width: int | None = None) -> str:
-        """Return the table of means and effects as text. With goals, return each setting's cost and verdict instead.
+        """Return the sweep's results as text tables: each setting's mean metrics, and its difference from its baseline.
 
-        Columns that do not fit in ``width`` continue in another block.
+        If the sweep has goals, the text instead gives each setting's cost and says whether the setting meets the goals.
+        Columns that do not fit in ``width`` characters continue in another block below.
         """
         if self._choice.goals:
             cells, names = cheapest_text.table(self._choice), len(cheapest_text.Names(self._choice.candidates).header())
@@ -191,7 +203,12 @@ class Sweep(ShownAsText):
         return "\n\n".join(filter(None, [*parts, not_judged_text(self.not_judged, width)]))
 
     def markdown(self) -> str:
-        """Return a comment for a pull request, with the verdict or the effects, a table, and what was not judged."""
+        """Return the sweep's results as Markdown for a comment on a pull request.
+
+        With goals, the comment names the cheapest setting that meets them. Without goals, it shows how each setting
+        differs from its baseline. A table of the settings follows, and then a list of what the replays leave out or do
+        not model.
+        """
         if self._choice.goals:
             cells = cheapest_text.table(self._choice, _MOST_ROWS_OF_COMMENT)
             hidden = len(self._choice.candidates) - len(cells[1:])
@@ -243,7 +260,10 @@ class Sweep(ShownAsText):
 
 
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:
-    """Map each setting to the baseline that it is compared with. The baselines themselves are left out."""
+    """Map each setting of a sweep (trace, policy, nodes, load) to the baseline setting that it is compared with.
+
+    A setting that is its own baseline is not a key of the result.
+    """
     first_policy = settings[0][1] if settings else None
     has_one_policy = all(policy == first_policy for _, policy, _, _ in settings)
     known = set(settings)
