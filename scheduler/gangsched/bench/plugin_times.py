@@ -47,7 +47,7 @@ class PluginTime:
     cpu_seconds: float
 
     def document(self) -> dict[str, Any]:
-        """Return the plugin's name, the extension point, the call count and the CPU seconds as a dict for JSON output."""
+        """Return the plugin's name, extension point, call count and CPU seconds as a dict for JSON output."""
         return {
             "plugin": self.plugin,
             "extension_point": self.extension_point,

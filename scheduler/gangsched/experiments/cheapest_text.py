@@ -56,7 +56,7 @@ class Names:
         return " at ".join(text for axis, text in named.items() if axis in self.axes)
 
     def of(self, candidate: Candidate) -> str:
-        """Return a sweep setting's name for use in a sentence, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
+        """Return a sweep setting's name for a sentence, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
         parts = self._parts(candidate)
         counts = {name: count for name, count in self.counts(candidate).items() if count}
         words = [candidate.base] if candidate.base and "nodes" in self.axes else []

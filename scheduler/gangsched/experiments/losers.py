@@ -38,7 +38,7 @@ class RowChange(NamedTuple):
 
     @property
     def loss(self) -> float:
-        """The largest increase from the first run to the later run in the mean, p90 or maximum time queued, in seconds."""
+        """The largest increase over the first run in the mean, p90 or maximum time queued, in seconds."""
         return max(after - before for before, after in self.times.values())
 
     @property

@@ -223,4 +223,4 @@ class PermitCycle:
         )
 
     def rehearse(self) -> None:
-        """Do nothing, because a dry run applies only to queued pods and groups, and not to pods that waited at Permit."""
+        """Do nothing, because a dry run applies only to queued pods and groups, not to pods that waited at Permit."""
