@@ -14,9 +14,10 @@ from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 
 
 def under_config(engine: Simulator, state: State, given: GivenConfig) -> State:
-    """The engine's exported ``state`` with a new scheduler, as after a restart with the configuration ``given``.
+    """Return the engine's exported ``state`` as it would be if the scheduler restarted with the config ``given``.
 
-    The cluster and its controllers go on. The new scheduler lists the objects, and so has no backoffs.
+    The cluster's objects and controllers keep their state. The new scheduler lists all objects afresh, so no pod is in
+    backoff.
     """
     config = _with_same_options(engine, given)
     old = state["settings"]
@@ -33,7 +34,10 @@ def under_config(engine: Simulator, state: State, given: GivenConfig) -> State:
 
 
 def _with_same_options(engine: Simulator, given: GivenConfig) -> SchedulerConfig:
-    """The new configuration under the engine's policy, plugins and other options, as the command has it."""
+    """Return the scheduler configuration ``given`` with the engine's policy and other options applied on top.
+
+    ``gangsched whatif --with-config`` combines a new configuration with the command's options in the same way.
+    """
     old, registry = engine.config, engine.registry
     if isinstance(given, bool | int | float):
         raise GangschedError(f"with_config: found {given!r}, but expected a file name, a mapping or a SchedulerConfig")

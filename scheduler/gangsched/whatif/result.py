@@ -24,10 +24,13 @@ _WIDE = 120
 
 @frozen(repr=False, kw_only=True)
 class WhatIf(ShownAsText):
-    """Which jobs a change would start or evict, compared with no change, and how many copies of a workload fit.
+    """The result of trying a change on a copy of a cluster: which jobs the change would start or evict.
+
+    If the caller asked with ``fit``, the result also says how many copies of a workload fit in the cluster.
 
     Attributes:
-        warnings: What the command prints on stderr, such as a field of an added manifest that has no effect.
+        warnings: The warnings that ``gangsched whatif`` prints on stderr, for example that a field of an added
+            manifest has no effect.
     """
 
     warnings: tuple[str, ...]
@@ -43,7 +46,10 @@ class WhatIf(ShownAsText):
 
     @property
     def passes(self) -> bool:
-        """Whether all checks of ``fail_on`` pass. If one fails, the command exits with 1."""
+        """True if the change passes every check that was requested with ``fail_on``.
+
+        ``gangsched whatif`` exits with status 1 when this property is False.
+        """
         return not any(self._failing.values())
 
     @property
@@ -52,11 +58,14 @@ class WhatIf(ShownAsText):
 
     @property
     def _of_queues(self) -> list[str]:
-        """The sentences that stand beside the verdict. Without a check, they are among the warnings."""
+        """The sentences about problems in the queue configuration, shown next to the overall pass or fail result.
+
+        The list is empty if the user requested no ``fail_on`` check, because the problems are then given as warnings.
+        """
         return self._queue_check.lines() if self._failing else []
 
     def document(self) -> dict[str, Any]:
-        """Return the answer as the data that the command prints with ``-o json``."""
+        """Return this result as the dict that ``gangsched whatif -o json`` prints."""
         document = effects_document(self._effects)
         if self._fit is not None:
             document["fit"] = asdict(self._fit, filter=lambda field, _: field.name != "not_modelled")
@@ -75,7 +84,7 @@ class WhatIf(ShownAsText):
         return with_caveats(text, without_repeats(self._not_judged), width)
 
     def markdown(self) -> str:
-        """Return a comment for a pull request, as the command prints it with ``-o markdown``."""
+        """Return this result as a Markdown comment for a pull request, as ``gangsched whatif -o markdown`` prints."""
         effects = self._effects if self._has_changes else []
         findings = [finding(effects)] if self._has_changes else []
         findings += [self._fit.text()] if self._fit else []

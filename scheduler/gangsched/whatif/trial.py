@@ -33,7 +33,10 @@ from gangsched.why.whatif.taints import untimed_tolerations
 
 @frozen(kw_only=True)
 class Trial:
-    """The changes to make and the questions to answer. The fields are the command's options."""
+    """The changes that one what-if run makes to a cluster, and the questions that the run must answer.
+
+    The fields correspond to the options of the command ``gangsched whatif``.
+    """
 
     add: Sequence[Source] = ()
     add_nodes: Sequence[Source] = ()
@@ -50,7 +53,11 @@ class Trial:
 
 
 def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: FinishedPods) -> WhatIf:
-    """Answer the trial's questions. This uses up both engines. ``changed`` has the other configuration already."""
+    """Apply the changes in ``trial`` to the engine ``changed``, run both engines, and return how they differ.
+
+    Both engines are modified, so the caller must not reuse them. If the trial tests another scheduler configuration,
+    ``changed`` must already have that configuration.
+    """
     told, skipped = len(changed.decoder.warnings), dict(changed.decoder.skipped)
     evicted, queue_check = _change(changed, trial, finished)
     rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending(), *finished.caveats()]
@@ -89,7 +96,11 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
 
 
 def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[dict[str, str], QueueCheck]:
-    """Make the changes. Returns pod key -> reason for each pod that they evict, and what they do to the queues."""
+    """Apply the trial's drains, deletions and additions to the engine ``changed``, and return a pair of results.
+
+    The first result maps the key of each pod that the changes evict to the reason for the eviction. The second result
+    holds the problems that the changes cause in the queue configuration.
+    """
     before = QueueSet.of(changed.decoder, changed.core)
     with changed.api_server.admitting_later():
         evicted = changes.drain(changed, trial.drain, finished)
@@ -107,7 +118,11 @@ def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[d
 
 
 def _run(unchanged: Simulator, changed: Simulator, evicted: dict[str, str]) -> tuple[list[Effect], list[str]]:
-    """Run both engines. Returns the effects, and what is not judged about the evictions."""
+    """Run the unchanged and the changed engine, and return the pair (effects, caveats).
+
+    ``effects`` describes the jobs whose outcome differs between the engines. ``caveats`` holds sentences about aspects
+    of the evictions that the simulation does not model.
+    """
     before_run = changed.fork() if evicts_node_by_node(changed) else None
     effects = compare(unchanged, changed, evicted)
     victims = [key for key in changed.evicted if key not in unchanged.evicted]

@@ -17,7 +17,7 @@ from gangsched_framework.objects import Pod
 
 
 class Family(NamedTuple):
-    """The objects of one job. Those that the input lacks are left out.
+    """The Kubernetes objects that make up one job. Objects that are missing from the input are left out.
 
     Attributes:
         workloads: The manifests by key. An owner precedes its children.
@@ -33,14 +33,17 @@ class Family(NamedTuple):
 
 
 class Families:
-    """The indexes of one input. Each is built on first use, so that a list of all jobs reads every object once."""
+    """Finds all Kubernetes objects that belong to a job, using indexes over the input's objects.
+
+    Each index is built on first use and then kept, so that listing all jobs reads every object only once.
+    """
 
     def __init__(self, traces: Traces) -> None:
         self.traces, self._given = traces, traces.given
         self._manifest = cache(self._given.manifest)
 
     def of(self, keys: Iterable[str], pods: Sequence[Pod]) -> Family:
-        """Return the family to which these workloads and pods belong."""
+        """Return all objects of the job to which ``pods`` and the workloads named by ``keys`` belong."""
         # A pod that only the model has created names a controller that may not exist, or that is another job's.
         chains = (owner_chain(pod) if has_server_uid(pod) else owner_keys(pod)[::-1] for pod in one_of_each_owner(pods))
         given, owners = self._given, [*keys, *chain(*chains)]

@@ -35,9 +35,12 @@ _LONGEST_BACKOFF = 1000 * SECOND
 
 
 class Walk:
-    """One walk through a ``family``. Of its pods and groups, only those that were asked about are judged.
+    """Inspects one job's objects in lifecycle order, to find the steps that are still outstanding, such as admission.
 
-    ``cause`` is the model's reason why pods are missing or have no node. If it has one, nobody is late with that.
+    ``family`` holds all objects of the job. Among the job's pods and groups, only those passed as ``pods`` and
+    ``groups`` are inspected. ``cause`` is the reason that the simulation found for pods that are missing or
+    unscheduled. If there is such a reason, no controller or scheduler is reported as late in creating or scheduling
+    those pods.
     """
 
     def __init__(
@@ -53,7 +56,11 @@ class Walk:
         self._if_unexplained: Urgency = "wait" if self._cause else "due"
 
     def steps(self) -> list[OpenStep]:
-        """Return the open steps, the earliest first. No pod is due while an earlier step keeps it back."""
+        """Return the lifecycle steps of the job that are still outstanding, in the order in which they should happen.
+
+        Pod creation and scheduling are not listed while an earlier step, such as admission by Kueue, holds the pods
+        back.
+        """
         workloads = self._family.workloads
         if workloads and (top := next(iter(workloads))) not in self._active:
             return [*self._deletion(), *self._after_end(top), *self._termination()]
@@ -67,14 +74,17 @@ class Walk:
         return [*self._statuses(), *self._warnings()]
 
     def faults(self) -> list[str]:
-        """Return what else has gone wrong in a job that has failed: its failed parts and its Warning events."""
+        """Return one clause for each failed child object, unreplaced failed pod and Warning event of a failed job.
+
+        A Warning event is left out if it only repeats the reason of the job's own failure.
+        """
         own = failure_of(next(iter(self._family.workloads.values()), {}))
         warnings = ((key, text) for key, _, text in self._warning_events() if not (own and own.reason in text))
         failed = [f"{step.subject} {step.text}" for step in (*self._failed_children(), *self._failed_pods())]
         return [*failed, *(f"{_short(key)} reports {text}" for key, text in warnings)]
 
     def recent_warnings(self) -> tuple[str, ...]:
-        """Return the Warning events of the workloads that may still hold, in the form of ``Answer.reported``."""
+        """Return the recent Warning events of the job's workloads, each as the string ``kind/name: message``."""
         return tuple(f"{_short(key)}: {text}" for key, time, text in self._warning_events() if self._is_recent(time))
 
     def _warning_events(self) -> Iterator[tuple[str, int | None, str]]:
@@ -98,13 +108,16 @@ class Walk:
 
     @cached_property
     def _with_pods(self) -> set[str]:
-        """The keys of the workloads that have pods, themselves or through their children."""
+        """The keys of the job's workloads that own existing pods, either directly or through child workloads."""
         owners = {key for pod in one_of_each_owner(self._existing) for key in owner_chain(pod)}
         return owners.union(*map(self._traces.above, owners))
 
     @cached_property
     def _last_change(self) -> int | None:
-        """When any object of the job last changed. A step that has no time of its own has been open since then."""
+        """The time at which any object of the job last changed, or None if no object shows a time.
+
+        An outstanding step that has no timestamp of its own is assumed to have been outstanding since this time.
+        """
         family = self._family
         texts = [
             text for each in (*family.workloads.values(), *family.queued.values()) for text in times_of_changes(each)
@@ -125,7 +138,12 @@ class Walk:
                 yield self._step(_key_of_queued(workload), text, turn, since, urgency)
 
     def _lack_of_admission(self, workload: Raw, *, runs: bool) -> tuple[str, str, str, Urgency] | None:
-        """Return the text, the turn, the time and the urgency of the step that a Workload of Kueue waits for."""
+        """Describe the admission step that a Kueue Workload waits for, or return None if no step is outstanding.
+
+        The result is a tuple of four strings: a description of the Workload's state, who must act next, the timestamp
+        at which the wait began, and the urgency ("wait", "due" or "fault"). ``runs`` is True if the job's pods are
+        running.
+        """
         holds = _true_conditions(workload)
         times = {
             text_at(each, "type"): text_at(each, "lastTransitionTime")
@@ -159,7 +177,10 @@ class Walk:
         return "has no quota", "Kueue", since, "wait"
 
     def _suspension(self) -> Iterator[OpenStep]:
-        """Yield a step for each suspended workload whose owner is not suspended."""
+        """Yield an outstanding step, with who must act next, for each suspended workload of the job.
+
+        A workload is skipped if its owner is suspended too.
+        """
         suspended = {key: each for key, each in self._active.items() if self._given.kinds.is_suspended(each)}
         for key, manifest in suspended.items():
             if (owner := self._traces.owner_of(key)) in suspended:
@@ -181,7 +202,10 @@ class Walk:
                 yield self._step(key, "is suspended", "whoever suspended it", since, "wait")
 
     def _failed_children(self) -> Iterator[OpenStep]:
-        """Yield a step for each failed child, unless its owner has created another child since."""
+        """Yield an outstanding step for each failed child workload of the job, such as a failed Job of a JobSet.
+
+        A failed child is skipped if its owner has created another child since the failure.
+        """
         workloads = self._family.workloads
         for key, manifest in workloads.items():
             if (failure := failure_of(manifest)) and (owner := self._traces.owner_of(key)) in workloads:
@@ -200,7 +224,7 @@ class Walk:
                 yield self._step(trace.key, text, _controller(key), ended, "fault")
 
     def _is_replaced(self, controller: str, failed: Trace) -> bool:
-        """Return whether another pod may have taken the place of the failed one, or none needs to."""
+        """Return True if another pod may have replaced the ``failed`` pod, or if no replacement is needed."""
         if self._existing and controller not in self._active:
             return True
         names = [pod.name for pod in self._traces.expanded(controller)]
@@ -214,7 +238,11 @@ class Walk:
         return not started or any((self._time(pod.creation_timestamp) or 0) > started for pod in own)
 
     def _creation(self) -> Iterator[OpenStep]:
-        """Yield a step for each group that must be admitted first, and for each workload that lacks pods."""
+        """Yield the outstanding steps that keep the job's pods from being created.
+
+        There is one step for each PodGroup that Volcano has not admitted yet, and one for each workload whose
+        controller has not created all the workload's pods.
+        """
         given = self._given
         if not (given.engine.decoder.context.has_cluster_pods or given.facts.is_snapshot):
             return
@@ -233,7 +261,12 @@ class Walk:
                 yield self._step(key, text, _controller(key), self._last_change, self._if_unexplained)
 
     def _is_due_to_have_pods(self, manifest: Raw) -> bool:
-        """Return False if the workload may well have no pods, or if its status counts pods that the input lacks."""
+        """Return whether a workload that has no pods in the input should have some.
+
+        The result is True for a workload of a kind whose pods gangsched can derive, with three exceptions: the workload
+        is suspended or has a parallelism of 0, the workload runs elsewhere, or the workload's status counts pods that
+        the input merely omits.
+        """
         kind = self._given.kinds.of_manifest(manifest)
         is_idle = kind.is_suspended(manifest) or dig(manifest, "spec", "parallelism") == 0
         return kind.is_expanded and not (is_idle or runs_elsewhere(manifest) or reports_pods(manifest))
@@ -246,7 +279,10 @@ class Walk:
                 yield self._step(key, state.text, turn, since, "fault" if state.is_fault else "due")
 
     def _warnings(self) -> Iterator[OpenStep]:
-        """Yield a step for each recent Warning event of a workload, if nothing of the job has changed since."""
+        """Yield an outstanding step for each recent Warning event of the job's workloads.
+
+        An event is skipped if any object of the job has changed since the event.
+        """
         for key, time, text in self._warning_events():
             if time and self._is_recent(time) and time > (self._last_change or time):
                 urgency: Urgency = "fault" if "Create" in text.partition(":")[0] else "wait"
@@ -259,7 +295,11 @@ class Walk:
                 yield self._step(key, "is being deleted", turn, since, "due")
 
     def _after_end(self, top: str) -> Iterator[OpenStep]:
-        """Yield the steps that remain when the job has ended: Kueue frees its quota, and its pods stop."""
+        """Yield the clean-up steps that are still outstanding for a job that has ended.
+
+        One step is yielded if Kueue has not released the job's quota, and another if the job still has pods that are
+        not being deleted.
+        """
         if word := final_status(self._family.workloads[top])[0]:
             holds = _true_conditions(self._family.queued.get(top))
             if "QuotaReserved" in holds and "Finished" not in holds:

@@ -21,9 +21,10 @@ def walk_of(case: Case, cause: Cause | None = None) -> Walk:
 
 
 def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
-    """Return the job's open steps.
+    """Return the job's lifecycle steps that are still outstanding, according to the statuses in a cluster dump.
 
-    Plain manifests have no status, and that in a dump no longer holds once the engine has placed pods of the job.
+    The list is empty for plain manifests, because they have no status. The list is also empty once the simulation has
+    placed pods of the job, because the dumped statuses are then out of date.
     """
     given = case.question.as_read
     is_outdated = any(
@@ -33,7 +34,11 @@ def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
 
 
 def with_steps(case: Case, answer: Answer) -> Answer:
-    """Return the answer with the open steps. If it names no cause, the first step that blocks the job becomes that."""
+    """Return the answer of ``gangsched why`` with the job's outstanding lifecycle steps added.
+
+    If the answer would call the job running and names no cause of a wait, but a step blocks the job, the first blocking
+    step is reported as the cause.
+    """
     steps = open_steps(case, answer.cause)
     answer = _with_faults(case, evolve(answer, steps=tuple(steps)))
     # The pods of a Workload may all have ended while the Workload has not.
@@ -52,7 +57,11 @@ def with_steps(case: Case, answer: Answer) -> Answer:
 
 
 def _with_faults(case: Case, answer: Answer) -> Answer:
-    """Quote what the job's objects show, in place of the claim that the input names no cause of its failure."""
+    """Add the failed parts and Warning events of a failed job to an answer that found no cause for the failure.
+
+    The added text replaces the answer's statement that the input names no cause. Any other answer is returned
+    unchanged.
+    """
     if answer.happened is None or not answer.happened.unknown.startswith(NO_CAUSE):
         return answer
     faults = " ".join(map(sentence, walk_of(case).faults()[:2]))

@@ -8,22 +8,26 @@ from gangsched.why.state.jobs import Goal
 
 
 def permit_lines(cluster: Cluster, goal: Goal) -> list[str]:
-    """Return a line about the job's first pod that waits at Permit, or no line."""
+    """Return a list with one message about the job's first pod that waits at the Permit extension point.
+
+    The list is empty if no pod of the job waits at Permit.
+    """
     waits = [(pod, text) for pod in goal.pending if (text := cluster.view.wait_at_permit(pod))]
     others = f" {len(waits) - 1} more of the job's pods wait at Permit." if len(waits) > 1 else ""
     return [f"Pod {pod.name} {text}, and holds its resources there.{others}" for pod, text in waits[:1]]
 
 
 def waits_at_permit(cluster: Cluster, goal: Goal) -> Finding | None:
-    """Find a job of which some pod waits at Permit."""
+    """Return an explanation if a plugin holds one of the job's pods at the Permit extension point, or else None."""
     lines = permit_lines(cluster, goal) if cluster.core.waiting_pods else []
     return Finding("gated", "a plugin lets it wait at Permit.", lines, row="binding") if lines else None
 
 
 def stopped_before_binding(cluster: Cluster, goal: Goal) -> Finding | None:
-    """Find a job that fits, but whose last attempt failed after Reserve.
+    """Return an explanation if the job fits on nodes, but its last scheduling attempt failed after Reserve.
 
-    A dry run must not call those plugins, so this reads what the last real attempt wrote.
+    Return None otherwise. The failure is read from the pods' PodScheduled conditions, because a dry run must not call
+    the Permit, PreBind and Bind plugins.
     """
     framework = cluster.view.profiles.get(goal.pending[0].scheduler_name)
     state = cluster.state_of(cluster.entity_of(goal))

@@ -18,7 +18,12 @@ _DEFAULT_PREEMPTION_FAILED = "expected at least one victim pod"
 
 
 def over_elastic_quota(shortage: Shortage, on_nodes: Finding) -> Finding | None:
-    """The finding that replaces ``on_nodes``, unless the job is too large for any node."""
+    """Return an explanation that the job waits because it exceeds an ElasticQuota limit, or None if none is exceeded.
+
+    The result replaces ``on_nodes``, the explanation that was derived from the nodes alone. The result is also None if
+    ``on_nodes`` says that a pod is too large for every node, that nodes are being provisioned, or that the cause is
+    unknown.
+    """
     excesses = excesses_of(shortage.cluster, shortage.needed)
     if not excesses or on_nodes.cause in ("pod-too-large", "unknown", "provisioning"):
         return None

@@ -14,7 +14,10 @@ from gangsched_framework.objects import POD_GROUP, Pod
 
 
 class Shortfall(NamedTuple):
-    """A group that has fewer pods than the ``size`` that it asks for. ``failed`` names its members that have failed."""
+    """A pod group that has fewer pods than ``size``, the number of pods that the group requires.
+
+    ``failed`` holds the names of the group's failed pods, and ``succeeded`` counts the pods that have succeeded.
+    """
 
     group: str
     size: int
@@ -32,9 +35,9 @@ class Shortfall(NamedTuple):
 
 
 def shortfall(given: Cluster, job: Job) -> Shortfall | None:
-    """Return the job's group if it lacks pods.
+    """Return a ``Shortfall`` if the job's pod group has fewer pods than the group requires, although no pod is pending.
 
-    Return None if it has them all, or if its controller may have reason to want no more.
+    Return None if the group has enough pods, or if the job's controller may be deliberately creating no more pods.
     """
     if not job.pods or (counted_group := _counted_group(given, job)) is None:
         return None

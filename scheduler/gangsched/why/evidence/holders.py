@@ -10,9 +10,10 @@ from gangsched_framework.resources import PODS
 
 
 def stalled_holders(cluster: Cluster, goal: Goal) -> str:
-    """Return a sentence that names the jobs which hold capacity on this job's nodes while they wait for more pods.
+    """Return a sentence that names other, partly started jobs that occupy nodes which the waiting job could use.
 
-    Return '' if there are none.
+    Those jobs hold capacity while they wait for more of their own pods, which may be a deadlock. Return '' if there are
+    no such jobs.
     """
     if not goal.pending:
         return ""

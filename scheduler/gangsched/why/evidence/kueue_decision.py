@@ -17,7 +17,10 @@ _MOST_FLAVORS = 3
 
 
 def admission_text(kueue: Kueue, workload: Workload) -> str:
-    """A clause on an admitted Workload's flavors, what it borrows, and its victims."""
+    """Return a clause that says how Kueue admitted a Workload, such as "in flavor a100, by preempting job-b".
+
+    The clause names the assigned flavors, the resources that the ClusterQueue borrows, and the preempted jobs.
+    """
     queue = kueue.queues.all[workload.admitted_by]
     flavors = dict.fromkeys(flavor for flavor, _ in workload.usage)
     text = f"in flavor {listed(flavors)}" if flavors else "without any quota"
@@ -33,7 +36,11 @@ def admission_text(kueue: Kueue, workload: Workload) -> str:
 
 
 def retry_text(before: Kueue, after: Kueue, workload: Workload) -> str:
-    """What becomes of a Workload for which the quota is enough. It is the one of the fork ``after``."""
+    """Return a sentence that says whether Kueue would now admit a pending Workload that seems to have enough quota.
+
+    ``before`` and ``after`` are Kueue's states before and after a simulated retry of admission. ``workload`` must be
+    the object from ``after``.
+    """
     if workload.admitted_by:
         return f"By the quotas in the input, Kueue could admit it now, {admission_text(after, workload)}."
     was_pending = (after.members.workloads.get(each.key) for each in before.queues.line_of)
@@ -44,7 +51,7 @@ def retry_text(before: Kueue, after: Kueue, workload: Workload) -> str:
 
 
 def unused_lines(kueue: Kueue, workload: Workload, queue: Queue, lacks: Sequence[Shortage]) -> list[str]:
-    """Lines on the quota that is unused, and on the rule that keeps it from the Workload."""
+    """Return sentences that name unused Kueue quota, and the rule that stops the Workload from using that quota."""
     short = {key: needed for each in lacks for key, needed in each.short.items()}
     by_barrier: dict[Barrier, list[str]] = {}
     for unused in out_of_reach(queue, short, kueue.queues.all.values()):
@@ -79,7 +86,10 @@ def _title(node: QuotaNode) -> str:
 
 
 def preemption_text(workload: Workload, queue: Queue, wait: Wait) -> str:
-    """A sentence for each flavor on the rules that keep Kueue from preempting the jobs in the way."""
+    """Return text that explains which rules stop Kueue from preempting other jobs to admit this Workload.
+
+    The text has one sentence for each ResourceFlavor in which the Workload lacks quota, for at most three flavors.
+    """
     sentences = []
     for lack in wait.shortages:
         by_rule: dict[Protection, list[Workload]] = {}

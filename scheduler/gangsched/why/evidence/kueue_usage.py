@@ -19,16 +19,19 @@ if TYPE_CHECKING:
 
 
 class StaleUsage:
-    """Finds quota that a ClusterQueue reports as used, although no running job holds it.
+    """Finds quota that a ClusterQueue reports as used, although no running job holds that quota.
 
-    Its answers are valid until the engine changes.
+    An instance caches its results, so create a new instance after the simulated cluster changes.
     """
 
     def __init__(self, kueue: Kueue, facts: Facts) -> None:
         self._kueue, self._facts = kueue, facts
 
     def text(self, queue: Queue, key: FlavorResource, holders: Sequence[Workload]) -> str:
-        """Return clauses about the quota that no running job holds, each after a semicolon, or '' if there is none."""
+        """Return text about quota that Kueue counts as used although no running job holds it, or '' if there is none.
+
+        Each clause of the text begins with a semicolon, so that the caller can append the text to a sentence.
+        """
         text = ""
         for each in queue.root.queues():
             if unseen := self._kueue.elsewhere.get(each.name, {}).get(key):
@@ -47,7 +50,7 @@ class StaleUsage:
 
     @cached_property
     def _finished(self) -> dict[str, list[str]]:
-        """The jobs whose Workloads have finished, by the ClusterQueue that admitted them."""
+        """A dict from a ClusterQueue's name to the names of the finished jobs that the ClusterQueue had admitted."""
         found: dict[str, list[str]] = {}
         for key in self._facts.keys("Workload"):
             manifest = self._facts.manifest(key)

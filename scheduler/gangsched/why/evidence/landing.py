@@ -15,9 +15,10 @@ from gangsched_framework.objects import Pod
 
 
 def landing_lines(cluster: Cluster, pods: Sequence[Pod]) -> list[str]:
-    """Return lines that compare the scores of a running pod's node with those of another node.
+    """Return sentences that explain why one of a job's running pods is on its node, by comparing node scores.
 
-    Return [] if no modelled scheduler chose the node, or if the input has no other node to compare it with.
+    The pod is scored again on today's cluster, and its node is compared with one other node. The list is empty if none
+    of the pods belongs to a scheduler that gangsched simulates, or if the input has no second node.
     """
     view = cluster.view
     scheduled = [pod for pod in pods if _was_scheduled(cluster, pod)]
@@ -54,7 +55,11 @@ def _has_unused_devices(cluster: Cluster, pod: Pod, node: str) -> bool:
 
 
 def _comparison(pod: Pod, own: NodeExplanation, others: Sequence[NodeExplanation]) -> str:
-    """Return a sentence that compares the pod's own node with the first of the ``others``, or '' if it cannot."""
+    """Return a sentence that compares the pod's score on its current node with its score on the first of ``others``.
+
+    If the pod would no longer fit its current node, or fits no other node, the sentence says that instead. Return '' if
+    no reliable comparison is possible.
+    """
     alone = f"Placed alone today, {pod.name}"
     if not own.feasible:
         # A running pod has its volumes and devices, so a refusal may only mean that the input lacks its claims.

@@ -20,7 +20,11 @@ _INSTANCE_TYPE = "node.kubernetes.io/instance-type"
 
 
 def unlisted_devices(cluster: Cluster, pod: Pod, resource: str) -> str:
-    """Return a clause about new nodes that seem to have this device and suit the pod, but list none of it, or ''."""
+    """Return a clause that names newly joined nodes that do not advertise the device ``resource`` yet.
+
+    A node is named only if it seems to have the device and would otherwise suit the pod. Return '' if there is no such
+    node.
+    """
     now = cluster.dump_time
     if now is None or "/" not in resource:
         return ""
@@ -49,7 +53,7 @@ def _is_meant_for(node: Node, resource: str) -> bool:
 
 
 def _may_hold(cluster: Cluster, node: Node, pod: Pod, resource: str) -> bool:
-    """Whether the node may be large enough for the pod, once it lists the devices that it is expected to have."""
+    """Return whether a new node may be large enough for the pod once the node advertises its expected devices."""
     requests = requests_of(pod.spec)
     for name, value in requests.items():
         listed_now = node.allocatable.get(name)

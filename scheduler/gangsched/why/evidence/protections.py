@@ -35,7 +35,11 @@ _RACE = "{} may have chosen the node before the pod arrived."
 
 
 def misplaced_protections(manifest: Raw | None, pods: Sequence[Pod]) -> Iterator[str]:
-    """Yield a sentence for each protection that the autoscaler ignores, because it is misplaced or misspelt."""
+    """Yield a sentence for each do-not-evict annotation of a workload that an autoscaler would ignore.
+
+    cluster-autoscaler and Karpenter ignore such an annotation if it is not among the pod's own annotations, or if its
+    value is spelt wrongly.
+    """
     for autoscaler, (key, value) in PROTECTIONS.items():
         is_protected = all(pod.annotations.get(key) == value for pod in pods)  # a webhook may have copied it
         if not is_protected and (sentence := _misplaced(manifest or {}, autoscaler)):
@@ -59,9 +63,10 @@ def _misplaced(manifest: Raw, autoscaler: str) -> str:
 
 
 def vain_protection(manifest: Raw | None, own: Raw | None, autoscaler: str) -> str:
-    """Return sentences that explain how a pod was evicted although it had a protection, or '' if it had none.
+    """Return text that explains how an autoscaler could evict a pod that had a do-not-evict annotation.
 
-    ``own`` are the pod's annotations, or None if the pod is gone.
+    Return '' if the pod had no such annotation. ``own`` holds the pod's annotations. If the pod no longer exists,
+    ``own`` is None and the pod templates in the workload's ``manifest`` are checked instead.
     """
     holders = list(templates_in(manifest)) if own is None else [{"metadata": {"annotations": own}}]
     protection, whose = PROTECTIONS[autoscaler], "Its pod template has" if own is None else "The pod had"
@@ -75,7 +80,7 @@ def vain_protection(manifest: Raw | None, own: Raw | None, autoscaler: str) -> s
 
 
 def how_to_protect(manifest: Raw | None, autoscaler: str) -> str:
-    """Return advice on how to stop this autoscaler from evicting the workload's pods to remove an underused node."""
+    """Return advice on the annotation that stops this autoscaler from evicting a workload's pods during scale-down."""
     protection, templates = PROTECTIONS[autoscaler], list(templates_in(manifest))
     if flaw := _misplaced(manifest or {}, autoscaler):
         return flaw

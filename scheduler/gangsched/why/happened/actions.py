@@ -15,9 +15,9 @@ _MOST_ACTIONS = 2
 
 
 def actions_on(traces: Traces, key: str, manifest: Raw) -> tuple[str, ...]:
-    """Return a sentence for each of the controller's latest actions on this job, the oldest first.
+    """Return sentences that quote the last two events in which the job's controller reports an action on the job.
 
-    Events about an earlier job of the same name are left out.
+    The older event comes first. Events about an earlier job of the same name are left out.
     """
     uid, created = text_at(manifest, "metadata", "uid"), parsed(text_at(manifest, "metadata", "creationTimestamp")) or 0
     events = [
@@ -36,7 +36,10 @@ def actions_on(traces: Traces, key: str, manifest: Raw) -> tuple[str, ...]:
 
 
 def _triggers(job: Raw, words: list[str]) -> Iterator[str]:
-    """Yield the events for which a Volcano Job's policies ask for an action that is named among the ``words``."""
+    """Yield the triggers, such as PodFailed or an exit code, of a Volcano Job's policies for a given action.
+
+    ``words`` holds the words of a controller's event message. A policy matches if its action is one of those words.
+    """
     for holder in (dig(job, "spec"), *items_at(job, "spec", "tasks")):
         where = f" in task {name}" if (name := text_at(holder, "name")) else ""
         for policy in items_at(holder, "policies"):

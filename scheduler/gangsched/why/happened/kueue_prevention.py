@@ -20,7 +20,12 @@ _WITHIN_QUEUE, _WITHIN_COHORT = "in the ClusterQueue", "within the cohort"
 
 
 def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple[str, ...]:
-    """Sentences on the latest eviction by Kueue, if that was a preemption. They count on today's queues."""
+    """Return sentences that say which priority, quota or policy would have stopped Kueue from preempting the job.
+
+    Only the job's latest eviction by Kueue is considered, and the result is empty unless that eviction was a
+    preemption. The advice is based on today's queue settings, which may differ from those at the time of the
+    preemption.
+    """
     loss = next((each for each in happened.losses[::-1] if each.cause == "kueue"), None)
     if loss is None:
         return ()
@@ -48,7 +53,11 @@ def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple
 
 
 def _by_policy(theirs: Queue, preemptor: Workload, *, borrows: bool) -> tuple[str, ...]:
-    """The policy of the preemptor's queue that has allowed the preemption, and the priority that is safe from it."""
+    """Return sentences that name the ClusterQueue policy that allowed a preemption, and a priority that is safe.
+
+    ``theirs`` is the ClusterQueue of the preempting Workload. A job with the safe priority would not have been
+    preempted. The result is empty if the policy is now Never.
+    """
     field, policy = "reclaimWithinCohort", theirs.spec.reclaim
     if borrows and theirs.spec.preempts_while_borrowing:
         field, policy = "borrowWithinCohort", LOWER_PRIORITY

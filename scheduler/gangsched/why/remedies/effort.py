@@ -20,14 +20,18 @@ _PER_OBJECT, _PER_CYCLE = 2, 10
 
 
 class OutOfWork(Exception):
-    """Raised to stop the trial of a remedy that has taken too much work. Such a trial proves nothing."""
+    """Raised to abort the simulation of a proposed fix when that simulation exceeds its work budget.
+
+    An aborted simulation does not show whether the fix would start the job.
+    """
 
 
 @define(eq=False)
 class Effort:
-    """Counts the work that one search for remedies has done, on a cluster of ``size`` nodes and pods.
+    """Counts the simulation work spent in one search for remedies, which are changes that would start a waiting job.
 
-    Both steps of a remedy that combines two changes count here.
+    ``size`` is the number of nodes plus the number of pods in the cluster. If a remedy combines two changes, the work
+    for both changes is counted in the same instance.
     """
 
     size: int
@@ -48,10 +52,10 @@ class Effort:
         self.work += self.size // 2 + _PER_OBJECT * changed_objects
 
     def run(self, fork: Simulator) -> None:
-        """Run the fork's scheduler until it can place nothing more, and count the work.
+        """Run the scheduler of the cluster copy ``fork`` until no more pods can be placed, and count the work spent.
 
-        If the search has a remedy already, a long run raises OutOfWork, because evictions can go on for a hundred
-        sessions.
+        On a large cluster, a run that exceeds its work budget raises OutOfWork if the search has already found a fix
+        for the job. The limit exists because evictions can continue for a hundred Volcano sessions.
         """
         self.work += self.size // 4
         most = max(self.work + self._budget // 4, self._budget)
@@ -67,15 +71,17 @@ class Effort:
         fork.on_report.remove(count)
 
     def ends_search(self) -> bool:
-        """Whether the search has used up its budget, and so must not try another remedy."""
+        """Return True if the search for fixes has used up its work budget, and so must not try another fix."""
         if self.is_small:
             return self._noted(self.trials >= 5 * MAX_TRIALS)
         return self._noted(self.trials >= MAX_TRIALS or self._has_spent(1 if self.has_remedy else _WITHOUT_REMEDY))
 
     def accepts(self, fails: int, passes: int) -> bool:
-        """Whether to stop narrowing a remedy's size, between the size that ``fails`` and the one that ``passes``.
+        """Return whether to stop searching for the smallest size of a fix, such as the number of nodes to add.
 
-        It stops when they are close and half of the budget is spent, so that other kinds of remedy get the other half.
+        ``fails`` is a size that does not start the job, and ``passes`` is a size that does. The result is True on a
+        large cluster once ``fails`` is at least three quarters of ``passes`` and half of the work budget is spent. The
+        other half of the budget is kept for other kinds of fix.
         """
         return self._noted(not self.is_small and self._has_spent(0.5) and 4 * fails >= 3 * passes)
 

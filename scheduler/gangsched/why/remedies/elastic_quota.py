@@ -14,7 +14,11 @@ from gangsched.why.state.elastic_quota import capacity_scheduling, excesses_of
 
 
 def raise_elastic_quota(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Raise the max of the job's own quota to what it needs, and its min by what the sum of every min lacks."""
+    """Yield a fix that raises the ElasticQuota of the job's namespace, or None if the fix fails in simulation.
+
+    If the job exceeds the quota's ``max``, ``max`` is raised to the namespace's usage including the job. If the total
+    usage would exceed the sum of all quotas' ``min``, this quota's ``min`` is raised by the excess.
+    """
     plugin = capacity_scheduling(cluster, finding.needed[0])
     assert plugin is not None, "only that plugin causes this finding"
     quota = plugin.quotas[finding.needed[0].namespace]

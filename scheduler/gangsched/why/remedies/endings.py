@@ -18,16 +18,21 @@ from gangsched_framework.objects import ClusterObject, Group, Pod
 
 
 class End(NamedTuple):
-    """One step in the ending of a job: one pod that succeeds, or else all the job's objects, which are deleted."""
+    """One step in simulating the end of a running job.
+
+    Either the single pod ``succeeded`` completes, or all the job's pods and groups in ``deleted`` are deleted.
+    """
 
     succeeded: Pod | None = None
     deleted: Sequence[Pod | Group] = ()
 
 
 def orders_of_ends(given: Cluster, remedy: Remedy) -> list[list[End]]:
-    """Return the orders in which to try the endings that the remedy waits for: as listed, and in reverse.
+    """Return the sequences in which to simulate the end of the running jobs that a proposed fix waits for.
 
-    Return [] if there is only one ending.
+    Each sequence is a list of ``End`` steps. The first sequence ends the jobs in their listed order. If there are
+    several jobs, a second sequence ends them in reverse order. The result is empty if there is at most one step,
+    because order then cannot matter.
     """
     jobs: dict[Job, list[Pod | Group]] = {}
     for obj in _awaited(remedy):
@@ -44,10 +49,10 @@ def _awaited(remedy: Remedy) -> list[ClusterObject]:
 
 
 def _ends_of_job(given: Cluster, objects: Sequence[Pod | Group]) -> Iterator[End]:
-    """Yield the steps in which one job ends.
+    """Yield the steps that simulate the end of one running job. The last step deletes the job's pods and groups.
 
-    Under Kueue its pods succeed one by one, because Kueue frees the quota and capacity of each while the others still
-    run.
+    If Kueue manages the job, the pods first succeed one by one, because Kueue frees each finished pod's quota and
+    capacity while the other pods still run.
     """
     pods = [obj for obj in objects if isinstance(obj, Pod)]
     if all(is_queued(given, pod) and given.facts.is_observed(pod) for pod in pods):
@@ -56,13 +61,16 @@ def _ends_of_job(given: Cluster, objects: Sequence[Pod | Group]) -> Iterator[End
 
 
 def without_ends(remedy: Remedy) -> Change:
-    """Return the part of the remedy that the user applies at once, without the jobs that it waits for."""
+    """Return the changes of a proposed fix that the user can apply immediately.
+
+    The deletions that only stand for waiting until other jobs finish are left out.
+    """
     awaited = set(map(id, _awaited(remedy)))
     return evolve(remedy.change, delete=tuple(obj for obj in remedy.change.delete if id(obj) not in awaited))
 
 
 def in_stages(ends: Sequence[End], most: int) -> Iterator[Sequence[End]]:
-    """Split the endings into at most ``most`` consecutive parts of about equal length."""
+    """Split the list ``ends`` into at most ``most`` consecutive slices of about equal length, and yield the slices."""
     count = min(most, len(ends))
     return (ends[len(ends) * at // count : len(ends) * (at + 1) // count] for at in range(count))
 

@@ -21,7 +21,11 @@ _MOST_TRIED = 2
 
 
 def allow_preemption(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """The mildest change of the policies with which Kueue preempts for the job."""
+    """Yield changes to the ClusterQueue's preemption policies that would let Kueue preempt other jobs for this job.
+
+    At most two changes are tried, and the least permissive change comes first. None is yielded for a change that does
+    not start the job in simulation.
+    """
     kueue, queued = cluster.engine.api_server.kueue, Queued.of(cluster, prover.goal.job)
     workload, queue = queued.simulated, queued.cluster_queue()
     if kueue is None or workload is None or queue is None or not (queued.wait and queued.wait.shortages):
@@ -45,7 +49,7 @@ def allow_preemption(cluster: Cluster, _finding: Finding, prover: Prover) -> Ite
 
 
 def _settings(spec: objects.ClusterQueue) -> dict[tuple[str, ...], str | int | None]:
-    """The policies, by their paths below ``spec.preemption``."""
+    """Return a ClusterQueue's preemption settings, as a dict from field path below ``spec.preemption`` to value."""
     return {
         ("withinClusterQueue",): spec.within_queue,
         ("reclaimWithinCohort",): spec.reclaim,

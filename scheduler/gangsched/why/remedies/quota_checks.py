@@ -26,15 +26,19 @@ _PROTECTED_IN_ROOT = {"capability", "deserved", "guarantee"}
 
 
 def edits_root_queue(change: Change) -> bool:
-    """Whether the change edits an amount of Volcano's root queue, which its webhook refuses."""
+    """Return whether the change edits ``capability``, ``deserved`` or ``guarantee`` of Volcano's root queue.
+
+    Volcano's admission webhook rejects such an edit.
+    """
     roots = (patch for obj, patch in change.patch if isinstance(obj, Queue) and obj.name == "root")
     return any(not _PROTECTED_IN_ROOT.isdisjoint(patch.get("spec", ())) for patch in roots)
 
 
 def exceeds_nodes(before: Simulator, after: Simulator, change: Change) -> bool:
-    """Whether the change raises a queue's quota above what the nodes of ``after`` can serve.
+    """Return whether the change raises a queue's quota above the capacity of the nodes in the cluster ``after``.
 
-    Kueue would then admit jobs onto full nodes. It preempts only for quota, so it would no longer preempt for them.
+    Such a quota is harmful, because Kueue would admit jobs although the nodes are full. Kueue preempts only when quota
+    is short, so Kueue would also stop preempting to free capacity for those jobs.
     """
     if not any(isinstance(obj, Queue | KueueObject | CustomObject) for obj, _ in change.patch):
         return False
@@ -61,7 +65,11 @@ def _promised_by_volcano(old: Cluster, change: Change) -> Iterator[_Promise]:
 
 
 def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
-    """For each raised ``min`` of an ElasticQuota, the total of every ``min``."""
+    """Yield the total that all ElasticQuotas guarantee of each resource whose ``min`` the change raises.
+
+    Each item is a tuple (node labels, resource name, sum of all quotas' ``min``). The node labels are always empty,
+    because an ElasticQuota applies to all nodes.
+    """
     of_quotas = (patch for obj, patch in change.patch if isinstance(obj, CustomObject))
     if raised := [name for patch in of_quotas for name in dig(patch, "spec", "min") or ()]:
         plugin = next(filter(None, (capacity_scheduling(new, pod) for pod in new.pods.values())), None)
@@ -70,7 +78,12 @@ def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
 
 
 def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> Iterator[_Promise]:
-    """For each raised quota, the total of all queues on its flavor's nodes. A raised limit only lends unused quota."""
+    """Yield (node labels, resource name, amount that jobs could use) for each Kueue quota that the change edits.
+
+    The labels are those of the quota's ResourceFlavor. For a raised ``nominalQuota``, the amount is the total nominal
+    quota of all queues and cohorts on the flavor's nodes. For a raised borrowing or lending limit, the amount is the
+    current usage on those nodes plus what the edited queue could use in addition.
+    """
     was, kueue = before.api_server.kueue, after.api_server.kueue
     if was is None or kueue is None:
         return
@@ -91,15 +104,16 @@ def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> I
 
 
 def _holders(kueue: Kueue) -> dict[tuple[str, str], QuotaNode]:
-    """Every ClusterQueue and Cohort, by its kind and name."""
+    """Return a dict of Kueue's ClusterQueues and Cohorts, keyed by the pair (kind, name)."""
     holders = (each for queue in kueue.queues.all.values() for each in queue.path())
     return {("Cohort" if each.children else "ClusterQueue", each.name): each for each in holders}
 
 
 def _supply(cluster: Cluster, labels: Mapping[str, str], resource: str) -> float:
-    """How much of the resource the nodes with these labels have once their pools are full.
+    """Return the total amount of a resource on the nodes with these labels, if every node pool grew to its maximum.
 
-    A node that is cordoned or down does not count, because it takes no pods.
+    Nodes that are cordoned or down are not counted, because they accept no pods. The result is infinite if Karpenter
+    manages any matching node, because Karpenter's limits are not modelled.
     """
 
     def amount(node: Node) -> int:

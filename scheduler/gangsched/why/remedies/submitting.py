@@ -32,7 +32,11 @@ _SET_BY_ADMISSION = ("/spec/priority", "/spec/preemptionPolicy")
 
 
 def edited_key(obj: Pod | Group) -> str:
-    """The key of the workload to edit for the object. An edit of a CronJob would not reach the Job that waits."""
+    """Return the key of the workload whose manifest the user must edit in order to change this pod or group.
+
+    For a pod or group of a CronJob, the result is the key of the Job, because editing the CronJob would not affect a
+    Job that already exists.
+    """
     return keys_of(obj)[1] if is_of_cron_job(obj) else workload_key(obj)
 
 
@@ -42,7 +46,10 @@ def pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
 
 
 def merged_edits(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
-    """One edit for each workload, because a pair may edit one twice."""
+    """Return the edits combined into one edit per workload.
+
+    Combining is needed because a fix that consists of two changes may edit the same workload twice.
+    """
     found: dict[str, WorkloadEdit] = {}
     for edit in edits:
         key = key_of_manifest(edit.manifest)
@@ -57,9 +64,10 @@ def is_queued(given: Cluster, obj: ClusterObject) -> bool:
 
 
 def _has_pod_sets(given: Cluster, edit: WorkloadEdit) -> bool:
-    """Whether Kueue keeps the workload's pod sets in a Workload, so that it refuses new ones or stops the job.
+    """Return whether Kueue has copied the edited job's pod templates into the pod sets of a Workload object.
 
-    The label counts too, because the input may lack Kueue's objects.
+    If so, Kueue rejects an edit of the templates or stops the job. A job with Kueue's queue-name label is assumed to
+    have such a Workload, because the input may omit Kueue's objects.
     """
     if given.kinds.of_manifest(edit.manifest).kueue_quota in ("none", "pod by pod"):
         return False
@@ -75,7 +83,7 @@ def needs_new_workload(given: Cluster, edit: WorkloadEdit) -> bool:
 
 
 def needs_new_object(given: Cluster, obj: ClusterObject, patch: Mapping[str, Any]) -> bool:
-    """Whether a cluster would refuse or ignore this patch of a pod or a group."""
+    """Return whether the pod or group must be recreated, because a cluster would reject or ignore this patch."""
     if not isinstance(obj, Pod | Group) or not patch:
         return False
     # Kueue has copied a pod's annotations and tolerations to its Workload, and reads the copy until it admits the pod.
@@ -86,7 +94,10 @@ def needs_new_object(given: Cluster, obj: ClusterObject, patch: Mapping[str, Any
 
 
 def _freezes_minimum(obj: ClusterObject, patch: Mapping[str, Any]) -> bool:
-    """Whether the patch edits a minimum that the API server keeps immutable. Only a PodGroup of 1.37 may change it."""
+    """Return whether the patch edits a group's minimum size although the API server treats that field as immutable.
+
+    The minimum is immutable in a CompositePodGroup, and in any group of a Kubernetes release before 1.37.
+    """
     is_frozen = isinstance(obj, CompositePodGroup) or (isinstance(obj, Group) and obj.before_1_37)
     return is_frozen and "schedulingPolicy" in patch.get("spec", ())
 
@@ -96,7 +107,10 @@ def _new_workloads(given: Cluster, change: Change) -> list[WorkloadEdit]:
 
 
 def _new_objects(given: Cluster, change: Change) -> Iterator[tuple[Pod | Group, Mapping[str, Any]]]:
-    """The pods and groups that must be created again with their patch, and have no workload that carries the edit."""
+    """Yield the pair (object, patch) for each pod or group that must be recreated for its patch to take effect.
+
+    An object is left out if the edit can be made in the workload that owns the object.
+    """
     for obj, patch in change.patch:
         if isinstance(obj, Pod | Group) and needs_new_object(given, obj, patch):
             rolls_out = given.kinds.of_pod(obj).new_template == "rolls out"
@@ -105,13 +119,19 @@ def _new_objects(given: Cluster, change: Change) -> Iterator[tuple[Pod | Group, 
 
 
 def is_submitted_again(given: Cluster, change: Change) -> bool:
-    """Whether the user must delete the job and create it again. A frozen minimum needs only a new group."""
+    """Return whether the user must delete the job and create the job again in order to apply the change.
+
+    Changing a group's immutable minimum size does not count, because that needs only a new group.
+    """
     patches = _new_objects(given, change)
     return bool(_new_workloads(given, change)) or any(not _freezes_minimum(*each) for each in patches)
 
 
 def restarts_job(given: Cluster, change: Change) -> bool:
-    """Whether a workload's running pods are deleted too. A StatefulSet can keep them, unless Kueue manages it."""
+    """Return whether applying the change requires recreating a workload in a way that deletes its running pods.
+
+    A StatefulSet can be recreated while its pods keep running, unless Kueue manages the StatefulSet.
+    """
     return any(
         not given.kinds.of_manifest(edit.manifest).adopts_orphans or _has_pod_sets(given, edit)
         for edit in _new_workloads(given, change)
@@ -122,7 +142,10 @@ def restarts_job(given: Cluster, change: Change) -> bool:
 
 
 def resubmission(given: Cluster, change: Change) -> str:
-    """A clause that says that the job must be submitted again, and what it loses by that; '' if it need not be."""
+    """Return a clause that tells the user to submit the job again, and says what is lost by deleting the job.
+
+    Return '' if the change can be applied without submitting the job again.
+    """
     if not is_submitted_again(given, change):
         return ""
     edits = _new_workloads(given, change)
@@ -140,7 +163,10 @@ def resubmission(given: Cluster, change: Change) -> str:
 
 
 def taken_along(given: Cluster, keys: Sequence[str]) -> str:
-    """A clause on what the input shows to be deleted with the objects of these keys, or ''."""
+    """Return a clause that names what else is lost, such as volume claims, if the objects in ``keys`` are deleted.
+
+    Return '' if the input shows no such loss.
+    """
     owned = [key.split("/", 2) for key in given.facts.owned_by(keys)]
     claims = [name for kind, _, name in owned if kind == "PersistentVolumeClaim"]
     others = listed(f"{kind} {name}" for kind, _, name in owned if kind != "PersistentVolumeClaim")
@@ -152,7 +178,10 @@ def taken_along(given: Cluster, keys: Sequence[str]) -> str:
 
 
 def frozen_minimum(given: Cluster, change: Change) -> str:
-    """A clause on how to change a minimum that is immutable; '' if the change has none."""
+    """Return a clause that tells the user which objects to recreate to change a group's immutable minimum size.
+
+    Return '' if the change edits no immutable minimum.
+    """
     for obj, patch in change.patch:
         if isinstance(obj, Group) and not obj.workload and _freezes_minimum(obj, patch):
             if entry := entry_of_1_35(given, obj):
@@ -163,14 +192,18 @@ def frozen_minimum(given: Cluster, change: Change) -> str:
 
 
 def entry_of_1_35(given: Cluster, obj: ClusterObject) -> tuple[str, int] | None:
-    """The Workload and the index in its ``podGroups`` that the group stands for. 1.35 has no PodGroup objects."""
+    """Return the pair (Workload name, index in ``spec.podGroups``) that defines a pod group in Kubernetes 1.35.
+
+    Kubernetes 1.35 has no PodGroup objects, and defines each group inside a Workload. Return None if ``obj`` was not
+    defined in that way.
+    """
     if not (isinstance(obj, Group) and obj.before_1_37):
         return None
     return KnownWorkloads(given.engine.decoder.context).entry_of(obj.namespace, obj.name)
 
 
 def manifest_edits(given: Cluster, change: Change) -> tuple[str, ...]:
-    """Sentences on what the user must change in their own manifests, in order to submit them again."""
+    """Return sentences that tell the user which fields to edit in their manifests before submitting them again."""
     steps = [
         (str(name_of_key(key_of_manifest(edit.manifest))), _in_words(operation))
         for edit in _new_workloads(given, change)
@@ -206,7 +239,7 @@ def _steps_of(given: Cluster, obj: Pod | Group, patch: Mapping[str, Any]) -> lis
 
 
 def _operations_of(patch: Any, path: str = "") -> Iterator[dict[str, Any]]:
-    """A JSON patch with one operation for each value of the merge patch."""
+    """Convert a JSON merge patch to JSON Patch operations, and yield one operation for each leaf value."""
     if not isinstance(patch, Mapping):
         yield {"op": "remove" if patch is None else "replace", "path": path, "value": patch}
         return
@@ -215,7 +248,7 @@ def _operations_of(patch: Any, path: str = "") -> Iterator[dict[str, Any]]:
 
 
 def _in_words(operation: Mapping[str, Any], where: str = "") -> str:
-    """An operation of a JSON patch, such as ``set spec.tasks[0].minAvailable to 2``."""
+    """Return a JSON Patch operation as an instruction in English, such as ``set spec.tasks[0].minAvailable to 2``."""
     field = ""
     for step in steps_of_pointer(operation["path"].removesuffix("/-")):
         field += f"[{step}]" if step.isdecimal() else f".{step}" if step.isalnum() else f"[{json.dumps(step)}]"

@@ -14,7 +14,10 @@ if TYPE_CHECKING:  # a profile without the plugin does not load it
 
 
 def capacity_scheduling(cluster: Cluster, pod: Pod) -> CapacityScheduling | None:
-    """The plugin, if it runs at PreFilter for this pod and is not a user's own of that name."""
+    """Return the built-in CapacityScheduling plugin if the pod's scheduler profile runs that plugin at PreFilter.
+
+    Return None otherwise, and also if the user has registered their own plugin under the same name.
+    """
     framework = cluster.view.profiles.get(pod.scheduler_name)
     if framework is None or cluster.engine.registry.is_third_party(names.CAPACITY_SCHEDULING):
         return None

@@ -19,7 +19,11 @@ def evicts_node_by_node(engine: Simulator) -> bool:
 
 
 def other_victims(before_run: Simulator, after_run: Simulator, victims: Iterable[str]) -> list[str]:
-    """Return a caveat if Volcano may evict another job than that of ``victims``, given another order of nodes."""
+    """Return a list with one warning if Volcano would evict different jobs when trying the nodes in another order.
+
+    ``victims`` holds the keys of the pods that the simulation evicted. The simulation is repeated with those pods'
+    nodes tried last. The list is empty if no other job is evicted then.
+    """
     if not evicts_node_by_node(before_run):
         return []
     cluster = Cluster(before_run)

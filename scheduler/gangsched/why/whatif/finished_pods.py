@@ -14,7 +14,10 @@ from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 
 
 class FinishedPods:
-    """Holds the finished pods among ``objects``, which is the input as it was read."""
+    """Keeps the input's succeeded and failed pods, so that a simulated drain or taint can delete them.
+
+    ``objects`` holds all objects of the input, as they were read.
+    """
 
     def __init__(self, objects: Iterable[ClusterObject]) -> None:
         self._by_node: dict[str, list[Pod]] = {}
@@ -30,9 +33,10 @@ class FinishedPods:
     def delete_on(
         self, engine: Simulator, node_name: str, reason: str, only: Callable[[Pod], object] = lambda _: True
     ) -> dict[str, str]:
-        """Delete the finished pods of this node.
+        """Simulate the deletion of the finished pods on one node, restricted to the pods that ``only`` accepts.
 
-        Return the reason for each pod whose workload reacts, by the pod's key.
+        Return a dict from pod key to a text that explains the deletion. The dict holds only the pods whose controller
+        recreates a finished pod that is deleted.
         """
         api, missed = engine.api_server, {}
         pods = self._by_node.get(node_name, [])
@@ -56,7 +60,10 @@ class FinishedPods:
 
 
 def _is_of_active_workload(engine: Simulator, pod: Pod) -> bool:
-    """Whether the pod's workload is still running. If the input lacks the workload, its other pods must show that."""
+    """Return whether the workload that owns this finished pod is still running.
+
+    If the workload's manifest is not in the input, the workload counts as running if it still has unfinished pods.
+    """
     api, key = engine.api_server, top_owner_key(pod)
     if api.workloads.is_finished(key):
         return False

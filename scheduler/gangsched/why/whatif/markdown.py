@@ -21,7 +21,10 @@ def comment(
     stranded: Sequence[Stranded],
     not_judged: Sequence[str],
 ) -> str:
-    """``verdict`` is '' without checks."""
+    """Return the result of ``gangsched whatif`` as a Markdown comment for a pull request.
+
+    ``verdict`` is the headline that says whether the ``--fail-on`` checks passed, and is '' if no check was requested.
+    """
     parts = [markdown.bold(verdict)] if verdict else []
     parts += [markdown.bullets(of_queues)] if of_queues else []
     parts += map(markdown.text, findings)

@@ -19,14 +19,20 @@ _TOLERATED_FOR_MINUTES = ("node.kubernetes.io/not-ready", "node.kubernetes.io/un
 
 
 def new_taints(old_nodes: Mapping[str, Node], engine: Simulator) -> Iterator[tuple[str, Taint]]:
-    """Yield each NoExecute taint that a node has in the engine but not in ``old_nodes``, with the node's name."""
+    """Yield the pair (node name, taint) for each NoExecute taint that was added to a node since ``old_nodes``.
+
+    ``engine`` holds the current nodes. A node that is not in ``old_nodes`` is skipped.
+    """
     for name, node in Inspector(engine.core).nodes.items():
         if (old := old_nodes.get(name)) is not None:
             yield from ((name, each) for each in node.taints if each.effect == "NoExecute" and each not in old.taints)
 
 
 def must_leave(engine: Simulator, taint: Taint, pod: Pod) -> bool | None:
-    """Whether this taint evicts the pod. Return None if the pod tolerates it for an unknown time."""
+    """Return True if this NoExecute taint evicts the pod, now or after ``tolerationSeconds``, and False if not.
+
+    Return None if the pod tolerates the taint, but the input does not show whether the toleration has a time limit.
+    """
     if pod.deleting or belongs_to_node(pod):
         return False
     # Kubernetes heeds only the first toleration that matches.
@@ -45,7 +51,10 @@ def must_leave(engine: Simulator, taint: Taint, pod: Pod) -> bool | None:
 
 
 def untimed_tolerations(unchanged: Simulator, changed: Simulator) -> Iterator[str]:
-    """Yield a sentence for ``Not judged`` about the pods that tolerate a new taint for an unknown time."""
+    """Yield a caveat that names the pods that tolerate a new NoExecute taint for an unknown length of time.
+
+    ``gangsched whatif`` prints the caveat under the heading "Not judged".
+    """
     pods = [
         f"pod/{pod.key}"
         for name, taint in new_taints(Inspector(unchanged.core).nodes, changed)

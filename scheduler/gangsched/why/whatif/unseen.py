@@ -22,14 +22,20 @@ _OF_ONE_OBJECT = re.compile(r"(\w+/[^\s:]+): (.+)")
 
 
 def unread_changes(skipped_before: Mapping[str, int], skipped: Mapping[str, int]) -> Iterator[str]:
-    """Yield a sentence about objects in the change whose kinds the model does not read, such as an admission policy."""
+    """Yield a caveat if the proposed change adds kinds of object that gangsched ignores, such as admission policies.
+
+    The arguments count the ignored objects by kind, before and after the change.
+    """
     if kinds := [kind for kind, count in skipped.items() if count > skipped_before.get(kind, 0)]:
         hint = "; give a scheduler's configuration with --with-config" if "ConfigMap" in kinds else ""
         yield f"the change has objects of the kind {listed(kinds)}, which the model does not read{hint}"
 
 
 def edits_without_effect(unchanged: Simulator, changed: Simulator) -> Iterator[str]:
-    """Yield a sentence for each edit that a real cluster acts on, but that changes no pod in the model."""
+    """Yield caveats about edits that would affect pods in a real cluster, but that affect no pod in the simulation.
+
+    These are edits of a LimitRange or a RuntimeClass, and the deactivation of an admitted Kueue Workload.
+    """
     old, new = unchanged.decoder.context, changed.decoder.context
     before, after = Facts(old.facts), Facts(new.facts)
     edited = [key for key in before.keys(LIMIT_RANGE) if before.manifest(key) != after.manifest(key)]
@@ -53,7 +59,10 @@ def delayed_drain(unchanged: Simulator, changed: Simulator, evicted: Iterable[st
 
 
 def deleted_pods(unchanged: Simulator, changed: Simulator, names: Sequence[str]) -> Iterator[str]:
-    """Yield a sentence about pods that ``--delete pod/NAME`` removes, because their controllers may react to that."""
+    """Yield a caveat that names the controller-owned pods that the option ``--delete pod/NAME`` removed.
+
+    The caveat is needed because a real controller may react by replacing the pod, or by restarting or failing the job.
+    """
     named = {name.rpartition("/")[2] for name in names if name.lower().startswith(("pod/", "pods/", "po/"))}
     pods = (pod for pod in Inspector(unchanged.core).pods.values() if pod.name in named and has_controller(pod))
     if gone := [f"pod/{pod.key}" for pod in pods if changed.api_server.admission.pod(pod.key) is None]:
@@ -61,7 +70,10 @@ def deleted_pods(unchanged: Simulator, changed: Simulator, names: Sequence[str])
 
 
 def rules_of(engine: Simulator, pods: Sequence[Pod], groups: Sequence[Group] = ()) -> Iterator[str]:
-    """Yield the rules that are not modelled for these pods, and for their jobs' queues in Kueue."""
+    """Yield a caveat for each scheduling rule that applies to these pods or groups but that gangsched does not model.
+
+    The caveats also cover unmodelled settings of the Kueue queues to which the pods' jobs were submitted.
+    """
     yield from Caveats(engine).of(pods, groups)
     if (kueue := engine.api_server.kueue) is not None:
         for workload in dict.fromkeys(kueue.members.of_pod[pod.key][0] for pod in pods if kueue.manages(pod)):
@@ -69,7 +81,10 @@ def rules_of(engine: Simulator, pods: Sequence[Pod], groups: Sequence[Group] = (
 
 
 def workloads_without_pods(engine: Simulator) -> Iterator[str]:
-    """Yield a sentence about the dumped workloads that have no pod now, but will have some later."""
+    """Yield a caveat that names the CronJobs, Deployments and StatefulSets that have no pods in the cluster dump.
+
+    Without a pod to simulate, gangsched cannot tell whether the future pods of those workloads could start.
+    """
     facts, api = Facts(engine.decoder.context.facts), engine.api_server
     pods = (*Inspector(engine.core).pods.values(), *api.admission.held.values())
     with_pods = {key for pod in pods for key in owner_chain(pod)}
@@ -80,7 +95,10 @@ def workloads_without_pods(engine: Simulator) -> Iterator[str]:
 
 
 def without_repeats(rules: Iterable[str]) -> list[str]:
-    """Return the rules without duplicates. Objects that have the same rule are named together in one sentence."""
+    """Return the caveats in ``rules`` without duplicates.
+
+    Caveats of the form ``kind/name: text`` that have the same text are merged into one caveat that lists their objects.
+    """
     names_by_rule: dict[str, dict[str, None]] = {}
     for rule in rules:
         name, text = match.groups() if (match := _OF_ONE_OBJECT.fullmatch(rule)) else ("", rule)
