@@ -38,6 +38,7 @@ from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Assignment
+from gangsched_framework.preemption.guard import NOT_CACHED
 from gangsched_framework.preemption.ranking import RANK_NODES
 from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulable
 from gangsched_framework.values import value
@@ -296,9 +297,10 @@ class GroupCycle:
         self._log("post_filtered", reason=message)
         if status is not None and status.code is Code.ERROR:
             return Completed(before, dict.fromkeys(before, status)), None
-        if status is not None and not status.ok:
-            result = None  # only a success evicts
         nominations = None if result is None else result.nominations
+        if result is not None and status is not None and not status.ok:
+            # Only a success evicts. But a refusal that comes with a result may change later, so it must not be cached.
+            result, nominations = NOT_CACHED, None
         return Completed(before, append_reasons(before, message), nominations), result
 
     def _rerun(self, attempt: Attempt, state: PodGroupCycleState, more_than: int) -> RootAttempt:
