@@ -83,16 +83,10 @@ def why_down(containers: Sequence[Raw]) -> str:
     return ""
 
 
-def is_unready_by_design(pod: Pod, containers: Sequence[Raw]) -> bool:
-    """Return whether this pod may stay unready even though it is healthy.
+def has_completed_container(pod: Pod, containers: Sequence[Raw]) -> bool:
+    """Return whether one of the pod's containers has completed for good. ``containers`` holds their statuses.
 
-    There are two such cases. A pod never becomes ready again after one of its containers has completed, as happens
-    after the first step of a Tekton task. A worker pod of a RayService is ready only while the pod hosts a replica of
-    Ray Serve. ``containers`` holds the pod's container statuses.
+    Such a pod never becomes ready again although it is healthy, as happens after the first step of a Tekton task.
     """
     completed = {text_at(each, "name") for each in containers if dig(each, "state", "terminated", "exitCode") == 0}
-    if pod.spec.restart_policy != "Always" and any(each.name in completed for each in pod.spec.containers):
-        return True
-    return (
-        pod.workload is not None and pod.workload[0] == "RayService" and pod.labels.get("ray.io/node-type") == "worker"
-    )
+    return pod.spec.restart_policy != "Always" and any(each.name in completed for each in pod.spec.containers)

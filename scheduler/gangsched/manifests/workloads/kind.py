@@ -145,6 +145,10 @@ class WorkloadKind(KindPlugin):
         """Whether the ``bound`` pods are idle while the others wait. A gang has its minimum at this point."""
         return self.needs_all_pods and not has_gang
 
+    def may_stay_unready(self, pod: Pod) -> bool:
+        """Whether this running pod of the workload may be unready for a long time although it is healthy."""
+        return False
+
     def keeps_pods_after_end(self, manifest: Raw | None) -> bool:
         return False
 

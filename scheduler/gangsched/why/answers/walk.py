@@ -9,7 +9,7 @@ from typing import Literal
 
 from gangsched.host.owners import owner_chain
 from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
-from gangsched.manifests.dumps.progress import is_unready_by_design, open_states, quoted, times_of_changes, why_down
+from gangsched.manifests.dumps.progress import has_completed_container, open_states, quoted, times_of_changes, why_down
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
 from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
@@ -343,7 +343,9 @@ class Walk:
                 yield self._step(key, "has not started", turn, self._time(bound_at(pod)), "fault" if is_late else "due")
             elif ready and ready.status != "True":
                 containers = items_at(self._given.losses.pod(key), "containers")
-                if (down := why_down(containers)) or not is_unready_by_design(pod, containers):
+                kind = self._given.kinds.of_pod(pod)
+                is_by_design = has_completed_container(pod, containers) or kind.may_stay_unready(pod)
+                if (down := why_down(containers)) or not is_by_design:
                     text = f"is not ready{f': {said}' if (said := down or ready.message) else ''}"
                     yield self._step(key, text, f"its containers and {kubelet}", since, "fault" if down else "due")
 

@@ -68,6 +68,10 @@ class RayService(RayCluster):
     new_template = "rolls out"  # KubeRay starts a second cluster, and then moves the traffic
     may_be_deleted = False
 
+    def may_stay_unready(self, pod: Pod) -> bool:
+        """Return True for a worker, because a worker is ready only while it hosts a replica of Ray Serve."""
+        return pod.labels.get("ray.io/node-type") == "worker"
+
     def rollout_obstacle(self, manifest: Raw, waiting: Sequence[Pod]) -> str:
         upgrades = dig(manifest, "spec", "upgradeStrategy", "type") != "None"
         return "" if upgrades else "you change its upgradeStrategy, which is None"
