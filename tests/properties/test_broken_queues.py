@@ -106,8 +106,12 @@ def wrong_passes(check, setup, pairs):
     return [
         (form, name, result.exit_code)
         for form, name, result in results
-        if result.exit_code != 2 and (result.exit_code != 1 or "can never start" not in result.output)
+        if result.exit_code != 2 and (result.exit_code != 1 or not names_the_cause(result.output))
     ]
+
+
+def names_the_cause(output):
+    return "can never start" in output or ("the queues are invalid" in output and "pr.yaml" in output)
 
 
 @pytest.mark.parametrize("setup", SETUPS)

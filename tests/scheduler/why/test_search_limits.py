@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched.cli import why as command
+from gangsched.cli.cluster_options import ClusterOptions
 from gangsched.why.answers import in_model
 from gangsched.why.remedies import effort
 from tests.scheduler.why.manifests import job, loaded, node, pod
@@ -39,7 +40,7 @@ def test_a_terminal_gets_the_cause_before_the_search_and_no_line_twice(capsys, m
         return search(*arguments)
 
     monkeypatch.setattr(in_model, "search_remedies", watched)
-    command._print_in_two_parts(engine, "job/j", None)
+    command._print_in_two_parts(engine, "job/j", None, ClusterOptions((), (), None, "auto", None, (), "", ""))
     assert before == ["".join(whole.splitlines(keepends=True)[:2])]
     assert before[0] + capsys.readouterr().out == f"{whole}\n"
 
