@@ -17,7 +17,8 @@ class ReadOnlyDict(dict[str, Any]):
     def _refuse(self, *_arguments: object, **_keywords: object) -> NoReturn:
         raise TypeError("a lister's objects are read-only; change a copy, such as dict(obj.spec)")
 
-    __setitem__ = __delitem__ = __ior__ = clear = pop = popitem = setdefault = update = _refuse
+    __setitem__ = __delitem__ = __ior__ = clear = pop = popitem = _refuse
+    setdefault = update = _refuse  # pyright: ignore[reportAssignmentType]
 
     def __reduce__(self) -> tuple[Any, ...]:
         return ReadOnlyDict, (dict(self),)

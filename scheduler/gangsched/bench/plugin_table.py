@@ -27,7 +27,7 @@ def plugin_table(rows: Sequence[Row], saved: Sequence[Row] | None = None) -> str
     def growth(row: Row) -> float:
         return float(row["cpu_seconds"] - before.get(_place(row), 0))
 
-    lines = [(*header, "SAVED MS", "CHANGE MS")]
+    lines: list[tuple[str, ...]] = [(*header, "SAVED MS", "CHANGE MS")]
     for row in sorted(rows, key=growth, reverse=True):
         saved_time = f"{before[_place(row)] * 1000:,.2f}" if _place(row) in before else "-"
         lines.append((*_cells(row), saved_time, f"{growth(row) * 1000:+,.2f}"))

@@ -147,8 +147,9 @@ def _timed_methods(plugin: Any, timer: PluginTimer) -> dict[str, Callable[..., A
         if not callable(method := getattr(plugin, name, None)):
             continue
         methods[name] = timer.timed(plugin.name, point, method)
-        if hasattr(method, "for_nodes"):  # see ``call_for_nodes``: the clock is then read once for all nodes
-            for_nodes = timer.timed(plugin.name, point, method.for_nodes, calls=len)
+        # See ``call_for_nodes``: the clock is then read once for all nodes.
+        if (plain_for_nodes := getattr(method, "for_nodes", None)) is not None:
+            for_nodes = timer.timed(plugin.name, point, plain_for_nodes, calls=len)
             vars(methods[name]).update(for_nodes=for_nodes, __self__=plugin)
     if (columns := methods.get("columns")) is not None:
         methods["columns"] = lambda pod, table: _timed_columns(columns(pod, table), plugin.name, timer)

@@ -181,7 +181,8 @@ class Victims:
             return self._failure(victim, key, reaction, cause)
         if reaction.timeout and not timed_out:
             time = self._jobs.core.now + reaction.timeout
-            self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed, failure and (*failure,))
+            saved = None if failure is None else (failure.exit_code, failure.is_disrupted, failure.is_deleted)
+            self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed, saved)
         others = [pod for pod in reaction.restarts if pod.key != victim.key]
         if others:
             self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"

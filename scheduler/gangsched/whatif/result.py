@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from attrs import asdict, frozen
+from attrs import asdict, field, frozen
 
 from gangsched.documents.narrow import wrapped
 from gangsched.documents.notebook import ShownAsText
@@ -34,15 +34,15 @@ class WhatIf(ShownAsText):
     """
 
     warnings: tuple[str, ...]
-    _has_changes: bool
-    _effects: list[Effect]
-    _fit: Fit | None
-    _failing: Mapping[str, Sequence[str]]
-    _idle_checks: Sequence[str]
-    _queue_check: QueueCheck
-    _stranded: Sequence[Stranded]
-    _judged_jobs: int
-    _not_judged: Sequence[str]
+    _has_changes: bool = field(alias="has_changes")
+    _effects: list[Effect] = field(alias="effects")
+    _fit: Fit | None = field(alias="fit")
+    _failing: Mapping[str, Sequence[str]] = field(alias="failing")
+    _idle_checks: Sequence[str] = field(alias="idle_checks")
+    _queue_check: QueueCheck = field(alias="queue_check")
+    _stranded: Sequence[Stranded] = field(alias="stranded")
+    _judged_jobs: int = field(alias="judged_jobs")
+    _not_judged: Sequence[str] = field(alias="not_judged")
 
     @property
     def passes(self) -> bool:
