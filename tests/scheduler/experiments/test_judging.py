@@ -1,6 +1,7 @@
 """Rows for each queue, goals, and how they are printed."""
 
 import csv
+import html
 import json
 from pathlib import Path
 
@@ -263,7 +264,8 @@ def test_200_queues_fit_one_screen(policies):
     )
     for width in (80, 120):
         lines = result.text(width).splitlines()
-        assert len(lines) <= 40
+        assert any(line.startswith("not shown:") for line in lines[:40])  # the finding and both tables
+        assert len(lines) <= 50  # the lesser facts stand below them
         assert max(map(len, lines)) <= width
         assert sum(line.startswith("team-") and "MISSED" in line for line in lines) == 10
     assert result.text(wide=True).count("\nteam-") == 200
@@ -293,7 +295,7 @@ def test_the_report_opens_with_a_missed_goal_and_marks_only_a_clear_winner():
     result = compare(jobs, policies=["fifo+nodes=1x8gpu", "fifo+nodes=2x8gpu"], **asked)
     result.write_report("r.html")
     page = Path("r.html").read_text(encoding="utf-8")
-    assert all(text in page for text in (result.finding["sentences"][0], "<td>&lt;b&gt;team-1</td>"))
+    assert all(text in page for text in (html.escape(result.finding["sentences"][0]), "<td>&lt;b&gt;team-1</td>"))
     assert page.index('<div class="missed">') < page.index("<h1>")
     marked = [row for row in page.split("<tr>") if "<mark>" in row]
     assert any("time queued, mean" in row for row in marked)

@@ -397,7 +397,7 @@ def test_what_kueue_cannot_take_over_is_named():
     run = replay_trace(rows("x", "y"), "2x8gpu", policy="kueue", queues=queues, quiet=True)
     viewed = gangsched("config", "view", "--policy", "kueue", "--queues", saved("q.yaml", queues)).stderr
     for field in ("deserved", "parent", "priority", "reclaimable: false"):
-        assert all(f"without the spec.{field} of Queue x\n" in text + "\n" for text in (warnings(run), viewed))
+        assert all(f"drops the spec.{field} of Queue x\n" in text + "\n" for text in (warnings(run), viewed))
     assert started(run) == {"x"}
     assert "Queue y is not open; open it" in warnings(run)
 

@@ -58,7 +58,7 @@ def test_unequal_pods_stay_in_one_rack():
 
 def test_roles_that_kueue_places_apart_are_named():
     result = replay([row("rl", 16, role=role, pods=2) for role in ("a", "b")], topology="rack")
-    assert (starts(result), warned(result, "may span several; the first such job is rl")) == ({"rl": 0}, True)
+    assert (starts(result), warned(result, "may span several domains; the first such job is rl")) == ({"rl": 0}, True)
 
 
 def test_an_elastic_job_shrinks_to_its_rack():

@@ -110,4 +110,4 @@ def test_nodes_outside_every_hypernode_are_named(change, node):
     config = Path(__file__).resolve().parents[3] / "examples/racks/volcano.conf"
     files = yaml.safe_dump_all([*racks(a=1, b=1), vcjob(2, RACK)])
     result = gangsched("whatif", *change.split(), "-c", str(config), "-f", "-", "-o", "json", stdin=files)
-    assert f"no such HyperNode selects: {node}" in result.stdout
+    assert f"no such HyperNode selects them: {node}" in result.stdout
