@@ -23,6 +23,7 @@ from gangsched_framework.interface import (
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.preemption.base import may_read_clock
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
@@ -37,14 +38,6 @@ __all__ = ["Framework", "NodePlugin"]
 
 _WAIT = Code.WAIT  # a module constant is faster to look up than an enum member
 _PLACING = "TopologyAwareWorkloadScheduling"
-
-
-def may_read_clock(plugin: object) -> bool:
-    """Return whether the plugin inherits ``powerless`` from ``LowerPriorityPreemption``, and adds a rule of its own.
-
-    Unless it is powerless, it may answer differently when only the time has changed.
-    """
-    return getattr(plugin, "_may_read_clock", False)
 
 
 class Framework:

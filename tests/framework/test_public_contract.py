@@ -31,7 +31,7 @@ def test_the_engine_reads_exactly_the_flags_that_are_declared():
         each for each in vars(declarations).values() if getattr(each, "__module__", "") == declarations.__name__
     ]
     declared = {name for protocol in protocols for name in vars(protocol) if not name.startswith("_")}
-    read = set(re.findall(r'getattr\((?:[\w.]*plugin|each|tier), "([a-z]\w*)", (?:True|False)\)', source))
+    read = set(re.findall(r'getattr\((?:[\w.]*plugin|each|tier), "(\w+)", (?:True|False)\)', source))
     assert "stable_key" in read
     assert read - declared == set()
     assert {name for name in declared if not re.search(rf'[".]{name}\b', source)} == set()

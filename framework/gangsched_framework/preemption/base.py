@@ -197,3 +197,11 @@ class _Search:
 
 def _not_eligible(prefix: str, reason: str) -> str:
     return f"{prefix}not eligible, as {reason}."
+
+
+def may_read_clock(plugin: object) -> bool:
+    """Return whether the plugin is a ``LowerPriorityPreemption`` whose own rule may depend on the time.
+
+    Unless such a plugin is powerless, it may answer differently when only the time has changed.
+    """
+    return isinstance(plugin, LowerPriorityPreemption) and plugin._may_read_clock

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-from gangsched_framework.framework import Framework, may_read_clock
+from gangsched_framework.framework import Framework
 from gangsched_framework.pod_spec import PodSpec
-from gangsched_framework.preemption.base import Preemption
+from gangsched_framework.preemption.base import Preemption, may_read_clock
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.stateless import is_cacheable, is_stateless, only_ranks_nodes, prepares_state
 
