@@ -17,7 +17,6 @@ EXCEPTIONS = {
     "scheduler/gangsched/traces/first_release.py": "it describes what 0.1.0 read, which never changes",
     "scheduler/gangsched/conform/": "it reads the records of upstream's tests, whose keys are fixed",
     "scheduler/gangsched/manifests/reading/own_annotations.py": "it lists where an annotation goes, for a warning",
-    "scheduler/gangsched/live/recording/annotations.py": "it lists the annotations that a dump keeps",
 }
 
 _NAMES = sorted({"CronJob", *(kind.name for kind in BUILT_IN)} - {"Job"})

@@ -6,11 +6,11 @@ from gangsched.manifests.kueue.topology import ANNOTATIONS as TOPOLOGY_REQUESTS
 from gangsched.manifests.objects.nodes import is_mark_of_hami
 from gangsched.manifests.reading.marks import is_mark_of_kueue, missing_for
 from gangsched.manifests.reading.own_annotations import PREFIX
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched_framework.job_columns import COLUMN
 
 _NAMES_BY_PREFIX = {
     "": "pod-group-name sla-waiting-time",
-    "alpha.jobset.sigs.k8s.io/": "exclusive-topology node-selector",
     "armadaproject.io/": "gangId",
     "batch.kubernetes.io/": "job-completion-index job-index-failure-count",
     "cluster-autoscaler.kubernetes.io/": "safe-to-evict safe-to-evict-local-volumes scale-down-disabled",
@@ -19,12 +19,9 @@ _NAMES_BY_PREFIX = {
     "kubernetes.io/": "config.mirror",
     "kueue.x-k8s.io/": "job-completions-equal-parallelism job-min-parallelism pod-group-name"
     " pod-group-pod-index-label pod-group-total-count queue-name workload",
-    "leaderworkerset.sigs.k8s.io/": "exclusive-topology experimental-recreate-group-after-start"
-    " subgroup-exclusive-topology",
     "pod-group.scheduling.sigs.k8s.io/": "min-available name",
     "preemption-toleration.scheduling.x-k8s.io/": "minimum-preemptable-priority toleration-seconds",
     "pv.kubernetes.io/": "bind-completed",
-    "ray.io/": "disable-provisioned-head-restart",
     "scheduling.k8s.io/": "group-name group-template-name parent-compositepodgroup workload-name",
     "scheduling.volcano.sh/": "group-min-member group-name queue-name",
     "storageclass.beta.kubernetes.io/": "is-default-class",
@@ -36,7 +33,11 @@ _NAMES_BY_PREFIX = {
     "volume.kubernetes.io/": "selected-node",
     "yunikorn.apache.org/": "task-group-name",
 }
-_READ = {prefix + name for prefix, names in _NAMES_BY_PREFIX.items() for name in names.split()} | {*TOPOLOGY_REQUESTS}
+_READ = {
+    *(prefix + name for prefix, names in _NAMES_BY_PREFIX.items() for name in names.split()),
+    *(key for kind in BUILT_IN for key in kind.read_annotations),
+    *TOPOLOGY_REQUESTS,
+}
 _OF_DEVICE_SHARING = ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/")
 """The keys that make an answer name Volcano's plugin deviceshare."""
 

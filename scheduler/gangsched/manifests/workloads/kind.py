@@ -92,6 +92,8 @@ class WorkloadKind(KindPlugin):
     suspend_path: tuple[str, ...] = ("spec", "suspend")
     """The field that suspends it."""
 
+    read_annotations: tuple[str, ...] = ()
+    """The annotations of its operator that gangsched reads, and that a dump must therefore keep."""
     is_expanded: bool = True
     """False if its pods depend on the nodes, so that the host creates them."""
     recreates_finished_pods: bool = False

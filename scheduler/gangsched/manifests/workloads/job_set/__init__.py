@@ -25,6 +25,7 @@ _ENTRIES = ("spec", "scheduling", "replicatedJobs")
 
 class JobSet(WorkloadKind):
     api, kind = "jobset.x-k8s.io/v1alpha2", "JobSet"
+    read_annotations = ("alpha.jobset.sigs.k8s.io/exclusive-topology", "alpha.jobset.sigs.k8s.io/node-selector")
     needs_all_pods = True
     role_label = "jobset.sigs.k8s.io/replicatedjob-name"
     child_kind = "Job"

@@ -16,6 +16,11 @@ GROUP_INDEX, WORKER_INDEX = "leaderworkerset.sigs.k8s.io/group-index", "leaderwo
 
 class LeaderWorkerSet(WorkloadKind):
     api, kind = "leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet"
+    read_annotations = (
+        "leaderworkerset.sigs.k8s.io/exclusive-topology",
+        "leaderworkerset.sigs.k8s.io/experimental-recreate-group-after-start",
+        "leaderworkerset.sigs.k8s.io/subgroup-exclusive-topology",
+    )
     short_names = ("lws",)
     is_service = True
     needs_all_pods = True
