@@ -26,6 +26,7 @@ from gangsched.replay.results.causes.text import LEGEND, SplitDocument
 from gangsched.replay.results.tables import Row
 from gangsched_framework.errors import on_one_line
 
+_SCREEN_LINES = 40
 _MOST_GAPS = 10
 _MOST_ROWS_OF_COMMENT = 25
 """A host refuses a comment above about 65,000 characters."""
@@ -57,14 +58,24 @@ def as_text(shown: Shown, width: int, *, wide: bool) -> str:
     parts.append(in_blocks(metric_cells(outcome, shown.recorded, shown.by_size, wide=wide), width))
     if causes := cause_cells(outcome.labels, shown.causes):
         parts.append(f"{_wrapped([f'{LEGEND}, by cause:'], width)}\n{in_blocks(causes, width)}")
+    hides_rows = False
     if outcome.by is not None and outcome.values:
         rows = by_table(outcome, None) if wide else short_by_table(outcome, width)
+        hides_rows = bool(rows.footnote) and not wide
         for table in filter(None, [rows, lost_work_table(outcome, None) if wide else lost_work_table(outcome)]):
             footnote = f"\n{table.footnote}; -o wide shows all" if table.footnote else ""
             parts.append(f"{_wrapped([table.title], width)}\n{in_blocks(table.cells, width)}{footnote}")
-    parts.append(_wrapped([*goal_lines(outcome), *queue_lines(outcome)], width))
-    parts.append(_wrapped([*shown.details, *shown.matches, *shown.difference], width))
-    return "\n\n".join(filter(None, [*parts, not_judged_text(shown.not_judged, width, every=wide)]))
+
+    def ending_with(goals: Iterable[str], facts: Iterable[str]) -> str:
+        ending = _wrapped([*goals, *queue_lines(outcome)], width), _wrapped(facts, width)
+        return "\n\n".join(filter(None, [*parts, *ending, not_judged_text(shown.not_judged, width, every=wide)]))
+
+    goals = list(goal_lines(outcome))
+    text = ending_with(goals, [*shown.details, *shown.matches, *shown.difference])
+    if not hides_rows or text.count("\n") < _SCREEN_LINES:
+        return text
+    # The table points to -o wide already, so the details wait there too. The verdict has stated a single goal.
+    return ending_with(goals if len(goals) > 1 else (), shown.matches)
 
 
 def _wrapped(lines: Iterable[str], width: int, indent: str = "  ") -> str:

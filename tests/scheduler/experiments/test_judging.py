@@ -264,8 +264,7 @@ def test_200_queues_fit_one_screen(policies):
     )
     for width in (80, 120):
         lines = result.text(width).splitlines()
-        assert any(line.startswith("not shown:") for line in lines[:40])  # the finding and both tables
-        assert len(lines) <= 50  # the lesser facts stand below them
+        assert len(lines) <= 40
         assert max(map(len, lines)) <= width
         assert sum(line.startswith("team-") and "MISSED" in line for line in lines) == 10
     assert result.text(wide=True).count("\nteam-") == 200
