@@ -8,6 +8,7 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any, Literal, Protocol, Self, TypeVar
 
 from attrs import asdict, field, fields, frozen
+from attrs.filters import exclude
 
 from gangsched.config import SchedulerConfig
 from gangsched.documents.columns import duration
@@ -552,5 +553,5 @@ class Answer(ShownAsText):
             "forecast": self.forecast.document() if self.forecast else None,
             "autoscaler": self.autoscaler.document() if self.autoscaler else None,
             "happened": self.happened.document() if self.happened else None,
-            "steps": [asdict(step) for step in self.steps],
+            "steps": [asdict(step, filter=exclude("seconds")) for step in self.steps],
         }

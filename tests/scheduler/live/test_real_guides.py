@@ -51,11 +51,6 @@ def submitted(tmp_path_factory):
         plane.close()
 
 
-def timeless(text):
-    """The JSON without the age of open steps, which differs between two snapshots that are a second apart."""
-    return json.loads(text, object_hook=lambda each: each | {"seconds": None} if "turn" in each else each)
-
-
 def test_both_ways_to_a_dump_give_the_same_answer(submitted):
     status = {"status": "autoscalerStatus: Running"}
     submitted.create(
@@ -65,7 +60,7 @@ def test_both_ways_to_a_dump_give_the_same_answer(submitted):
     for script in (blocks(DUMP, "console")[0].removeprefix("$ "), blocks(DUMP, "sh")[-1]):
         assert finish(shell(submitted, script, user="gangsched")) == ""  # the shipped role is enough
         assert "autoscalerStatus" in dump.read_text()
-        answers.append(timeless(json.dumps(gangsched_json("why", "job/train", "-f", str(dump)))))
+        answers.append(gangsched_json("why", "job/train", "-f", str(dump)))
     # Only kubectl's file leaves open whether other namespaces have pods.
     doubt = "; or pods that the input lacks use the capacity (the input holds only those of namespace default)."
     (reasons,) = answers[0]["details"]
@@ -89,7 +84,7 @@ def test_a_dump_answers_as_the_cluster_does(submitted, user):
     dump.write_text(eventually(lambda: gangsched("dump", *cluster).stdout))
     for question in (["why"], ["run"], ["whatif", "--add-nodes", "1"], ["top", "jobs"]):
         live, of_file = (gangsched(*question, *route, "-o", "json") for route in (cluster, ("-f", str(dump))))
-        assert (live.exit_code, timeless(live.stdout)) == (of_file.exit_code, timeless(of_file.stdout))
+        assert (live.exit_code, json.loads(live.stdout)) == (of_file.exit_code, json.loads(of_file.stdout))
     item, *_ = json.loads(dump.read_text())["items"]
     assert not re.search("guest|serviceaccount|https|127", json.dumps(item))
     assert ("could not be listed" in gangsched("why", "-f", str(dump)).stdout) == (user == "guest")

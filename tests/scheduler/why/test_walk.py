@@ -24,12 +24,9 @@ def test_a_suspended_child_is_the_cause_in_text_and_in_json():
         " It has been waiting for whoever suspended it since 2026-03-02T11:36:00Z (24m).",
     ]
     (step,) = answer.document()["steps"]
-    assert [step[key] for key in ("subject", "state", "since", "seconds")] == [
-        "job/submit",
-        "blocked",
-        at("11:36:00"),
-        1440,
-    ]
+    assert [step[key] for key in ("subject", "state", "since")] == ["job/submit", "blocked", at("11:36:00")]
+    assert answer.steps[0].seconds == 1440
+    assert "seconds" not in step  # so that two dumps of an unchanged cluster give equal JSON
 
 
 def test_the_statuses_of_a_dump_do_not_outlast_a_remedy():
