@@ -12,6 +12,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
+from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched_framework.api import CustomKind, Pod, unschedulable, wait
 from gangsched_framework.durations import DURATION
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
@@ -97,6 +98,8 @@ def copied(rng, engine, path):
 def as_oracle(engine):
     state = engine._export("test")
     engine._restore({**state, "settings": evolve(state["settings"], oracle=True)}, engine.supplied_plugins)
+    if (backlog := engine.core.queue.waiting.backlog) is not None:  # otherwise it would report retries that cannot fit
+        backlog.no_space = NoSpace(engine.core._handle)
     return engine
 
 
@@ -133,12 +136,13 @@ def tell(seed, path, steps=45):
         ({}, {}, {"retry": "on-release"}, {"policy": "drf"}, {"feature_gates": {"SchedulerAsyncPreemption": True}})
     )
     engines = [Engine(plugins=PLUGINS, finish_by_duration=True, **options) for _ in range(3)]
-    if engines[1].config.retry == "backoff":  # under on-release, the oracle also runs the retries that cannot succeed
-        as_oracle(engines[1])
+    as_oracle(engines[1])
     counts = Counter()
     for each in engines:
         each.apply(make_node(f"n{at}").capacity(cpu=4, pods=9).obj() for at in range(2))
-    for number in range(steps):
+    for number in range(4 * steps):
+        if number >= steps and counts[True, True] + counts[True, False]:  # a story goes on until a wait has ended
+            break
         change, logs = draw_step(rng, engines[0], number), [[], [], []]
         for engine, log in zip(engines, logs, strict=True):
             engine.on_report[:] = [log.append]
