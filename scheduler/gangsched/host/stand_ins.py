@@ -15,11 +15,11 @@ from gangsched_framework.objects import Pod
 
 
 def prefer_real_pods(batch: Batch, jobs: JobIndex, workloads: Workloads, facts: Facts) -> None:
-    """Edit a batch of changes so that a workload's real pods are not counted in addition to its placeholder pods.
+    """Edit a batch of changes so that a workload's real pods are not counted in addition to its stand-in pods.
 
-    gangsched adds pending placeholder pods for a workload whose controller has not created pods yet. If the batch
-    brings new real pods, the workload's existing placeholders are deleted. If real pods exist already and the batch
-    brings only placeholders, those placeholders are dropped from the batch.
+    gangsched adds pending stand-in pods for a workload whose controller has not created pods yet. If the batch
+    brings new real pods, the workload's existing stand-ins are deleted. If real pods exist already and the batch
+    brings only stand-ins, those stand-ins are dropped from the batch.
     """
     if next(jobs.keys(), None) is None:
         return

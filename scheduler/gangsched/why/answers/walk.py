@@ -328,26 +328,40 @@ class Walk:
                 if evicted.last_transition_time >= max(pod.creation_timestamp for pod in self._pods):
                     text, since = f"is being evicted ({evicted.reason})", self._time(evicted.last_transition_time)
                     yield self._step(f"PodGroup//{group.name}", text, "its scheduler", since, "due")
-        for pod in (each for each in self._pods if each.node_name and not each.deleting):
-            key, kubelet = f"Pod/{pod.key}", f"the kubelet of {pod.node_name}"
-            ready, evicted = pod.condition("Ready"), pod.condition("DisruptionTarget")
-            since = self._time(ready.last_transition_time) if ready and ready.status != "True" else None
-            if (node := self._given.view.nodes.get(pod.node_name)) and is_down(node):
-                yield self._step(key, "may not run: its node is not ready or unreachable", kubelet, since, "fault")
-            elif evicted and evicted.status == "True":
-                text, since = f"is marked for eviction ({evicted.reason})", self._time(evicted.last_transition_time)
-                yield self._step(key, text, "whoever evicts it", since, "fault")
-            elif (is_late := stuck_pods(self._given, [pod])) or is_starting(pod):
-                is_in_init = (initialized := pod.condition("Initialized")) and initialized.status == "False"
-                turn = f"its init containers and {kubelet}" if is_in_init else kubelet
-                yield self._step(key, "has not started", turn, self._time(bound_at(pod)), "fault" if is_late else "due")
-            elif ready and ready.status != "True":
-                containers = items_at(self._given.losses.pod(key), "containers")
-                kind = self._given.kinds.of_pod(pod)
-                is_by_design = has_completed_container(pod, containers) or kind.may_stay_unready(pod)
-                if (down := why_down(containers)) or not is_by_design:
-                    text = f"is not ready{f': {said}' if (said := down or ready.message) else ''}"
-                    yield self._step(key, text, f"its containers and {kubelet}", since, "fault" if down else "due")
+        bound = (pod for pod in self._pods if pod.node_name and not pod.deleting)
+        yield from filter(None, map(self._of_bound_pod, bound))
+
+    def _of_bound_pod(self, pod: Pod) -> OpenStep | None:
+        """Return the step that keeps a pod with a node from doing its work, or None if the pod runs."""
+        key, kubelet = f"Pod/{pod.key}", f"the kubelet of {pod.node_name}"
+        if (node := self._given.view.nodes.get(pod.node_name)) and is_down(node):
+            text = "may not run: its node is not ready or unreachable"
+            return self._step(key, text, kubelet, self._unready_since(pod), "fault")
+        if (evicted := pod.condition("DisruptionTarget")) and evicted.status == "True":
+            text, since = f"is marked for eviction ({evicted.reason})", self._time(evicted.last_transition_time)
+            return self._step(key, text, "whoever evicts it", since, "fault")
+        if (is_late := stuck_pods(self._given, [pod])) or is_starting(pod):
+            is_in_init = (initialized := pod.condition("Initialized")) and initialized.status == "False"
+            turn = f"its init containers and {kubelet}" if is_in_init else kubelet
+            return self._step(key, "has not started", turn, self._time(bound_at(pod)), "fault" if is_late else "due")
+        return self._of_unready_pod(pod, f"its containers and {kubelet}")
+
+    def _of_unready_pod(self, pod: Pod, turn: str) -> OpenStep | None:
+        """Return the step for a started pod that is not ready, unless the pod may stay so although it is healthy."""
+        if (ready := pod.condition("Ready")) is None or ready.status == "True":
+            return None
+        key = f"Pod/{pod.key}"
+        containers = items_at(self._given.losses.pod(key), "containers")
+        if down := why_down(containers):
+            return self._step(key, f"is not ready: {down}", turn, self._unready_since(pod), "fault")
+        if has_completed_container(pod, containers) or self._given.kinds.of_pod(pod).may_stay_unready(pod):
+            return None
+        text = f"is not ready: {ready.message}" if ready.message else "is not ready"
+        return self._step(key, text, turn, self._unready_since(pod), "due")
+
+    def _unready_since(self, pod: Pod) -> int | None:
+        ready = pod.condition("Ready")
+        return self._time(ready.last_transition_time) if ready and ready.status != "True" else None
 
     def _termination(self) -> Iterator[OpenStep]:
         for pod in (each for each in self._pods if each.deleting):

@@ -33,23 +33,38 @@ def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple
     workloads = kueue.members.workloads.values() if kueue else ()
     preemptor = next((each for each in workloads if each.name == loss.by), None)
     theirs = kueue.queues.route(preemptor).queue if kueue and preemptor else None
-    has_reason = _WITHIN_QUEUE in loss.text or _WITHIN_COHORT in loss.text
-    if not has_reason and (own is None or theirs is None):
+    reason = loss.text if _WITHIN_QUEUE in loss.text or _WITHIN_COHORT in loss.text else ""
+    if not reason and (own is None or theirs is None):
         return ()
-    if _WITHIN_QUEUE in loss.text or (not has_reason and theirs is own):
-        where = f"ClusterQueue {own.name}" if own else "its ClusterQueue"
-        priority = _priority(own.spec.within_queue, preemptor) if own and preemptor else ""
-        priority = priority or "A higher priority than the preemptor's would have protected it."
-        return priority, f"Setting withinClusterQueue: Never in {where} would also have protected it."
+    is_within_queue = _WITHIN_QUEUE in reason if reason else theirs is own
+    if is_within_queue:
+        return _within_queue(own, preemptor)
     quota = _quota(kueue, queued.simulated, own, preemptor) if kueue and own and queued.simulated else ""
-    sentences = [quota or "Kueue preempts for another queue only in a ClusterQueue that exceeds its nominal quota."]
-    is_fair = "Fair Sharing" in loss.text or (not has_reason and kueue is not None and kueue.config.fair_strategies)
+    quota = quota or "Kueue preempts for another queue only in a ClusterQueue that exceeds its nominal quota."
+    return quota, *_within_cohort(kueue, theirs, preemptor, reason)
+
+
+def _within_queue(queue: Queue | None, preemptor: Workload | None) -> tuple[str, str]:
+    """Return the advice for a job that was preempted for another job of its own ClusterQueue."""
+    where = f"ClusterQueue {queue.name}" if queue else "its ClusterQueue"
+    priority = _priority(queue.spec.within_queue, preemptor) if queue and preemptor else ""
+    priority = priority or "A higher priority than the preemptor's would have protected it."
+    return priority, f"Setting withinClusterQueue: Never in {where} would also have protected it."
+
+
+def _within_cohort(kueue: Kueue | None, theirs: Queue | None, preemptor: Workload | None, reason: str) -> list[str]:
+    """Return the advice on weights and policies for a job that was preempted for the ClusterQueue ``theirs``.
+
+    ``reason`` is Kueue's message about the preemption. If it is empty, today's settings decide which rule applied.
+    """
+    sentences = []
+    is_fair = "Fair Sharing" in reason if reason else bool(kueue and kueue.config.fair_strategies)
     if is_fair:
         sentences.append("A higher fairSharing.weight lowers the share by which Kueue chooses among such queues.")
     if theirs and preemptor:
-        borrows = "while borrowing" in loss.text if has_reason else not is_fair and theirs.borrows(preemptor.usage)
+        borrows = "while borrowing" in reason if reason else not is_fair and theirs.borrows(preemptor.usage)
         sentences += _by_policy(theirs, preemptor, borrows=borrows)
-    return tuple(filter(None, sentences))
+    return sentences
 
 
 def _by_policy(theirs: Queue, preemptor: Workload, *, borrows: bool) -> tuple[str, ...]:
