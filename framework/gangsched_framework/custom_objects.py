@@ -126,4 +126,6 @@ def not_declared(kind: CustomKind) -> ConfigurationError:
 
     Objects of an undeclared kind are not loaded, so without this error the plugin would silently see none.
     """
-    return ConfigurationError(f"the kind {kind.kind} is not declared; add it to custom_kinds in the plugin's class")
+    return ConfigurationError(
+        f"the kind {kind.kind} is not declared by the plugin that uses it; add it to custom_kinds in the plugin's class"
+    )

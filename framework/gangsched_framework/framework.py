@@ -70,7 +70,7 @@ class Framework:
         sort = self._at("queueSort")
         tiers = [plugin for plugin in sort if isinstance(plugin, DynamicSortPlugin)]
         if len(sort) != 1 and (not sort or len(tiers) < len(sort)):
-            raise ConfigurationError(f"exactly one queueSort plugin is needed, the profile has {len(sort)}")
+            raise ConfigurationError(f"exactly one queueSort plugin is needed, but the profile has {len(sort)}")
         checked = {plugin.name for plugin in self._at("preFilter")}
         enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
         post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))

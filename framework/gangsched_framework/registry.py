@@ -140,7 +140,9 @@ class Registry:
         name = name if isinstance(name, str) and name else cls.__name__
         if self._classes.get(name) is not cls:
             if name in self.supplied or (name in self._classes and name not in self._guests | self._replaceable):
-                raise ConfigurationError(f'plugin name "{name}" is taken: set another name in class {cls.__name__}')
+                raise ConfigurationError(
+                    f'plugin name "{name}" is taken by another plugin: set another name in class {cls.__name__}'
+                )
             self._classes.pop(name, None)
             self.register(name, _completed(cls, name))
         self.supplied[name] = cls
@@ -155,7 +157,10 @@ class Registry:
         if called is None:
             raise ConfigurationError(f'plugin "{name}": its class has no name; add name = "{name}" to it')
         if called != name and not hasattr(called, "__get__"):  # a property is checked when the plugin is built
-            raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
+            raise ConfigurationError(
+                f'plugin "{name}" calls itself "{called}"; its name attribute must equal the '
+                "name under which it is registered"
+            )
         if problem := wrong_signature(cls):
             raise ConfigurationError(f'plugin "{name}": {problem}')
         self._classes[name] = cls
@@ -227,7 +232,8 @@ class Registry:
         takes = _positional(constructor, bound=True)
         if takes is not None and 2 not in takes:
             raise ConfigurationError(
-                f'plugin "{name}": its constructor takes {_count(takes)}, but is called with 2: args, handle'
+                f'plugin "{name}": its constructor takes {_count(takes)}, but is called with 2: args, '
+                "handle; define it as __init__(self, args, handle)"
             )
         make = _guarded(Guard(name, self._classes[name], handle.give_up)) if name in self._guests else constructor
         try:
@@ -236,7 +242,10 @@ class Registry:
             raise ConfigurationError(f'initializing plugin "{name}": {refusal}') from None
         called = getattr(plugin, "name", None)
         if called != name:  # statuses, rejector sets and profiles must all use the same name
-            raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
+            raise ConfigurationError(
+                f'plugin "{name}" calls itself "{called}"; its name attribute must equal the '
+                "name under which it is registered"
+            )
         return plugin
 
 
@@ -255,7 +264,10 @@ def class_of_instance(instance: object) -> type[Any]:
 
     def construct(_self: Any, args: Mapping[str, Any], _handle: Handle) -> None:
         if args:
-            raise ConfigurationError("an instance takes no args; remove them from pluginConfig, or pass its class")
+            raise ConfigurationError(
+                "the plugin was passed as an instance, and an instance takes no args; "
+                "remove them from pluginConfig, or pass its class"
+            )
 
     cls = type(instance)
     body = {name: _Forwarded(instance, name) for name in dir(instance) if not name.startswith("_")}
@@ -271,7 +283,9 @@ def _completed(cls: Any, name: str) -> type[Any]:
 
         def construct(self: Any, args: Mapping[str, Any], _handle: Handle) -> None:
             if args and not inspect.signature(cls).parameters:
-                raise ConfigurationError("it is given args, so it needs a constructor that takes (args, handle)")
+                raise ConfigurationError(
+                    "the plugin is given args, so it needs a constructor that takes (args, handle)"
+                )
             cls.__init__(self, **args)
 
         body["__init__"] = construct

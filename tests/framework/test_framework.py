@@ -101,7 +101,7 @@ def test_a_plugin_at_a_point_it_does_not_serve_is_refused() -> None:
 
 
 def test_exactly_one_queue_sort_is_needed() -> None:
-    with pytest.raises(ConfigurationError, match="exactly one queueSort plugin is needed, the profile has 0"):
+    with pytest.raises(ConfigurationError, match="exactly one queueSort plugin is needed, but the profile has 0"):
         Framework(Profile("s", {}), Registry(), FakeHandle())
 
 

@@ -43,12 +43,17 @@ def restore_plugins(plugins: Mapping[str, Any], saved: State) -> None:
         plugin = plugins[name]
         if "state" in record:
             if not hasattr(plugin, "restore_state"):
-                raise GangschedError(f'plugin "{name}" saved a state, but its class has no restore_state')
+                raise GangschedError(
+                    f'plugin "{name}" saved a state in the checkpoint, but its class has no restore_state'
+                )
             plugin.restore_state(record["state"])
             continue
         new = _fingerprint(plugin)
         if lost := [key for key, value in record["attributes"].items() if _differs(value, new.get(key, ""))]:
-            text = f'plugin "{name}": the copy starts without {", ".join(lost)}; define export_state and restore_state'
+            text = (
+                f'plugin "{name}": the copy starts without {", ".join(lost)}; define export_state and restore_state, '
+                "so that a fork or checkpoint keeps the plugin's attributes"
+            )
             warnings.warn(text, GangschedWarning, stacklevel=2)
 
 

@@ -293,7 +293,8 @@ class NodeTable:
             except OverflowError:
                 sums.recount(row)
                 raise GangschedError(
-                    f"pod {key} would raise the requests on node {node_name} above 2**63 - 1"
+                    f"pod {key} would raise the requests on node {node_name} above 2**63 - 1, the "
+                    "largest amount that gangsched can store"
                 ) from None
         pods[key] = pod
         self.row_log.entries.append(row)

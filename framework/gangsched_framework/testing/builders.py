@@ -93,7 +93,7 @@ def _amounts(quantities: Mapping[str, Quantity], *more: str) -> dict[str, int]:
     """Nano-units by resource. ``more`` names further allowed resources, which pods cannot request."""
     names = {name: _SHORT_NAMES.get(name, name) for name in quantities}
     if "gpu" in names and GPU in names:
-        raise GangschedError(f"gpu and {GPU} name the same resource; give only one")
+        raise GangschedError(f"the keys gpu and {GPU} name the same resource; give only one")
     for name in names.values():
         if not known_to_pods(name) and not name.startswith(VOLUMES) and name not in more:
             known = (*REQUESTED, *more, "gpu")
@@ -320,7 +320,7 @@ class _PodShape:
     def allocated(self, **quantities: Quantity) -> Self:
         """Set the resource amounts in the status of the last container, as during an in-place resize."""
         if not self._spec.containers:
-            raise GangschedError("allocated: the pod has no container; call requests() first")
+            raise GangschedError("allocated: the pod has no container; call requests() first, and then allocated()")
         name = self._spec.containers[-1].name
         return self._with_status(allocated={**self._pod.status.allocated, name: StatusAmounts(_amounts(quantities))})
 

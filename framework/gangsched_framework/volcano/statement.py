@@ -116,7 +116,9 @@ class Statement:
 
     def _step(self, task: TaskInfo, node: NodeInfo, status: str, preemptor: TaskInfo | None) -> None:
         if task.status != PENDING if preemptor is None else task.status not in (BOUND, RUNNING):
-            raise GangschedError(f"task {task.pod.key} is {task.status}, so it cannot become {status}")
+            raise GangschedError(
+                f"task {task.pod.key} is {task.status}, so it cannot become {status} in this Volcano session"
+            )
         session = self._session
         self._steps.append(_Step(task, node, task.status, status, preemptor, session.snapshot.mark(), session.version))
         _show(session, task, node, present=preemptor is None)

@@ -240,7 +240,11 @@ class Capacity(InTreePlugin):
             held = self._amounts(plus(own.allocated, victim.request))
             if queue is not by.job.queue and not _borrows(held, own.deserved, self._amounts(victim.request)):
                 text = f"gangreclaim takes queue {queue.name} below its deserved share"
-                session.warn(by.job, "below deserved", f"{text}; move capacity into the tier of gang")
+                session.warn(
+                    by.job,
+                    "below deserved",
+                    f"{text}; move capacity into the tier of gang in the plugin list of Volcano's configuration",
+                )
 
 
 def _quota(info: QueueInfo) -> Quota:

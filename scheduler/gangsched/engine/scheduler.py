@@ -135,7 +135,7 @@ class Scheduler:
         ``registry`` defaults to the built-in and installed plugins, and ``settings`` to ``config.settings()``.
         """
         if not hasattr(config, "profiles"):
-            raise GangschedError("from_config takes a SchedulerConfig; get one from load_config or default_config")
+            raise GangschedError("from_config takes a SchedulerConfig; get one from load_config() or default_config()")
         return cls(
             config.profiles,
             registry or config.installed_plugins(),

@@ -33,7 +33,8 @@ class Sessions:
         if config is not None:
             if build is None:
                 raise ConfigurationError(
-                    f"a kube profile and a Volcano configuration both serve schedulerName {VOLCANO}; leave one out"
+                    f"a kube profile and a Volcano configuration both serve schedulerName {VOLCANO}, but only "
+                    "one scheduler may have that name; leave one out"
                 )
             self.volcano = build(config)
 

@@ -137,7 +137,8 @@ def _build_frameworks(profiles: Sequence[Profile], registry: Registry, handle: E
             controllers[name] = framework.plugins[name]
             if arguments.setdefault(name, profile.args.get(name, {})) != profile.args.get(name, {}):
                 raise ConfigurationError(
-                    f'plugin "{name}" is also a controller, so all profiles share it; give it the same args in each'
+                    f'plugin "{name}" is also a controller, so all profiles share it as one instance; '
+                    "give it the same args in each profile"
                 )
 
 
@@ -174,10 +175,14 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
     for name, framework in handle.frameworks.items():
         for ref in framework.profile.points.get("backfill", ()):
             if backlog is None:
-                raise ConfigurationError(f"backfill plugin {ref.name} needs retry on-release, found backoff")
+                raise ConfigurationError(
+                    f"the backfill plugin {ref.name} needs retry on-release, found backoff; "
+                    "choose that retry mode with --retry on-release"
+                )
             if name in backlog.backfill:
                 raise ConfigurationError(
-                    f"profile {name}: found a second backfill plugin, {ref.name}; disable one of them"
+                    f"profile {name}: found a second backfill plugin, {ref.name}, but a profile may "
+                    "have only one; disable one of them"
                 )
             backlog.backfill[name] = cast("BackfillPlugin", framework.plugins[ref.name])
     if backlog is not None and not settings.oracle:

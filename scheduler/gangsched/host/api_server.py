@@ -443,7 +443,9 @@ class ApiServer:
             # A new pod must not inherit the eviction of an earlier pod with its name.
             self.eviction_effects.removals.pop(holder_of(obj), None)
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
-            self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
+            self._decoder.tell(
+                "a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)"
+            )
         if isinstance(obj, Pool):
             self._admit_pool(obj)
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)

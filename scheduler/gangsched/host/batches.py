@@ -96,7 +96,8 @@ def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) ->
     pods = (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)) if read.latest else ()
     keys = dict.fromkeys(key for pod in pods if not pod.terminal for key in owner_keys(pod) if key in read.latest)
     return [
-        f"{key}: its pods in the dump stay beside the new ones; apply it afterwards, or use whatif --add"
+        f"{key}: its pods in the dump stay beside the new ones; "
+        "apply it afterwards in a separate call, or use whatif --add"
         for key in keys
     ]
 

@@ -313,8 +313,9 @@ class Lifecycle:
         while (actor := self._run_round()) is not None:
             if (rounds := rounds + 1) == MOST_ROUNDS:
                 raise PluginError(
-                    f'controller "{actor.name}" never settles: it has changed the cluster in {MOST_ROUNDS:,} rounds at '
-                    "one instant; make a request only if the cluster differs from what you want"
+                    f'controller "{actor.name}" never settles: it has changed the cluster in {MOST_ROUNDS:,} '
+                    "rounds at one instant of simulated time; in reconcile(), make a request only if the "
+                    "cluster differs from what you want"
                 )
 
     def _run_round(self) -> Controller | None:

@@ -150,7 +150,9 @@ class Rollout:
         if self._is_immutable:
             raise invalid("its pod template cannot change; delete it and apply it again", label=new.key)
         if not self._rolls_out:
-            self._plan.warnings.append(f"{new.key}: only new pods get the new template; delete it first to replace all")
+            self._plan.warnings.append(
+                f"{new.key}: only new pods get the new template; delete it first to replace all of its pods"
+            )
             return False
         return not self._kind.keeps_old_template(new.manifest, wanted)
 

@@ -95,7 +95,10 @@ def read_sources(
 def _manifest_in(source: Mapping[str, Any]) -> Mapping[str, Any]:
     """The dict, without the second copy of its object that the client's watch adds. Raises GangschedError."""
     if "api_version" in source and "apiVersion" not in source:
-        raise GangschedError("to_dict() gives Python's names, such as api_version; pass the client's object itself")
+        raise GangschedError(
+            "the Kubernetes client's to_dict() gives Python's names, such as api_version, which a "
+            "manifest does not have; pass the client's object itself"
+        )
     if "raw_object" in source and "type" in source:
         return {"type": source["type"], "object": source.get("object")}
     return source

@@ -36,7 +36,9 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
             raise _at(
                 current,
                 invalid(
-                    f"an update cannot add a gate ({describe(gate)}); set it when the pod is created", "schedulingGates"
+                    f"an update cannot add a gate ({describe(gate)}); set it when the pod is created, "
+                    "because scheduling gates can only be removed later",
+                    "schedulingGates",
                 ),
             )
     status = evolve(current.status, phase=new.status.phase, allocated=new.status.allocated)
@@ -157,7 +159,8 @@ def _refuse_changes(current: Pod | Group, fixed: Mapping[str, tuple[object, obje
             raise _at(
                 current,
                 invalid(
-                    f"cannot change from {describe(old)} to {describe(new)}; delete the object and add it again",
+                    f"the field cannot change from {describe(old)} to {describe(new)}; "
+                    "delete the object and add it again",
                     *path.split("."),
                 ),
             )

@@ -170,7 +170,10 @@ def test_a_gang_without_kueues_label_may_be_admitted_with_its_minimum(minimum, q
 
 
 ASSUMED = "the input has no LocalQueue, so each job is assumed to reach the ClusterQueue of its queue's name; "
-SERVES_ALL = "LocalQueue x has no namespace, so it is assumed to serve every namespace; in a cluster it serves one"
+SERVES_ALL = (
+    "LocalQueue x has no namespace, so it is assumed to serve every namespace; "
+    "in a cluster it serves one namespace only"
+)
 
 
 @pytest.mark.parametrize(

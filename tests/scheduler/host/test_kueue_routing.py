@@ -75,7 +75,7 @@ def as_written(manifest):
         ),
         (
             queue("x", 1, namespaceSelector=None),
-            "ClusterQueue x has no namespaceSelector, so it admits no namespace; {} admits all",
+            "ClusterQueue x has no namespaceSelector, so it admits no namespace; {} admits all namespaces",
         ),
         (
             selecting(NAME, "NotIn", "default"),

@@ -80,23 +80,23 @@ AGAIN = "delete the object and add it again"
         (
             pod("p", nodeName="a"),
             pod("p", nodeName="b"),
-            f'Pod/p: spec.nodeName: cannot change from text "a" to text "b"; {AGAIN}',
+            f'Pod/p: spec.nodeName: the field cannot change from text "a" to text "b"; {AGAIN}',
         ),
         (
             pod("p"),
             pod("p", schedulingGates=GATES),
             'Pod/p: spec.schedulingGates: an update cannot add a gate (text "example.com/wait"); '
-            "set it when the pod is created",
+            "set it when the pod is created, because scheduling gates can only be removed later",
         ),
         (
             gang(priority=1),
             gang(priority=2),
-            f"PodGroup/g: spec.priority: cannot change from number 1 to number 2; {AGAIN}",
+            f"PodGroup/g: spec.priority: the field cannot change from number 1 to number 2; {AGAIN}",
         ),
         (
             gang(),
             gang(schedulingPolicy={"basic": {}}),
-            f'PodGroup/g: spec.schedulingPolicy: cannot change from text "gang" to text "basic"; {AGAIN}',
+            f'PodGroup/g: spec.schedulingPolicy: the field cannot change from text "gang" to text "basic"; {AGAIN}',
         ),
     ],
 )
@@ -124,7 +124,10 @@ def test_a_dumped_queue_states_its_own_age():
 def test_a_node_with_resources_but_no_pods_draws_a_warning(capacity, warns):
     engine = Engine()
     engine.apply(make_node("a").capacity(**capacity).obj())
-    assert engine.warnings == ["a node's capacity has no `pods`, so it takes no pod; 110 is the usual number"] * warns
+    assert (
+        engine.warnings
+        == ["a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)"] * warns
+    )
 
 
 def test_a_job_whose_priority_class_is_deleted_says_that_it_cannot_go_on():
@@ -252,7 +255,7 @@ def test_a_manifest_replaces_a_dumps_running_pod_only_for_its_requests_or_placem
 def test_a_manifest_beside_the_dump_of_its_pods_draws_a_warning():
     assert loaded(node("a"), *dumped_web(), web("Deployment"), web()).warnings[-1] == (
         "StatefulSet/default/web: its pods in the dump stay beside the new ones; "
-        "apply it afterwards, or use whatif --add"
+        "apply it afterwards in a separate call, or use whatif --add"
     )
 
 

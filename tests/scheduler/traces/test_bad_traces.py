@@ -181,16 +181,16 @@ BEFORE = [
 CHANGES: dict[str, tuple[dict[str, Any], str]] = {
     "a pod that changes its group": (
         pod("a", in_group="h"),
-        'Pod/a: spec.schedulingGroup.podGroupName: cannot change from text "g" to text "h"; '
+        'Pod/a: spec.schedulingGroup.podGroupName: the field cannot change from text "g" to text "h"; '
         "delete the object and add it again",
     ),
     "a pod that leaves its group": (
         pod("a"),
-        'spec.schedulingGroup.podGroupName: cannot change from text "g" to empty text',
+        'spec.schedulingGroup.podGroupName: the field cannot change from text "g" to empty text',
     ),
     "a pod that changes its node": (
         pod("b", nodeName="n2"),
-        'spec.nodeName: cannot change from text "n1" to text "n2"',
+        'spec.nodeName: the field cannot change from text "n1" to text "n2"',
     ),
     "a gate that was not there": (
         pod("b", schedulingGates=[{"name": "x"}]),
@@ -198,15 +198,15 @@ CHANGES: dict[str, tuple[dict[str, Any], str]] = {
     ),
     "a group that changes its parent": (
         group("g", 1, "other"),
-        'PodGroup/g: spec.parentCompositePodGroupName: cannot change from text "root" to text "other"',
+        'PodGroup/g: spec.parentCompositePodGroupName: the field cannot change from text "root" to text "other"',
     ),
     "a gang that becomes basic": (
         group("g", None, "root"),
-        'spec.schedulingPolicy: cannot change from text "gang" to text "basic"',
+        'spec.schedulingPolicy: the field cannot change from text "gang" to text "basic"',
     ),
     "a tree that gets a constraint": (
         composite("root", 1, schedulingConstraints={"topology": [{"key": "rack"}]}),
-        'spec.schedulingConstraints.topology: cannot change from empty text to text "rack"',
+        'spec.schedulingConstraints.topology: the field cannot change from empty text to text "rack"',
     ),
 }
 

@@ -24,11 +24,15 @@ from tests.scheduler.engine.volcano.racks import (
 @pytest.mark.parametrize(
     ("submitted", "words", "remedy"),
     [
-        (vcjob(4, {"highestTierName": "rack"}), "the best, a, has room for 3 of the 4 needed", "raise-tier"),
+        (vcjob(4, {"highestTierName": "rack"}), "the best, a, has free capacity for 3 of the 4 needed", "raise-tier"),
         (vcjob(5, RACK), "3 of the 5", "soften-topology"),
         (vcjob(4, partitions=pairs(2)), "subgroup w-1 must fit into one HyperNode of tier 1", "raise-tier"),
-        (vcjob(4, RACK, minAvailable=2), "wants room for all of them", "raise-tier"),
-        (vcjob(6, {"mode": "soft"}, minAvailable=2), "the whole cluster has room for 5 of 6", "remove-topology"),
+        (vcjob(4, RACK, minAvailable=2), "wants free capacity for all of them", "raise-tier"),
+        (
+            vcjob(6, {"mode": "soft"}, minAvailable=2),
+            "the whole cluster has free capacity for 5 of 6",
+            "remove-topology",
+        ),
     ],
 )
 def test_the_answer_names_the_best_hypernode_and_its_remedies_work(submitted, words, remedy):
@@ -102,7 +106,7 @@ def test_explain_shows_the_condition_that_the_session_wrote():
 def test_a_full_cluster_does_not_hide_the_best_hypernode():
     answer = after([*racks(a=2, b=1), vcjob(1, RACK, "first")], [vcjob(3, RACK)]).why("j")
     assert answer.cause == "capacity"
-    assert "the best, a, has room for 2 of the 3 needed" in " ".join(answer.details)
+    assert "the best, a, has free capacity for 2 of the 3 needed" in " ".join(answer.details)
 
 
 @pytest.mark.parametrize(("change", "node"), [("--add-nodes 1x8gpu", "node-"), ("--delete hypernode/b", "b0")])

@@ -66,7 +66,8 @@ def test_only_the_nodes_outside_the_allowed_tiers_that_would_take_a_pod_are_name
     others = spare("free"), spare("small", "500m"), spare("cordoned", unschedulable=True)
     (answer,) = after([*racks(a=1, b=1), *others, vcjob(2, RACK)]).why()
     assert answer.summary.endswith(
-        "has room for 1 of the 2 needed. These nodes have free capacity, but no such HyperNode selects them: free."
+        "has free capacity for 1 of the 2 needed. "
+        "These nodes have free capacity, but no such HyperNode selects them: free."
     )
     assert answer.details == ("Without its networkTopology it would find nodes.",)
 
@@ -75,5 +76,8 @@ def test_a_full_cluster_names_the_best_hypernode_too():
     (answer,) = after([*racks(a=1), vcjob(2, RACK)]).why()
     assert lines(answer) == [
         "capacity: needs 2 pods of 1 CPU; 1 fits. The cluster has 1 of 1 CPU free, 1 too few.",
-        "Also, the job must fit into one HyperNode of tier 1 or lower; the best, a, has room for 1 of the 2 needed.",
+        (
+            "Also, the job must fit into one HyperNode of tier 1 or lower; "
+            "the best, a, has free capacity for 1 of the 2 needed."
+        ),
     ]

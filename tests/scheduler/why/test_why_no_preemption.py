@@ -121,7 +121,7 @@ def test_why_volcanos_reclaim_reaches_no_pod(others, reason):
 
 def test_an_action_for_gangs_stands_in_for_its_kind():
     assert under_volcano("gangpreempt", holder("a")) == (
-        "No gangpreempt: evicting all that may be evicted would not make room for the pending pods."
+        "No gangpreempt: evicting all that may be evicted would not free enough capacity for the pending pods."
         " No reclaim: it is not among Volcano's actions."
     )
 

@@ -337,7 +337,8 @@ class EventHandlers:
         store = stores.get(type(obj))
         if store is None:
             raise GangschedError(
-                f"found a {type(obj).__name__}, but expected an object such as a Pod or Node; on a builder, call .obj()"
+                f"found a {type(obj).__name__}, but expected an object such as a Pod or Node; "
+                "on a builder, call .obj() to get the object that it builds"
             )
         world.version += 1
         world.listed += 1

@@ -134,7 +134,7 @@ class Submitter:
             uid = next((uid for uid, each in self.binding.items() if each.info.pod.key == key), "")
         outcome = self.binding.pop(uid, None)
         if outcome is None:
-            raise GangschedError(f"pod {key} is not being bound")
+            raise GangschedError(f"pod {key} is not being bound, so the engine expects no binding result for it")
         return outcome
 
     def fail(self, info: QueuedPodInfo, failure: Failure) -> Refused:

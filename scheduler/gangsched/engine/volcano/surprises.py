@@ -25,7 +25,7 @@ def warn_of_idle_constraints(session: Session, job: JobInfo) -> None:
     for wanted in (job.group.network_topology, *(policy.network_topology for policy in job.group.sub_groups)):
         if wanted is not None and (cause := _why_idle(session, wanted)):
             session.warn(
-                job, cause, f"its {'hard' if wanted.hard else 'soft'} networkTopology does nothing, as {cause}"
+                job, cause, f"the job's {'hard' if wanted.hard else 'soft'} networkTopology does nothing, as {cause}"
             )
 
 
@@ -39,8 +39,9 @@ def deadlock_of_shares(session: Session) -> Iterator[str]:
     refused = (job for job, limit in limits.items() if limit is not None and limit.name == "deserved")
     if stuck := [job.uid for job in refused if not job.queue.queue.capability and _minimum_fits(job, session.total)]:
         yield (
-            f"deadlock of {stuck[0]}{' and others' if len(stuck) > 1 else ''}: nothing runs, but under proportion the "
-            "waiting pods of other queues keep its queue's deserved share below its gang; use the plugin capacity"
+            f"deadlock of {stuck[0]}{' and others' if len(stuck) > 1 else ''}: nothing runs, but under the plugin "
+            "proportion the waiting pods of other queues keep its queue's deserved share below what its gang "
+            "requests; use the plugin capacity instead"
         )
 
 
@@ -90,7 +91,9 @@ def warn_of_evictions(session: Session, first: int) -> None:
         if action == "reclaim":
             warn_of_crossing(session, job, "the evictions may be in vain, so use the action gangreclaim instead")
         elif by.pod.preemption_policy == "Never":
-            session.warn(job, "never", f"{action} evicts for it although its preemptionPolicy is Never")
+            session.warn(
+                job, "never", f"Volcano's action {action} evicts for it although its preemptionPolicy is Never"
+            )
     for part, by in {victim.sub_job: by for victim, by in evictions}.items():
         if part is not None and part.name and part.job.is_ready and not part.is_ready:
             if left := sum(task.status in HOLDING for task in part.tasks):

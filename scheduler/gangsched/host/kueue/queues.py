@@ -103,7 +103,7 @@ class Queues:
             assumed = "each job is assumed to reach the ClusterQueue of its queue's name"
             self._assume(workload, f"the input has no LocalQueue, so {assumed}; a cluster needs LocalQueues")
         elif named.namespace != workload.namespace:
-            assumed = "it is assumed to serve every namespace; in a cluster it serves one"
+            assumed = "it is assumed to serve every namespace; in a cluster it serves one namespace only"
             self._assume(workload, f"LocalQueue {named.name} has no namespace, so {assumed}")
 
     def _assume(self, workload: Workload, text: str) -> None:
@@ -129,7 +129,10 @@ class Queues:
         if self._catalog.options.ignores_namespaces:
             return None
         if queue.spec.namespaces is None:
-            text = f"ClusterQueue {queue.name} has no namespaceSelector, so it admits no namespace; {{}} admits all"
+            text = (
+                f"ClusterQueue {queue.name} has no namespaceSelector, so it admits no "
+                "namespace; {} admits all namespaces"
+            )
             return _Route(queue, text)
         if not self._selects(queue.name, queue.spec.namespaces, workload):
             text = f"the namespaceSelector of ClusterQueue {queue.name} does not match namespace {workload.namespace}"

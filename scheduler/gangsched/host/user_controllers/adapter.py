@@ -214,7 +214,10 @@ def start_controllers(plugins: Sequence[Any], api: ApiServer, cluster: ClusterVi
     """Add the controllers to the host, and return them by name. Raises ConfigurationError."""
     for name, count in Counter(map(controller_name, plugins)).items():
         if count > 1:
-            raise ConfigurationError(f'controller "{name}" is given twice; set another name in one of them')
+            raise ConfigurationError(
+                f'controller "{name}" is given twice; set another name in one of them, because '
+                "controllers must have different names"
+            )
     controllers = [UserController(plugin, api, cluster) for plugin in plugins]
     for controller in controllers:
         api.lifecycle.add_controller(controller)
@@ -226,7 +229,9 @@ def require_controllers(saved: Iterable[str], plugins: Sequence[Any]) -> None:
     """Raise ConfigurationError if a checkpoint has a controller that ``plugins`` lacks."""
     for name in saved:
         if name not in map(controller_name, plugins):
-            raise ConfigurationError(f'needs the controller "{name}"; pass it as Engine.load(path, plugins=[…])')
+            raise ConfigurationError(
+                f'the checkpoint needs the controller "{name}"; pass it as Engine.load(path, plugins=[…])'
+            )
 
 
 def _built_as_plugin(core: Scheduler, name: str) -> object | None:
@@ -241,7 +246,10 @@ def _built_as_plugin(core: Scheduler, name: str) -> object | None:
 
 def _built(plugin: Any, name: str, args: Mapping[str, Any]) -> Controller:
     if args and not isinstance(plugin, type):
-        raise ConfigurationError(f'controller "{name}": an instance takes no arguments; pass its class')
+        raise ConfigurationError(
+            f'controller "{name}": an instance takes no arguments; pass its class instead, so that '
+            "gangsched can construct it with the arguments"
+        )
     try:
         own: Controller = plugin(**args) if isinstance(plugin, type) else plugin
     except Exception as failure:

@@ -29,7 +29,7 @@ def urgent(size, topology=None, **spec):
         ({"minAvailable": 2}, urgent(1), "01", "1 of 2 victims"),
         ({"partitions": pairs(2, 1)}, urgent(1), "01", "1 of 2 victims"),
         ({}, urgent(2, RACK), "01", "leaves 2 of its pods running"),
-        ({}, urgent(5, minAvailable=1), "", "only if all 5 pending pods get room"),
+        ({}, urgent(5, minAvailable=1), "", "only if all 5 pending pods would then fit"),
         ({}, urgent(3, RACK), "", ""),
         ({}, vcjob(1), "", ""),
     ],

@@ -21,7 +21,9 @@ from gangsched_framework.volcano.infos import BOUND, PIPELINED, RUNNING, total_r
 from gangsched_framework.volcano.tiers import GANG_ARGUMENTS
 from gangsched_framework.volcano.topology import capped
 
-_NO_VICTIMS = Refusal("NoVictims", "evicting all that may be evicted would not make room for the pending pods")
+_NO_VICTIMS = Refusal(
+    "NoVictims", "evicting all that may be evicted would not free enough capacity for the pending pods"
+)
 _NO_DOMAIN = Refusal("NoVictims", f"{_NO_VICTIMS.message} within their networkTopology")
 _NO_SURPLUS = Refusal("NoVictims", "allowWholeBundle is false, and the pods above the gangs' minimums are too few")
 
@@ -75,7 +77,8 @@ class _Attempt:
                     return None
         if self._minimum_fits and not job.is_ready:
             text = (
-                f"{session.action} evicts only if all {len(self._pending)} pending pods get room, not only the minimum"
+                f"{session.action} evicts only if all {len(self._pending)} pending pods "
+                "would then fit, not only the minimum"
             )
             session.warn(job, "elastic evictor", f"{text}; lower the replicas")
         if not self._arguments["allowWholeBundle"]:

@@ -61,7 +61,9 @@ def _passed_over(session: Session, job: JobInfo) -> bool:
     session.refuse(job, _TOPOLOGY)
     lower = (other.priority < job.priority and other.counts.ready for other in job.queue.jobs.values())
     if job in session.changed and "gangpreempt" not in session.config.actions and any(lower):
-        session.warn(job, "preempt topology", f"{_TOPOLOGY.message}; add the action gangpreempt")
+        session.warn(
+            job, "preempt topology", f"{_TOPOLOGY.message}; add the action gangpreempt to Volcano's configuration"
+        )
     return True
 
 

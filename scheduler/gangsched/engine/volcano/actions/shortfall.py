@@ -10,9 +10,7 @@ from gangsched_framework.volcano import HyperNodeInfo, JobInfo, Refusal, Session
 from gangsched_framework.volcano.reasons import Shortfall
 from gangsched_framework.volcano.topology import TOP
 
-_ELASTIC = (
-    "Volcano starts a gang with a networkTopology only where all its pending pods have room, not only its minimum"
-)
+_ELASTIC = "Volcano starts a gang with a networkTopology only where all its pending pods fit, not only its minimum"
 
 
 class _Anywhere(HyperNodeTrials):
@@ -97,11 +95,11 @@ def _message(job: JobInfo, short: Shortfall) -> str:
     if not short.hypernode:
         return f"{rule}, and " + ("none holds all its running pods" if running else "there is none")
     best = f"{short.hypernode}, where it runs," if running else f"the best, {short.hypernode},"
-    text = f"{rule}; {'the whole cluster' if short.hypernode == TOP else best} has room for {short.fits} of"
+    text = f"{rule}; {'the whole cluster' if short.hypernode == TOP else best} has free capacity for {short.fits} of"
     if short.fits < short.needed:
         beside = ", beside any subgroups placed before it" if short.sub_job and not job.is_ready else ""
         return f"{text} the {short.needed} needed{beside}"
     if job.group.sub_groups and not short.sub_job:
         return f"{text} {short.pending} pods, but not for the subgroups that it needs"
     wanted = "all of them" if short.fits < short.pending else "its minResources and its gated pods"
-    return f"{text} {short.pending} pods, and Volcano wants room for {wanted}"
+    return f"{text} {short.pending} pods, and Volcano wants free capacity for {wanted}"
