@@ -211,7 +211,7 @@ class Engine:
 
     @property
     def now(self) -> int:
-        """Engine time in nanoseconds since the start."""
+        """The current engine time, in nanoseconds since the engine's start."""
         return self.core.now
 
     def advance(self, seconds: int | timedelta) -> None:
@@ -230,8 +230,9 @@ class Engine:
         self.core.advance(target - self.now)
 
     def next_due(self) -> int | None:
-        """Return the time in nanoseconds of the next retry, session, job completion or controller timer, or None if
-        there is none.
+        """Return the engine time, in nanoseconds, of the next scheduled event, or None if there is none.
+
+        The event is a retry of a waiting job, a Volcano session, the completion of a job, or a controller's timer.
         """
         due, end = self.core.next_due(), self.lifecycle.next_due()
         if end is None:
@@ -239,7 +240,7 @@ class Engine:
         return max(self.now, end if due is None else min(due, end))
 
     def step(self) -> CycleReport | None:
-        """Run one cycle, apply its decisions and return its report. Returns None if nothing is ready now."""
+        """Run one scheduling cycle, apply its decisions and return its report. Return None if no job is ready now."""
         self.lifecycle.reconcile()
         # The conditions of skipped retries are written first, or they would replace those of this cycle.
         late = self._settle() if self._settings.idle else ()
@@ -247,7 +248,10 @@ class Engine:
         return None if report is None else self._carry_out(report, late)
 
     def _carry_out(self, report: CycleReport, late: tuple[Decision, ...] = ()) -> CycleReport:
-        """Apply a cycle's decisions and tell everyone. ``late`` decisions were applied before, and join its report."""
+        """Apply a cycle's decisions, and pass its report to the listeners.
+
+        ``late`` holds decisions that were already applied; they are only added to the report.
+        """
         report = report.with_decisions(late + self.host.carry_out(report.decisions))
         self._report_skipped()
         self.lifecycle.end_cycle(report)
@@ -313,7 +317,9 @@ class Engine:
                 listener(retries)
 
     def run_ready(self, max_cycles: int | None = None) -> list[CycleReport]:
-        """Run cycles without moving the clock, until each ready job has been tried since the last change."""
+        """Run scheduling cycles without moving the clock, until each ready job has been tried since the cluster last
+        changed.
+        """
         return self._run(max_cycles, wait=False)
 
     def run(self, max_cycles: int | None = None) -> list[CycleReport]:
@@ -425,7 +431,10 @@ class Engine:
         return pod is None or pod.uid != decision.uid or pod.deleting  # deleted, replaced or terminating
 
     def has_untried(self, tried: Container[EntityKey]) -> bool:
-        """Whether an entity that is not in ``tried`` could still be popped as time passes. If not, a run is over."""
+        """Whether the queue holds a pod or group that is not in ``tried`` and could still be popped as time passes.
+
+        If there is none, ``run`` has nothing left to try.
+        """
         if self.core.volcano is not None and self.core.volcano.has_work and SESSION not in tried:
             return True
         if self.core.permits.has_work or any(wait_of(each.pod.key) not in tried for each in self.core.waiting_pods):
@@ -511,9 +520,10 @@ class Engine:
             return engine
 
     def reconfigure(self, config: SchedulerConfig, *, idle: bool | None = None) -> None:
-        """Continue with an edited ``engine.config``, as a remedy of ``why`` does. Every waiting job is tried again.
+        """Continue with ``config``, an edited copy of ``engine.config``, and try every waiting job again.
 
-        The profiles must keep their names and their queue order. ``core`` and ``host`` are new objects afterwards.
+        ``Engine.why`` does this to test a change of the configuration. The profiles must keep their names and their
+        queue order. The attributes ``core`` and ``host`` are new objects afterwards.
         """
         state, old, changed = self._export("reconfigure"), self.host, config is not self.config
         settings = self._settings if idle is None else evolve(self._settings, idle=idle)
@@ -533,7 +543,9 @@ class Engine:
     def _export(self, call: str) -> State:
         self.core.require_closed(call)
         if self.host.is_carrying_out:
-            raise GangschedError(f"{call}: the cycle's decisions are only half applied; call it from on_report instead")
+            raise GangschedError(
+                f"{call}: the cycle's decisions are only half applied; call it from an on_report callback instead"
+            )
         return {
             "config": self.config,
             "settings": self._settings,
@@ -580,7 +592,7 @@ class Engine:
         """
         config, has_plugin = self.config.volcano, any(map(self.registry.opens_sessions, self.registry.supplied))
         unconfigured = config is None or (has_plugin and config.source == "default")
-        note = "using Volcano's default configuration (no preempt, no reclaim); give yours with -c"
+        note = "gangsched is using Volcano's default configuration (no preempt, no reclaim); give yours with -c"
         return f"schedulerName volcano: {note}" if self.core.volcano is not None and unconfigured else ""
 
     @property
@@ -590,7 +602,9 @@ class Engine:
 
     @property
     def warnings(self) -> list[str]:
-        """Warnings about the settings, plugins and manifest fields that have no effect, followed by ``surprises``."""
+        """The warnings about settings, plugins and manifest fields that have no effect, followed by
+        ``Engine.surprises``.
+        """
         unused = [] if self.core.volcano is None else unused_by_sessions(self.registry)
         dropped = dropped_for_plugins(self, dropped_keys(self.decoder.context.facts))
         return [*self.config.warnings, *self.decoder.warnings, *dropped, *unused, *self.surprises]
@@ -616,11 +630,13 @@ class Engine:
 
     @property
     def evicted(self) -> dict[str, EntityKey]:
-        """Each evicted pod, and the pod or group that preempted it."""
+        """A mapping from each evicted pod to the pod or group that preempted it."""
         return self.host.evicted
 
     def explain(self, pod: str | Pod) -> Explanation:
-        """Show every node's verdict and scores for a pod now, and why it waits. Changes nothing.
+        """Return whether each node accepts the pod now, the nodes' scores, and why the pod waits.
+
+        The engine is not changed.
 
         ``pod`` is a ``Pod`` or ``[pod/][namespace/]name``. Raises GangschedError for an unknown pod, or in the middle
         of a cycle. This calls your plugins, so use a fork if they count calls or draw random numbers.
@@ -645,7 +661,7 @@ class Engine:
         """A fork in which the held pods of this pod's job are created, although they would still have to wait."""
         obstacle = self.lifecycle.admission.rules().obstacle(held)
         if obstacle is not None and not obstacle.waits_for:
-            raise GangschedError(f"pod {held.key} is not created yet; why() gives the reason")
+            raise GangschedError(f"pod {held.key} is not created yet; Engine.why() gives the reason")
         fork = self.fork()
         admission, jobs = fork.lifecycle.admission, fork.lifecycle.jobs
         admission.create(pod for pod in jobs.by_job().pods(jobs.name_of(held)) if pod.key in admission.held)
@@ -656,11 +672,12 @@ class Engine:
     @overload
     def why(self, name: None = None, *, namespace: str | None = None) -> list[Answer]: ...
     def why(self, name: str | None = None, *, namespace: str | None = None) -> Answer | list[Answer]:
-        """Explain why a pod, group or workload would still wait after ``run``, and what would start it.
+        """Explain why a pod, group or workload would still wait after ``Engine.run``, and what would start it.
 
         The engine is not changed.
 
-        ``name`` is ``[KIND/][NAMESPACE/]NAME``. Without it: an answer without remedies for each waiting job.
+        ``name`` is ``[KIND/][NAMESPACE/]NAME``. Without a name, the result has one answer for each waiting job, and
+        these answers suggest no changes.
         """
         from gangsched.why.ask import why
 
@@ -701,9 +718,11 @@ class Engine:
         return whatif(trial, self.fork(), changed)
 
     def recent_failures(self, *, namespace: str | None = None) -> list[Answer]:
-        """Return the answer of ``why`` for each job that has failed, the latest first. The engine is not changed.
+        """Return the answer of ``Engine.why`` for each job that has failed, the latest first.
 
-        Of a dump, these are the failures of its last 24 hours.
+        The engine is not changed.
+
+        If the engine has read a cluster dump, these are the failures of the last 24 hours of that dump.
         """
         from gangsched.why.ask import recent_failures
 
@@ -730,11 +749,11 @@ class Engine:
 
     @property
     def shares_fairly(self) -> bool:
-        """Whether the queue is ordered by shares (a dynamic queueSort), or Volcano is configured."""
+        """Whether the engine orders jobs by fair share, or has a Volcano configuration."""
         return self.config.volcano is not None or next(iter(self.core.frameworks.values())).fair_order is not None
 
     def share_watch(self) -> ShareWatch:
-        """The accounts behind ``shares``, for code that follows shares over time."""
+        """Return the object that keeps the accounts of ``Engine.shares``, for code that follows shares over time."""
         if self._watch is None:
             order = next(iter(self.core.frameworks.values())).fair_order
             accounts = self.core.world.keep_accounts(self.core.snapshot)

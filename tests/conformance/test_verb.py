@@ -191,7 +191,7 @@ UNPLAYABLE = [
         "gates that are a list",
         with_gates([]),
         2,
-        "config: gates: found a list, expected an object",
+        "config: gates: found a list, but expected an object",
     ),
 ]
 

@@ -29,7 +29,7 @@ def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str
         # `why` tested the remedy at the end of the scenario, but an edited field applies from the start. So test it
         # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
-            raise GangschedError("it works on the running cluster, but not as an edit of the scenario")
+            raise GangschedError("this remedy works on the running cluster, but not as an edit of the scenario")
     except GangschedError as obstacle:
         return {"text": remedy.text, "obstacle": str(obstacle)}
     return {"text": remedy.text, "rows": rows}

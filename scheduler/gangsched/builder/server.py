@@ -72,7 +72,7 @@ async def _act(request: Request) -> Response:
         async for chunk in request.stream():
             body += chunk
             if len(body) > limits.MAX_BYTES:
-                return PlainTextResponse(f"a request may have {limits.MAX_BYTES:,} bytes", 413)
+                return PlainTextResponse(f"a request may have at most {limits.MAX_BYTES:,} bytes", 413)
         arguments = json.loads(body)
     except (ValueError, RecursionError, ClientDisconnect):
         arguments = None

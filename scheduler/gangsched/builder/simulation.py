@@ -98,7 +98,7 @@ class Simulation(Engine):
         try:
             return self._apply(entries, resubmit=False)
         except InputError as refusal:  # a stored link may repeat a workload with a template that cannot change
-            self.input_warnings.append(f"{refusal.label}: the update is refused, so it is submitted anew")
+            self.input_warnings.append(f"{refusal.label}: the update is refused, so the workload is submitted anew")
             return self._apply(entries, resubmit=True)
 
     def _apply(self, entries: Sequence[Entry], *, resubmit: bool) -> Sequence[ClusterObject]:

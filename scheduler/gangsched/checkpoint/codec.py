@@ -99,8 +99,8 @@ class _Encoder:
         if (plain := plain_scalar(value)) is not value:
             return self.value(plain)
         raise GangschedError(
-            f"save: found a {kind.__name__} in a plugin's arguments or state, or in an object; "
-            "it takes numbers, text, dict, list, tuple, set and API objects"
+            f"save: found a {kind.__name__} in a plugin's arguments or state, or in an object; a checkpoint can hold "
+            "only numbers, text, dict, list, tuple, set and API objects"
         )
 
     def _ref(self, value: Any) -> list[Any]:

@@ -31,7 +31,9 @@ def write_checkpoint(path: str | os.PathLike[str], state: State) -> None:
     name, content = _file_name("save", path), encode(state)
     text = _compact({"format": FORMAT, "version": VERSION, "sha256": _checksum(content), "content": content})
     if len(text) > MAX_BYTES:
-        raise InputError(name, None, f"cannot be written: the state exceeds the limit of {MAX_BYTES:,} bytes")
+        raise InputError(
+            name, None, f"the checkpoint cannot be written: the state exceeds the limit of {MAX_BYTES:,} bytes"
+        )
     write_whole(name, gzip.compress(text, compresslevel=3, mtime=0))
 
 

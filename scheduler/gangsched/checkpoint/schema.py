@@ -45,7 +45,9 @@ def stored_types() -> dict[str, StoredType]:
             cls = getattr(import_module(module), in_source)
             found[name] = StoredType(name, cls, dict(map(_both_names, fields.split())))
             if differing := set(constructor_fields(cls)) ^ set(found[name].fields.values()):
-                raise GangschedError(f"checkpoint/types.ini and class {in_source} differ in {sorted(differing)}")
+                raise GangschedError(
+                    f"the fields listed in checkpoint/types.ini and class {in_source} differ in {sorted(differing)}"
+                )
     return found
 
 

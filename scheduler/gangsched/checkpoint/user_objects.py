@@ -55,4 +55,8 @@ def picklable_attributes(attributes: Mapping[str, Any], engine: object) -> dict[
 
 
 def _warn_of_loss(name: str, problem: Exception) -> None:
-    warn(f"the copy of the engine starts without its attribute {name}: {problem}", GangschedWarning, stacklevel=5)
+    warn(
+        f"the copy of the engine starts without its attribute {name}, which cannot be copied: {problem}",
+        GangschedWarning,
+        stacklevel=5,
+    )

@@ -280,9 +280,9 @@ def _capacity(args: Args) -> dict[str, Any]:
 def _half_life_problems(args: Args) -> Iterator[Problem]:
     try:
         if "halfLife" in args and not parse_duration(args["halfLife"]):
-            yield invalid(("halfLife",), args["halfLife"], "must be longer than zero")
+            yield invalid(("halfLife",), args["halfLife"], "the half-life must be longer than zero")
     except ValueError:
-        yield invalid(("halfLife",), args["halfLife"], "not a duration such as 30m or 168h")
+        yield invalid(("halfLife",), args["halfLife"], "the value is not a duration such as 30m or 168h")
 
 
 def _sound(_args: Args) -> Iterator[Problem]:

@@ -31,7 +31,7 @@ def effective_config(
     """The arguments are those of ``Engine``. Raises GangschedError."""
     if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
         raise GangschedError(
-            f"config: found a {type(config).__name__}, but expected a file name, a mapping, SchedulerConfig"
+            f"config: found a {type(config).__name__}, but expected a file name, a mapping or a SchedulerConfig"
         )
     base = config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
     gates = FeatureGates(feature_gates or {}, start=base)

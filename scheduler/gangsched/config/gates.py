@@ -105,7 +105,10 @@ class FeatureGates(Mapping[str, bool]):
             if name in _UNSUPPORTED and value:
                 raise ConfigurationError(f"feature gate {name} is not supported")
             if name in _ALWAYS_ON and not value:
-                raise ConfigurationError(f"feature gate {name} cannot be switched off here")
+                raise ConfigurationError(
+                    f"feature gate {name} cannot be switched off here, because gangsched models only the behaviour "
+                    "with the gate on"
+                )
             values[name] = value
         for name, needed in _NEEDS.items():
             missing = [other for other in needed if not values[other]]

@@ -58,7 +58,7 @@ def parse_choices(text: str) -> dict[str, str | bool]:
         if not equals:
             raise ConfigurationError(on_one_line(f"{SECTION}: found {part!r}, but expected NAME=VALUE"))
         if name in values:
-            raise ConfigurationError(on_one_line(f"{SECTION}.{name}: given twice"))
+            raise ConfigurationError(on_one_line(f"{SECTION}.{name}: the setting is given twice"))
         values[name] = {"true": True, "false": False}.get(value, value)
     return check_choices(values)
 

@@ -1,4 +1,4 @@
-"""Warns of a user's plugin that a preset leaves without effect, whatever the input is."""
+"""Warns about a user's plugin that has no effect under the chosen policy preset, whatever the input is."""
 
 from __future__ import annotations
 

@@ -106,7 +106,8 @@ def load_config(
         settings = _kueue_config(*kueue)
         config = evolve(config, kueue=settings)
         warnings += (
-            f"{kueue[0].name}: {name}: is not modelled, so it has no effect here" for name in settings.not_modelled
+            f"{kueue[0].name}: {name}: the field is not modelled, so it has no effect here"
+            for name in settings.not_modelled
         )
     return evolve(config, warnings=(*config.warnings, *warnings))
 

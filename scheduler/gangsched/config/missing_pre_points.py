@@ -26,8 +26,8 @@ def missing_pre_points(
         for ref in points.get(second, ()):
             if ref.name in plugins and ref.name not in enabled:
                 text = (
-                    f'"{ref.name}" is not in {first}, but needs that step in {second},'
-                    " so scheduling its pods ends in an Error"
+                    f'plugin "{ref.name}" is not in {first}, but needs that step in {second}, so each scheduling '
+                    "attempt that calls the plugin ends in an Error"
                 )
                 yield _entry(ref.name, written.get(first, PluginSet()).disabled), text
 

@@ -95,7 +95,9 @@ def _value_of(argument: Argument) -> Any:
     text, *others = argument.values
     full_name = f"{argument.plugin}.{argument.name}"
     if others:
-        raise _error(f"{full_name} has several values, which only compare and sweep take; write a list as [1,2]")
+        raise _error(
+            f"{full_name} has several values, which only the compare and sweep commands take; write a list as [1,2]"
+        )
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as problem:

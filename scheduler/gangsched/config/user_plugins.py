@@ -79,7 +79,8 @@ def _controller_methods_never_called(registry: Registry) -> Iterator[str]:
 def unused_by_sessions(registry: Registry) -> list[str]:
     """A warning for each passed plugin that serves only kube-scheduler's extension points."""
     return [
-        f"plugin {name} is not called for pods that Volcano schedules; sessions call only plugins with on_session_open"
+        f"plugin {name} is not called for pods that Volcano schedules; Volcano's sessions call only plugins with "
+        "on_session_open"
         for name in registry.supplied
         if not registry.opens_sessions(name)
     ]
@@ -91,11 +92,16 @@ def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
     enabled += config.volcano.plugins if config.volcano is not None else ()
     for name in enabled:
         if name not in registry and name not in registry.session_plugins:
-            raise ConfigurationError(f'needs plugin "{name}"; install it, or pass it as Engine.load(path, plugins=[…])')
+            raise ConfigurationError(
+                f'the checkpoint needs plugin "{name}"; install it, or pass it as Engine.load(path, plugins=[…])'
+            )
     for name in registry.supplied:
         # Until 0.5.0 a controller's plugin methods were not enabled, and its checkpoint still opens without them.
         if name not in enabled and not registry.is_controller(name):
-            raise ConfigurationError(f'was saved without plugin "{name}"; a checkpoint keeps its configuration')
+            raise ConfigurationError(
+                f'the checkpoint was saved without plugin "{name}"; a checkpoint keeps its configuration, so load it '
+                "without that plugin"
+            )
 
 
 def _enable_in_sessions(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:

@@ -71,7 +71,11 @@ class VolcanoReader:
             if name not in ACTIONS:
                 self._refuse_slip(name, (*path, "name"), "action", (*ACTIONS, *_MISSING_ACTIONS))
             elif name in configured:
-                self._warn(path, f"this entry is ignored, as Volcano reads only the first one for {name}; merge them")
+                self._warn(
+                    path,
+                    f"this entry is ignored, as Volcano reads only the first one for {name}; merge the entries of "
+                    "that action",
+                )
             elif name in actions and name.startswith("gang"):
                 by_action[name] = self._arguments(entry, path, GANG_ARGUMENTS)
             elif name in actions and not self._arguments(entry, path, {_ERROR_CACHE: True}).get(_ERROR_CACHE, True):
@@ -132,7 +136,11 @@ class VolcanoReader:
         self._listed.add(name)
         for key in () if self._lenient else [str(key) for key in entry if key not in _PLUGIN_FIELDS]:
             self._refuse_slip(key, (*path, key), "field", _PLUGIN_FIELDS)
-            self._warn((*path, key), f"field {shown(key)} of {name} is ignored, as in Volcano; is it an argument?")
+            self._warn(
+                (*path, key),
+                f"field {shown(key)} of {name} is ignored, as in Volcano; is it an argument? If so, move it under "
+                "arguments",
+            )
         switches = {key: self._typed(entry[key], (*path, key), bool) for key in _SWITCHES if entry.get(key) is not None}
         if self._registry.opens_sessions(name):
             arguments = self._typed(entry.get("arguments"), (*path, "arguments"), dict)

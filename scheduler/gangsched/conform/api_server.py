@@ -200,15 +200,15 @@ def _check_shape(kind: str, stored: Manifest) -> None:
     """Check the fields that this store itself relies on. The decoder checks the rest."""
     for part in ("metadata", "spec", "status"):
         if part in stored and not isinstance(stored[part], dict):
-            raise ConformError(f"{kind}: {part}: found {stored[part]!r}, expected an object")
+            raise ConformError(f"{kind}: {part}: found {stored[part]!r}, but expected an object")
     priority_class = stored.get("spec", {}).get("priorityClassName", "")
     if not isinstance(priority_class, str):
-        raise ConformError(f"{kind}: spec.priorityClassName: found {priority_class!r}, expected a text")
+        raise ConformError(f"{kind}: spec.priorityClassName: found {priority_class!r}, but expected text")
 
 
 def _identity(kind: str, namespace: object, name: object) -> Identity:
     if not isinstance(name, str) or not name:
-        raise ConformError(f"{kind}: metadata.name: found {name!r}, expected a text")
+        raise ConformError(f"{kind}: metadata.name: found {name!r}, but expected text")
     return Identity(kind, "" if kind in CLUSTER_WIDE else str(namespace or "default"), name)
 
 

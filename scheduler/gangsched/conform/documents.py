@@ -40,7 +40,7 @@ def _files(path: Path) -> list[Path]:
         raise ConformError(f"{path}: {unreadable(problem)}") from None
     found = sorted(p for p in path.rglob("*") if p.name.endswith(SUFFIXES) and p.is_file())
     if not found:
-        raise ConformError(f"{path}: no recorded scenarios, expected files named *{', *'.join(SUFFIXES)}")
+        raise ConformError(f"{path}: found no recorded scenarios, but expected files named *{', *'.join(SUFFIXES)}")
     return found
 
 
@@ -68,7 +68,7 @@ def _text(file: Path) -> str:
     for _, line in _lines(file):
         size += len(line) + 1
         if size > MAX_BYTES:
-            raise ConformError(f"{file}: found more than {MAX_BYTES} bytes, a recording has far less")
+            raise ConformError(f"{file}: found more than {MAX_BYTES} bytes, which is too large for a recording")
         lines.append(line)
     return "\n".join(lines)
 
@@ -83,7 +83,7 @@ def _lines(file: Path) -> Iterator[tuple[int, str]]:
                     raise ConformError(f"{file}:{number}: found a line of more than {MAX_BYTES} bytes")
                 yield number, raw.decode("utf-8").rstrip("\n")
     except UnicodeDecodeError as problem:
-        raise ConformError(f"{file}:{number}: not UTF-8: {problem.reason}") from None
+        raise ConformError(f"{file}:{number}: the text is not UTF-8: {problem.reason}") from None
     except (OSError, EOFError, zlib.error) as problem:
         raise ConformError(f"{file}:{number + 1}: {unreadable(problem)}") from None
 
@@ -94,11 +94,11 @@ def _parse(text: str, where: str, first_line: int) -> Any:
         return json.loads(text, parse_constant=_refuse_constant)
     except json.JSONDecodeError as problem:
         place = f"{where}:{problem.lineno}" if first_line else where
-        raise ConformError(f"{place}: broken JSON: {problem.msg} (column {problem.colno})") from None
+        raise ConformError(f"{place}: found broken JSON: {problem.msg} (column {problem.colno})") from None
     except RecursionError:
-        raise ConformError(f"{where}: broken JSON: nested too deeply") from None
+        raise ConformError(f"{where}: found broken JSON: nested too deeply") from None
     except ValueError as problem:
-        raise ConformError(f"{where}: broken JSON: {problem}") from None
+        raise ConformError(f"{where}: found broken JSON: {problem}") from None
 
 
 def _refuse_constant(text: str) -> NoReturn:
@@ -132,7 +132,9 @@ def _recognise(document: Any, where: str, file: Path) -> Iterator[Scenario]:
         for item in document:
             yield Scenario(f"quantity/{json.dumps(item['in'])}", "quantity", where, item)
         return
-    raise ConformError(f"{where}: unknown format, expected a recorded scenario ({KUBE_FORMAT}, node plugins, volcano)")
+    raise ConformError(
+        f"{where}: found an unknown format, but expected a recorded scenario ({KUBE_FORMAT}, node plugins, volcano)"
+    )
 
 
 def _configurations(document: dict[str, Any], where: str, file: Path) -> Iterator[Scenario]:
@@ -148,14 +150,14 @@ def _configurations(document: dict[str, Any], where: str, file: Path) -> Iterato
 
 def _node_plugin_case(case: Any, where: str) -> Scenario:
     if not isinstance(case, dict):
-        raise ConformError(f"{where}: a case is an object, found {_kind(case)}")
+        raise ConformError(f"{where}: found {_kind(case)}, but expected a case, which is an object")
     place = f"{where}: case {case.get('name', '?')}"
     _check_fields(case, _CASE_FIELDS, place)
     _check_fields(case, {key: kind for key, kind in _OPTIONAL_CASE_FIELDS.items() if key in case}, place)
     for key in ("nodes", *_OPTIONAL_CASE_FIELDS):
         for number, item in enumerate(case[key] if isinstance(case.get(key), list) else ()):
             if not isinstance(item, dict):
-                raise ConformError(f"{place}: {key}[{number}]: found {_kind(item)}, expected an object")
+                raise ConformError(f"{place}: {key}[{number}]: found {_kind(item)}, but expected an object")
     return Scenario(case["name"], "node-plugin", where, case)
 
 
@@ -198,11 +200,14 @@ def _check_kube(document: dict[str, Any], where: str) -> None:
     _check_fields(config, {key: kind for key, kind in _CONFIG_FIELDS.items() if key in config}, f"{where}: config")
     steps, records = _list(document, "steps", where), _list(document, "records", where)
     if len(steps) != len(records):
-        raise ConformError(f"{where}: {len(steps)} steps but {len(records)} records, expected one record a step")
+        raise ConformError(
+            f"{where}: the scenario has {len(steps)} steps but {len(records)} records; it needs one record for each "
+            "step"
+        )
     for number, (step, record) in enumerate(zip(steps, records, strict=True)):
         _check_step(step, f"{where}: steps[{number}]")
         if not isinstance(record, dict):
-            raise ConformError(f"{where}: records[{number}]: found {_kind(record)}, expected an object")
+            raise ConformError(f"{where}: records[{number}]: found {_kind(record)}, but expected an object")
 
 
 def _check_step(step: Any, where: str) -> None:
@@ -213,7 +218,7 @@ def _check_step(step: Any, where: str) -> None:
     _check_fields(step, _STEP_FIELDS[step["op"]], where)
     _check_fields(step, {key: kind for key, kind in _OPTIONAL_STEP_FIELDS.items() if key in step}, where)
     if step["op"] == "advance" and step["seconds"] < 0:
-        raise ConformError(f"{where}: seconds: found {step['seconds']}, expected 0 or more")
+        raise ConformError(f"{where}: seconds: found {step['seconds']}, but expected 0 or more")
     for hook in ("afterPop", "afterAlgorithm"):
         for number, inner in enumerate(step.get(hook, ())):
             _check_step(inner, f"{where}: {hook}[{number}]")
@@ -222,13 +227,13 @@ def _check_step(step: Any, where: str) -> None:
 def _check_fields(value: dict[str, Any], fields: Mapping[str, Types], where: str) -> None:
     for name, kind in fields.items():
         if not isinstance(value.get(name), kind):
-            raise ConformError(f"{where}: {name}: found {_kind(value.get(name))}, expected {_kind_of(kind)}")
+            raise ConformError(f"{where}: {name}: found {_kind(value.get(name))}, but expected {_kind_of(kind)}")
 
 
 def _list(document: dict[str, Any], key: str, where: str) -> list[Any]:
     value = document.get(key)
     if not isinstance(value, list):
-        raise ConformError(f"{where}: {key}: found {_kind(value)}, expected a list")
+        raise ConformError(f"{where}: {key}: found {_kind(value)}, but expected a list")
     return value
 
 

@@ -24,7 +24,7 @@ _ZERO_WIDTH_SPACE = "&#8203;"
 
 
 def text(plain: str) -> str:
-    """Escape ``plain`` as one line of Markdown that renders as that same text."""
+    """Return ``plain`` as one line of Markdown, escaped so that no character of it is rendered as markup."""
     escaped = _MARKUP.sub(lambda mark: "\\" + mark[0], on_one_line(plain).strip())
     return _LINKED_BY_HOSTS.sub(lambda start: start[0] + _ZERO_WIDTH_SPACE, escaped)
 

@@ -123,9 +123,9 @@ def parse_json(text: str, source: str, line: int | None = None) -> Any:
     try:
         value = json.loads(text, object_pairs_hook=_pairs, parse_float=_json_float, parse_constant=_json_constant)
     except json.JSONDecodeError as error:
-        raise InputError(source, error.lineno if line is None else line, f"not JSON: {error.msg}") from None
+        raise InputError(source, error.lineno if line is None else line, f"the text is not JSON: {error.msg}") from None
     except RecursionError:
-        raise InputError(source, line, f"nested deeper than {MAX_DEPTH} levels") from None
+        raise InputError(source, line, f"the document is nested deeper than {MAX_DEPTH} levels") from None
     except ValueError as error:
         raise InputError(source, line, str(error)) from None
     if _SURROGATE.search(text) and not _encodable(value):
@@ -134,7 +134,7 @@ def parse_json(text: str, source: str, line: int | None = None) -> Any:
     while level:
         depth += 1
         if depth > MAX_DEPTH:
-            raise InputError(source, line, f"nested deeper than {MAX_DEPTH} levels")
+            raise InputError(source, line, f"the document is nested deeper than {MAX_DEPTH} levels")
         level = [
             child
             for item in level
@@ -211,7 +211,7 @@ class _Builder:
         if event.tag is not None and event.tag not in (_STANDARD_TAG + "map", _STANDARD_TAG + "seq"):
             raise self._error(event, _refused_tag(event.tag))
         if len(self._open) >= MAX_DEPTH:
-            raise self._error(event, f"nested deeper than {MAX_DEPTH} levels")
+            raise self._error(event, f"the document is nested deeper than {MAX_DEPTH} levels")
         if event.anchor is not None:
             self._anchors.pop(event.anchor, None)  # until it is complete, an alias to it would be recursive
         start = self._count
@@ -380,7 +380,7 @@ def _json_constant(text: str) -> float:
 def _syntax_error(error: yaml.YAMLError, text: str, source: str) -> InputError:
     if isinstance(error, yaml.MarkedYAMLError) and error.problem:
         if "nesting depth" in error.problem:  # the parser's own limit lies above ours
-            return InputError(source, _line(error, text), f"nested deeper than {MAX_DEPTH} levels")
+            return InputError(source, _line(error, text), f"the document is nested deeper than {MAX_DEPTH} levels")
         return pasting_fault(text, source, line := _line(error, text)) or InputError(source, line, error.problem)
     if isinstance(error, yaml.reader.ReaderError):
         line = text.encode("utf-8", "replace").count(b"\n", 0, error.position) + 1

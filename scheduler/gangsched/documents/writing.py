@@ -18,7 +18,7 @@ def write_whole(name: str, content: bytes) -> None:
     target = Path(os.path.realpath(name))  # so that a symbolic link is not replaced
     try:
         if target.exists() and not target.is_file():
-            raise InputError(name, None, "cannot be written: it is not a regular file")
+            raise InputError(name, None, "the file cannot be written: it is not a regular file")
         # A file made inside a temporary directory gets the usual permissions, unlike one from mkstemp.
         with tempfile.TemporaryDirectory(prefix=".gangsched-", dir=target.parent) as folder:
             partial = Path(folder, target.name)
@@ -30,4 +30,6 @@ def write_whole(name: str, content: bytes) -> None:
                 shutil.copymode(target, partial)
             partial.replace(target)
     except OSError as problem:
-        raise InputError(name, None, f"cannot be written: {(problem.strerror or str(problem)).lower()}") from None
+        raise InputError(
+            name, None, f"the file cannot be written: {(problem.strerror or str(problem)).lower()}"
+        ) from None

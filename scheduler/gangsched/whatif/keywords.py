@@ -24,9 +24,9 @@ _FLAG = re.compile(r"(?<![\w-])--(add-nodes|add|delete|drain|fit)(?![\w-])")
 
 
 def refuse_unknown(keywords: Iterable[str]) -> None:
-    """Raise GangschedError that names the first of ``keywords``, or do nothing if there are none.
+    """Raise GangschedError if ``Engine.whatif`` was called with a keyword argument that it does not accept.
 
-    The caller passes the keyword arguments that ``Engine.whatif`` does not accept.
+    ``keywords`` holds the unknown keyword arguments. The error names the first of them.
     """
     for name in keywords:
         hint = did_you_mean(name, _KEYWORDS) or f"; it takes {', '.join(_KEYWORDS)}"
@@ -57,7 +57,9 @@ def trial_of(
         namespace=namespace,
     )
     if not trial.has_changes and not trial.fit:
-        raise GangschedError("whatif has nothing to try: give add, add_nodes, delete, drain, with_config or fit")
+        raise GangschedError(
+            "whatif has nothing to try: give one of the keywords add, add_nodes, delete, drain, with_config or fit"
+        )
     return trial
 
 
@@ -82,7 +84,8 @@ def _node_name(node: object) -> str:
 
 
 def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
-    """Try the changes in ``trial`` on one fork of an engine, and return the comparison with an unchanged fork.
+    """Apply the what-if changes in ``trial`` to the engine ``changed``, and return how its outcome differs from that of
+    the engine ``unchanged``.
 
     Error messages are rewritten to name the keyword arguments of ``Engine.whatif`` instead of the command-line flags.
     """

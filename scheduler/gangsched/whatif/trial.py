@@ -53,7 +53,8 @@ class Trial:
 
 
 def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: FinishedPods) -> WhatIf:
-    """Apply the changes in ``trial`` to the engine ``changed``, run both engines, and return how they differ.
+    """Apply the what-if changes in ``trial`` to the engine ``changed``, run both that engine and ``unchanged``, and
+    return how their outcomes differ.
 
     Both engines are modified, so the caller must not reuse them. If the trial tests another scheduler configuration,
     ``changed`` must already have that configuration.

@@ -86,7 +86,9 @@ def test_a_scenario_that_repeats_a_job_with_another_template_opens():
     host, first, second = rows_of(kueue.node(), *(unqueued_job(gpus) for gpus in (1, 2)))
     rows = [host, first, second | {"stage": "2"}]
     assert len(result(rows)) == 1
-    assert ask("cycle", rows)["warnings"][-1] == "Job/default/a: the update is refused, so it is submitted anew"
+    assert (
+        ask("cycle", rows)["warnings"][-1] == "Job/default/a: the update is refused, so the workload is submitted anew"
+    )
 
 
 def unqueued_job(gpus):

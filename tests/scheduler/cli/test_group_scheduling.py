@@ -120,7 +120,7 @@ BAD = {
         "mode=x",
         'unknown field "groupScheduling.mode"; allowed: evaluation, childOrder, preCheck, extraPodPreemption',
     ),
-    "a name twice": ("preCheck=true,preCheck=false", "groupScheduling.preCheck: given twice"),
+    "a name twice": ("preCheck=true,preCheck=false", "groupScheduling.preCheck: the setting is given twice"),
     "no name": ("=x", 'unknown field "groupScheduling."'),
     "an unknown value": (
         "evaluation=double",

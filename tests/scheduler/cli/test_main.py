@@ -130,7 +130,7 @@ def test_a_closed_standard_input_is_an_error_in_one_line(args: str) -> None:
     command = f"{sys.executable} -m gangsched {args} <&-"
     answer = subprocess.run(command, shell=True, capture_output=True, text=True, check=False, cwd=ROOT)
     assert (answer.returncode, answer.stdout) == (2, "")
-    assert answer.stderr == "<stdin>: cannot be read: it is closed\n"
+    assert answer.stderr == "<stdin>: standard input cannot be read: it is closed\n"
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="there is no /dev/full")

@@ -135,8 +135,8 @@ def test_without_the_gate_of_groups_their_lines_come_and_go_and_nothing_is_a_gan
     result = gangsched("replay", write(tmp_path / "t.jsonl", events), "--check", "-o", "json", *NO_GROUPS)
     document = json.loads(result.stdout)
     assert (document["bindings"], document["gangs"]["submitted"]) == ({"default/a": "n1"}, 0)
-    assert [line.split(": has no effect")[0] for line in result.stderr.splitlines()] == [
-        f"warning: {tmp_path / 't.jsonl'}:3: PodGroup/g",
+    assert [line.split(" has no effect")[0] for line in result.stderr.splitlines()] == [
+        f"warning: {tmp_path / 't.jsonl'}:3: PodGroup/g: the object",
         f"warning: {tmp_path / 't.jsonl'}:4: Pod/a: spec.schedulingGroup",
     ]
 

@@ -144,7 +144,9 @@ def test_a_pod_may_stand_on_a_node_that_was_made(tmp_path: Path) -> None:
 def test_a_node_that_is_made_and_written_is_told(tmp_path: Path) -> None:
     file = manifests(tmp_path / "w.yaml", node("node-1"), pod("a"))
     result = gangsched("run", "-f", file, "--nodes", "2xcpu=4")
-    assert result.stderr == f"warning: {file}:1: Node/node-1: is given 2 times, and only the last one counts\n"
+    assert (
+        result.stderr == f"warning: {file}:1: Node/node-1: the object is given 2 times, and only the last one counts\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -178,7 +180,7 @@ def test_other_kinds_are_counted_and_warnings_named_on_stderr(tmp_path: Path) ->
     assert "ConfigMap" not in result.stdout
 
 
-GATED = "PodGroup/g: spec.preemptionPolicy: has no effect while the feature gate PodGroupPreemptionPolicy is off"
+GATED = "PodGroup/g: spec.preemptionPolicy has no effect while the feature gate PodGroupPreemptionPolicy is off"
 
 
 @pytest.mark.parametrize(("gates", "warned"), [("", True), ("PodGroupPreemptionPolicy=true", False)])

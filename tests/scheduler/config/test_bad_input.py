@@ -27,7 +27,7 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     "an alias bomb": (BOMB, ":6: the aliases expand to more than 100000 values"),
     "a recursive alias": (TOP + "profiles: &p [*p]", ":3: alias *p stands inside its own anchor"),
     "a Python tag": (TOP + "profiles: !!python/tuple []", ":3: tag !!python/tuple is not allowed"),
-    "nesting 5,000 deep": (TOP + "profiles: " + "[" * 5000, ":3: nested deeper than 100 levels"),
+    "nesting 5,000 deep": (TOP + "profiles: " + "[" * 5000, ":3: the document is nested deeper than 100 levels"),
     "an empty file": ("", ": Object 'Kind' is missing in ''; write kind: KubeSchedulerConfiguration"),
     "only a comment": ("# nothing\n", ": Object 'Kind' is missing in ''; write kind: KubeSchedulerConfiguration"),
     "a missing kind": ("apiVersion: kubescheduler.config.k8s.io/v1", ":1: Object 'Kind' is missing in '{"),
@@ -288,10 +288,11 @@ HALF = {
         "preFilter: {disabled: [{name: NodePorts}, {name: NodeResourcesFit}]}",
         [
             "5: profiles[0].plugins.preFilter.disabled[0].name: "
-            '"NodePorts" is not in preFilter, but needs that step in filter, so scheduling its pods ends in an Error',
+            'plugin "NodePorts" is not in preFilter, but needs that step in filter,'
+            " so each scheduling attempt that calls the plugin ends in an Error",
             "5: profiles[0].plugins.preFilter.disabled[1].name: "
-            '"NodeResourcesFit" is not in preFilter, but needs that step in filter,'
-            " so scheduling its pods ends in an Error",
+            'plugin "NodeResourcesFit" is not in preFilter, but needs that step in filter,'
+            " so each scheduling attempt that calls the plugin ends in an Error",
         ],
     ),
     "disabled with all others": (
@@ -299,14 +300,15 @@ HALF = {
         "{name: DefaultBinder}, {name: NodePorts}]}}",
         [
             "5: profiles[0].plugins.preFilter.disabled[0].name: "
-            '"NodePorts" is not in preFilter, but needs that step in filter, so scheduling its pods ends in an Error',
+            'plugin "NodePorts" is not in preFilter, but needs that step in filter,'
+            " so each scheduling attempt that calls the plugin ends in an Error",
         ],
     ),
     "never enabled": (
         "{score: {enabled: [{name: TaintToleration}]}, multiPoint: {disabled: [{name: TaintToleration}]}}",
         [
-            '4: profiles[0]: "TaintToleration" is not in preScore, but needs that step in score,'
-            " so scheduling its pods ends in an Error"
+            '4: profiles[0]: plugin "TaintToleration" is not in preScore, but needs that step in score,'
+            " so each scheduling attempt that calls the plugin ends in an Error"
         ],
     ),
     "both halves disabled": (

@@ -86,7 +86,7 @@ def test_config_view_shows_the_argument_of_a_preset():
         ("Reapr.limit=3", 'no plugin named "Reapr" is enabled; did you mean "Reaper"'),
         ("EasyBackfill.shortestFirst=true", "enable it with --plugin, --policy or a configuration"),
         ("Reaper.limt=3", "unexpected keyword argument 'limt'"),
-        ("Reaper.limit=1,2", "only compare and sweep take"),
+        ("Reaper.limit=1,2", "only the compare and sweep commands take"),
         ("Reaper.limit=[1,", "is not valid JSON"),
         ({"Reaper.limit": object()}, "give a JSON value"),
         ("DecayedUsage.halfLive=1h", "halfLife"),

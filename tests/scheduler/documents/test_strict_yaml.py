@@ -94,11 +94,14 @@ REFUSED = {
     "JSON that does not end": ('{"a": 1,\n"b"', "2: did not find expected ',' or '}'"),
     "a control character": ("a: 1\nb: \x01", "2: control characters are not allowed, found a character with code 1"),
     "a zero byte": ("a\x00", "1: control characters are not allowed, found a character with code 0"),
-    "lists 5,000 deep": ("[" * 5000 + "]" * 5000, "1: nested deeper than 100 levels"),
-    "lists just too deep": ("[" * 101 + "]" * 101, "1: nested deeper than 100 levels"),
-    "JSON mappings just too deep": ('{"a":' * 101 + "1" + "}" * 101, "1: nested deeper than 100 levels"),
-    "blocks 5,000 deep": ("- " * 5000 + "x", "1: nested deeper than 100 levels"),
-    "a million opening brackets": ("[" * 1_000_000, "1: nested deeper than 100 levels"),
+    "lists 5,000 deep": ("[" * 5000 + "]" * 5000, "1: the document is nested deeper than 100 levels"),
+    "lists just too deep": ("[" * 101 + "]" * 101, "1: the document is nested deeper than 100 levels"),
+    "JSON mappings just too deep": (
+        '{"a":' * 101 + "1" + "}" * 101,
+        "1: the document is nested deeper than 100 levels",
+    ),
+    "blocks 5,000 deep": ("- " * 5000 + "x", "1: the document is nested deeper than 100 levels"),
+    "a million opening brackets": ("[" * 1_000_000, "1: the document is nested deeper than 100 levels"),
     "half of a character pair": ('{"a": "\\ud800"}', "1: found invalid Unicode character escape code"),
     "text that cannot be encoded": ("a: \ud800", " half of a character pair stands alone (\\uD800 … \\uDFFF)"),
 }
@@ -159,8 +162,8 @@ def test_one_line_of_json_is_refused_with_the_callers_line() -> None:
     for text, want in {
         '{"t": NaN}': "t.jsonl:7: NaN is not a finite number",
         '{"t": 1, "t": 2}': 't.jsonl:7: key "t" already set in map',
-        '{"t": 1': "t.jsonl:7: not JSON: Expecting ',' delimiter",
-        "[" * 100_000: "t.jsonl:7: nested deeper than 100 levels",
+        '{"t": 1': "t.jsonl:7: the text is not JSON: Expecting ',' delimiter",
+        "[" * 100_000: "t.jsonl:7: the document is nested deeper than 100 levels",
     }.items():
         with pytest.raises(InputError) as caught:
             parse_json(text, "t.jsonl", 7)

@@ -299,7 +299,7 @@ def test_what_the_webhook_refuses_is_a_warning_in_a_dump():
     pod["metadata"] |= {"name": "p", "labels": {"kueue.x-k8s.io/queue-name": "q"}}
     engine = hall()
     engine.apply(dumped(pod))
-    assert any("its topology annotations are ignored" in warning for warning in engine.warnings)
+    assert any("the workload's topology annotations are ignored" in warning for warning in engine.warnings)
 
 
 def test_an_annotation_outside_the_pod_template_draws_a_warning():

@@ -298,7 +298,7 @@ def test_a_pod_that_a_reaction_lists_twice_restarts_once():
         ({"kueue_quota": "all"}, "kueue_quota: found 'all', but expected one of 'none', 'whole'"),
         ({"short_names": "rn"}, "short_names: found 'rn', but expected a tuple"),
         ({"is_servise": True}, 'is_servise is never used; did you mean "is_service"'),
-        ({"expand": WorkloadKind.expand}, "it creates no pods"),
+        ({"expand": WorkloadKind.expand}, "the class creates no pods"),
         ({"kind": "JobSet"}, "jobset.x-k8s.io has a kind JobSet too, .*; use another kind"),
     ],
 )

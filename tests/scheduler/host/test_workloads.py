@@ -498,7 +498,7 @@ def test_a_file_may_name_a_queue_that_an_earlier_call_has_applied(tmp_path):
     for name, spec in (("lab", {}), ("team", {"parent": "lab"}), ("lost", {"parent": "gone"})):
         (path := tmp_path / f"{name}.json").write_text(json.dumps(manifest("Queue", name, api, spec=spec)))
         engine.apply(path)
-    assert [warning.rpartition(": ")[2] for warning in engine.warnings] == ["queue gone is not there"]
+    assert [warning.rpartition(": ")[2] for warning in engine.warnings] == ["the parent queue gone is not there"]
 
 
 def test_a_dict_may_name_what_an_earlier_call_has_applied():

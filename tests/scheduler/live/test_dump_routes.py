@@ -151,7 +151,9 @@ def test_a_filtered_dump_is_not_taken_to_be_whole(serve):
     assert ASKS_FOR_CLAIMS not in gangsched("why", "pod/mounts", *FILE, "-o", "json").stdout
     edit(without("leaving"))
     result = gangsched("why", "pod/mounts", *FILE, "-o", "json")
-    assert "d.json: holds only a part of its snapshot, so answers may miss objects: Pod (4 of 5)" in result.stderr
+    assert (
+        "d.json: the file holds only a part of its snapshot, so answers may miss objects: Pod (4 of 5)" in result.stderr
+    )
     assert ASKS_FOR_CLAIMS in result.stdout
     assert "resourcequotas" in result.stdout
 

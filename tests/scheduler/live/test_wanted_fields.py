@@ -116,7 +116,7 @@ def test_a_field_of_a_newer_release_keeps_its_name_and_its_warning():
     assert "hunter2" not in json.dumps(kept)
     engine = Engine()
     engine.apply(node("n"), kept)
-    assert "placementToken: is not a known field of PodSpec" in " ".join(engine.warnings)
+    assert "placementToken: this is not a known field of PodSpec" in " ".join(engine.warnings)
 
 
 def test_a_snapshot_lists_every_kind_of_kueue_that_is_read():

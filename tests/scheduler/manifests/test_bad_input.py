@@ -153,8 +153,8 @@ TEXTS = [
     Case("an alias bomb", alias_bomb(), "in.yaml:5: the aliases expand to more than 100000 values"),
     Case("a recursive alias", "a: &a\n  b: *a\n", "in.yaml:2: alias *a stands inside its own anchor"),
     Case("an alias of nothing", "a: *nobody\n", "in.yaml:1: alias *nobody has no anchor before it"),
-    Case("YAML nested 5,000 deep", "[" * 5000 + "]" * 5000, "in.yaml:1: nested deeper than 100 levels"),
-    Case("YAML nested 300 deep", "[" * 300 + "]" * 300, "in.yaml:1: nested deeper than 100 levels"),
+    Case("YAML nested 5,000 deep", "[" * 5000 + "]" * 5000, "in.yaml:1: the document is nested deeper than 100 levels"),
+    Case("YAML nested 300 deep", "[" * 300 + "]" * 300, "in.yaml:1: the document is nested deeper than 100 levels"),
     Case("JSON nested 5,000 deep", deep_json(5000), "in.json:1: found values nested too deeply", "in.json"),
     Case("JSON nested 300 deep", deep_json(300), "in.json:1: Pod/p: spec.a: found an unknown field", "in.json"),
     Case(
@@ -163,7 +163,7 @@ TEXTS = [
             f"apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {{name: {name}}}\nvalue: 1\nglobalDefault: true\n"
             for name in "ab"
         ),
-        "in.yaml:11: PriorityClass/b: globalDefault: a is already the default class; set this on only one class",
+        "in.yaml:11: PriorityClass/b: globalDefault: PriorityClass a is already the default class; set globalDefault on only one class",
     ),
     Case(
         "a quantity of no number",
@@ -297,7 +297,7 @@ OBJECTS = [
     Case(
         "a request beyond its limit",
         changed(POD, "      requests:", "      limits: {cpu: 400m}\n      requests:"),
-        "in.yaml:12: Pod/web-0: spec.containers[0].resources.requests.cpu: the request is above the limit; lower it, or raise the limit",
+        "in.yaml:12: Pod/web-0: spec.containers[0].resources.requests.cpu: the request is above the limit; lower the request, or raise the limit",
     ),
     Case("a bad port", pod_with("initContainers:\n- {name: i, image: x, ports: [{containerPort: 70000}]}"), "in.yaml:13: Pod/web-0: spec.initContainers[0].ports[0].containerPort: found number 70000, but expected 1 to 65535"),
     Case("a port of zero", pod_with("initContainers:\n- {name: i, image: x, ports: [{containerPort: 0}]}"), "in.yaml:13: Pod/web-0: spec.initContainers[0].ports[0].containerPort: found number 0, but expected 1 to 65535"),
@@ -324,7 +324,7 @@ OBJECTS = [
     Case("an unknown priority class", pod_with("priorityClassName: urgnt"), 'in.yaml:12: Pod/web-0: spec.priorityClassName: found text "urgnt", but expected system-node-critical, system-cluster-critical'),
     Case("a priority its class does not have", pod_with("priorityClassName: system-node-critical\npriority: 5"), "in.yaml:13: Pod/web-0: spec.priority: found number 5, but expected 2000001000, the value of class system-node-critical"),
     Case("a priority beyond 32 bits", pod_with("priority: 99999999999"), "in.yaml:12: Pod/web-0: spec.priority: found number 99999999999, but expected a whole number of 32 bits"),
-    Case("a node and a scheduling gate", pod_with("nodeName: n\nschedulingGates: [{name: a}]"), 'in.yaml:12: Pod/web-0: spec.nodeName: cannot be set on a pod with schedulingGates; remove it or the gates'),
+    Case("a node and a scheduling gate", pod_with("nodeName: n\nschedulingGates: [{name: a}]"), 'in.yaml:12: Pod/web-0: spec.nodeName: nodeName cannot be set on a pod with schedulingGates; remove it or the gates'),
     Case("a scheduling group without a name", pod_with("schedulingGroup: {}"), "in.yaml:12: Pod/web-0: `spec.schedulingGroup.podGroupName` is missing"),
     Case("a bad phase", POD + "status: {phase: Runing}\n", 'in.yaml:12: Pod/web-0: status.phase: found text "Runing", but expected Pending, Running'),
     Case("a bad taint effect", changed(NODE, "effect: NoSchedule", "effect: Never"), 'in.yaml:8: Node/node-1: spec.taints[0].effect: found text "Never"'),
@@ -342,7 +342,7 @@ OBJECTS = [
     Case("minCount absent", changed(GROUP, "gang:\n      minCount: 4", "gang: {}"), "in.yaml:7: PodGroup/train: `spec.schedulingPolicy.gang.minCount` is missing"),
     Case("minGroupCount of a PodGroup", changed(GROUP, "minCount", "minGroupCount"), "in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minGroupCount: found an unknown field"),
     Case("a PodGroup priority beyond the user's maximum", GROUP + "  priority: 1000000001\n", "in.yaml:9: PodGroup/train: spec.priority: found number 1000000001, but expected at most 1000000000"),
-    Case("disruption of all with the basic policy", changed(GROUP, "gang:\n      minCount: 4", "basic: {}\n  disruptionMode: {all: {}}"), "in.yaml:8: PodGroup/train: spec.disruptionMode: mode all needs a gang"),
+    Case("disruption of all with the basic policy", changed(GROUP, "gang:\n      minCount: 4", "basic: {}\n  disruptionMode: {all: {}}"), "in.yaml:8: PodGroup/train: spec.disruptionMode: the disruption mode all needs a gang"),
     Case("both disruption modes", GROUP + "  disruptionMode: {all: {}, single: {}}\n", "in.yaml:9: PodGroup/train: spec.disruptionMode: found single and all, but expected exactly one"),
     Case("a disruption mode as text", GROUP + "  disruptionMode: all\n", 'in.yaml:9: PodGroup/train: spec.disruptionMode: found text "all", but expected an object'),
     Case("two topology constraints", GROUP + "  schedulingConstraints: {topology: [{key: a}, {key: b}]}\n", "in.yaml:9: PodGroup/train: spec.schedulingConstraints.topology: found 2 constraints, but expected at most one"),

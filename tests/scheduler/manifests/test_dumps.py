@@ -107,7 +107,7 @@ def test_a_new_pod_may_name_a_class_that_only_the_pods_of_the_dump_show(read):
 def test_a_server_may_send_fields_and_values_that_a_user_may_not_write(read):
     spec = {**POD["spec"], "nodeSelectors": {}, "restartPolicy": "Sometimes"}
     unknown, invalid = read([NODE, {**POD, "spec": spec}]).warnings
-    assert "nodeSelectors: is not a known field of PodSpec" in unknown
+    assert "nodeSelectors: this is not a known field of PodSpec" in unknown
     assert 'spec.restartPolicy: found text "Sometimes"' in invalid
     with pytest.raises(InputError, match="did you mean nodeSelector"):
         read([{**POD, "spec": spec}, written("Pod", "v1", spec)])
@@ -198,7 +198,10 @@ def test_neighbouring_versions_are_read(read):
 @pytest.mark.parametrize("phase, count", [("Pending", 1), ("Completed", 0)])
 def test_a_job_that_has_no_pods_yet_is_named(phase, count, read):
     job = {**written("Job", "batch.volcano.sh/v1alpha1", {}, uid="1"), "status": {"state": {"phase": phase}}}
-    warning = "dump: Job/x: its pods are skipped: the dump holds none; remove its uid and resourceVersion to expand it"
+    warning = (
+        "dump: Job/x: its pods are skipped: the dump holds none; "
+        "remove its uid and resourceVersion to expand it into new pods"
+    )
     assert read([NODE, POD, job]).warnings == count * (warning,)
 
 

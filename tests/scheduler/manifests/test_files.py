@@ -55,7 +55,7 @@ def test_an_object_given_twice_is_warned_about(tmp_path: Path) -> None:
     (tmp_path / "b.yaml").write_text("---\n".join([NODE.format("q"), pod]))
     loaded = read_files([str(tmp_path)])
     assert loaded.warnings == (
-        f"{tmp_path / 'a.yaml'}:10: Pod/default/p: is given 3 times, and only the last one counts",
+        f"{tmp_path / 'a.yaml'}:10: Pod/default/p: the object is given 3 times, and only the last one counts",
     )
     assert len(loaded.objects) == 6
 
@@ -75,7 +75,7 @@ MISSED = {
         ["Pod/a: spec.nodeName: node ghost is not in the input, so the pod uses no node's capacity (1 more)"],
     ),
     "a node that comes later": ([POD.format("a", "n"), NODE.format("n")], []),
-    "a parent that no file has": ([QUEUE.format("q", "p")], ["Queue/q: spec.parent: queue p is not there"]),
+    "a parent that no file has": ([QUEUE.format("q", "p")], ["Queue/q: spec.parent: the parent queue p is not there"]),
     "a parent that comes later": ([QUEUE.format("q", "p"), QUEUE.format("p", "root")], []),
     "the queue that is always there": ([QUEUE.format("q", "default")], []),
     "the queue itself": ([QUEUE.format("q", "q")], ["Queue/q: spec.parent: the queue is its own ancestor"]),

@@ -202,7 +202,7 @@ def test_exclusive_topology_gives_each_part_a_rack(workload, annotation, label):
         (marked(job(), annotations={"armadaproject.io/gangId": "g"}), 1, "Armada's"),
         (marked(job(), annotations={"yunikorn.apache.org/task-groups": "[]"}), 1, "YuniKorn's"),
         (marked(job(), annotations={MIN_MEMBER: "2"}), 1, "creates no gang"),
-        (job_set(WORKER, restartBudget=3), 4, "restartBudget: is not a known field of JobSetSpec"),
+        (job_set(WORKER, restartBudget=3), 4, "restartBudget: this is not a known field of JobSetSpec"),
         (train_job(), 0, "ClusterTrainingRuntime rt is not in the input"),
     ],
 )

@@ -75,12 +75,12 @@ REFUSED = [
     Refused("an unreadable amount", "spec.capability.cpu: found", {"capability": {"cpu": "ten"}}),
     Refused(
         "a guarantee above what is deserved",
-        "spec.guarantee.resource.cpu: exceeds the cpu of deserved",
+        "spec.guarantee.resource.cpu: this amount exceeds the cpu of deserved",
         {"guarantee": {"resource": {"cpu": 3}}, "deserved": {"cpu": 2}},
     ),
     Refused(
         "deserving more than the capability",
-        "spec.deserved.cpu: exceeds the cpu of capability",
+        "spec.deserved.cpu: this amount exceeds the cpu of capability",
         {"deserved": {"cpu": 3, "memory": "1Gi"}, "capability": {"cpu": 2}},
     ),
     Refused(

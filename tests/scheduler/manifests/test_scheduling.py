@@ -110,9 +110,11 @@ def test_the_group_of_a_replica_set_has_the_priority_of_its_pods():
 
 EXCLUSIVE = {"leaderworkerset.sigs.k8s.io/exclusive-topology": "rack"}
 REFUSED = {
-    "takes one level; set either the fields of the whole set": [lws({**GANG, "replica": {}})],
-    "takes one level; set either the fields of the replica": [lws({"replica": {**GANG, "leader": {}}})],
-    "minGroupCount: is not supported": [lws({"schedulingPolicy": {"gang": {"minGroupCount": 1}}})],
+    "takes one level of scheduling settings; set them either for the whole set": [lws({**GANG, "replica": {}})],
+    "takes one level of scheduling settings; set them either for the whole replica": [
+        lws({"replica": {**GANG, "leader": {}}})
+    ],
+    "minGroupCount: the field is not supported": [lws({"schedulingPolicy": {"gang": {"minGroupCount": 1}}})],
     "startupPolicy: found LeaderReady": [with_spec(lws({}), startupPolicy="LeaderReady")],
     "cannot be combined with leaderworkerset": [marked(lws({}), annotations=EXCLUSIVE)],
     "size: found number 1, but expected at least 2": [lws({"replica": {"leader": {}}}, size=1)],
@@ -141,11 +143,11 @@ def only(key):
 
 WARNED = {
     "has no Workload shared": [marked(job(), annotations=NAMES)],
-    "group-template-name: is missing": [workload(), marked(job(), annotations=only("workload-name"))],
-    "workload-name: is missing": [workload(), marked(deployment(), annotations=only("template-name"))],
+    "group-template-name: the annotation is missing": [workload(), marked(job(), annotations=only("workload-name"))],
+    "workload-name: the annotation is missing": [workload(), marked(deployment(), annotations=only("template-name"))],
     'has 0 templates "x"': [workload(), marked(job(), annotations=NAMES | dict.fromkeys(only("template-name"), "x"))],
     "selects no template without": [workload(), marked(job(), annotations=only("template-name"))],
-    "workload-name: is not modelled": [marked(lws(None), annotations=only("workload-name"))],
+    "workload-name is not modelled": [marked(lws(None), annotations=only("workload-name"))],
     "a gang needs Recreate": [deployment(scheduling=GANG)],
     "Trainer 2.4 refuses": trainer({"replicatedJobs": [entry("node", job={}), entry("init")]}, node={"replicas": 3}),
 }

@@ -71,103 +71,109 @@ CASES = (
     Case(
         "a group's preemption policy needs its gate",
         group(preemptionPolicy="Never"),
-        (f"PodGroup/g: spec.preemptionPolicy: {OFF} PodGroupPreemptionPolicy is off",),
+        (f"PodGroup/g: spec.preemptionPolicy {OFF} PodGroupPreemptionPolicy is off",),
     ),
     Case(
         "so does that of a composite group",
         composite(preemptionPolicy="Never"),
-        (f"CompositePodGroup/c: spec.preemptionPolicy: {OFF} PodGroupPreemptionPolicy is off",),
+        (f"CompositePodGroup/c: spec.preemptionPolicy {OFF} PodGroupPreemptionPolicy is off",),
     ),
     Case("with the gate it counts", group(preemptionPolicy="Never"), gates="PodGroupPreemptionPolicy=true"),
     Case("without the field there is nothing to say", group()),
     Case(
         "comparing tolerations need their gate",
         pod(tolerations=LT),
-        (f"Pod/p: spec.tolerations[].operator Gt or Lt: {OFF} TaintTolerationComparisonOperators is off",),
+        (f"Pod/p: spec.tolerations[].operator Gt or Lt {OFF} TaintTolerationComparisonOperators is off",),
     ),
     Case("with the gate they count", pod(tolerations=LT), gates="TaintTolerationComparisonOperators=true"),
     Case("other tolerations need none", pod(tolerations=[{"operator": "Exists"}])),
     Case(
         "a composite group needs its gate",
         composite(),
-        (f"CompositePodGroup/c: {OFF} CompositePodGroup is off",),
+        (f"CompositePodGroup/c: the object {OFF} CompositePodGroup is off",),
         gates="CompositePodGroup=false",
     ),
     Case(
         "so does a parent",
         group(**TREE),
-        (f"PodGroup/g: spec.parentCompositePodGroupName: {OFF} CompositePodGroup is off",),
+        (f"PodGroup/g: spec.parentCompositePodGroupName {OFF} CompositePodGroup is off",),
         gates="CompositePodGroup=false",
     ),
     Case("a tree is the default", group(**TREE)),
     Case(
         "a topology constraint needs its gate",
         group(**TOPOLOGY),
-        (f"PodGroup/g: spec.schedulingConstraints.topology: {OFF} TopologyAwareWorkloadScheduling is off",),
+        (f"PodGroup/g: spec.schedulingConstraints.topology {OFF} TopologyAwareWorkloadScheduling is off",),
         gates="CompositePodGroup=false,TopologyAwareWorkloadScheduling=false",
     ),
     Case(
         "without the gate of groups a group decides nothing, whatever it says",
         group(**TREE, **TOPOLOGY, preemptionPolicy="Never"),
-        (f"PodGroup/g: {OFF} GenericWorkload is off",),
+        (f"PodGroup/g: the object {OFF} GenericWorkload is off",),
         gates=NO_GROUPS,
     ),
     Case(
         "nor does a composite one",
         composite(),
-        (f"CompositePodGroup/c: {OFF} GenericWorkload is off",),
+        (f"CompositePodGroup/c: the object {OFF} GenericWorkload is off",),
         gates=NO_GROUPS,
     ),
     Case(
         "nor Volcano's",
         manifest("PodGroup", "v", "scheduling.volcano.sh/v1beta1", minMember=2),
-        (f"PodGroup/v: {OFF} GenericWorkload is off",),
+        (f"PodGroup/v: the object {OFF} GenericWorkload is off",),
         gates=NO_GROUPS,
     ),
     Case(
         "nor a pod's group",
         pod(schedulingGroup={"podGroupName": "g"}),
-        (f"Pod/p: spec.schedulingGroup: {OFF} GenericWorkload is off",),
+        (f"Pod/p: spec.schedulingGroup {OFF} GenericWorkload is off",),
         gates=NO_GROUPS,
     ),
     Case(
         "nor the annotation that names one",
         pod({GROUP_NAME: "g"}),
-        (f'Pod/p: metadata.annotations["{GROUP_NAME}"]: {OFF} GenericWorkload is off',),
+        (f'Pod/p: metadata.annotations["{GROUP_NAME}"] {OFF} GenericWorkload is off',),
         gates=NO_GROUPS,
     ),
     Case(
         "nor what a job asks for its pods",
         job({}, {}, scheduling={"schedulingPolicy": {"gang": {"minCount": 1}}}),
-        (f"Job/j: spec.scheduling: {OFF} GenericWorkload is off",),
+        (f"Job/j: spec.scheduling {OFF} GenericWorkload is off",),
         gates=NO_GROUPS,
     ),
     Case(
         "nor the minimum of Volcano's job",
         manifest("Job", "v", "batch.volcano.sh/v1alpha1", tasks=[{"replicas": 2, "template": TEMPLATE}]),
-        (f"Job/v: spec.minAvailable: {OFF} GenericWorkload is off",),
+        (f"Job/v: spec.minAvailable {OFF} GenericWorkload is off",),
         gates=NO_GROUPS,
     ),
     Case(
         "a misspelt annotation is told from the one that was meant",
         pod({"gangsched.dev/duratio": "5s"}),
-        (f'Pod/p: metadata.annotations["gangsched.dev/duratio"]: has no effect; did you mean {DURATION}?',),
+        (
+            f'Pod/p: metadata.annotations["gangsched.dev/duratio"]: the annotation has no effect;'
+            f" did you mean {DURATION}?",
+        ),
     ),
     Case(
         "of a queue, too, which reads none",
         queue({"gangsched.dev/colour": "5s"}),
-        ('Queue/q: metadata.annotations["gangsched.dev/colour"]: has no effect',),
+        ('Queue/q: metadata.annotations["gangsched.dev/colour"]: the annotation has no effect',),
     ),
     Case(
         "an annotation of another kind decides nothing",
         pod({FINISHED: "true"}),
-        (f'Pod/p: metadata.annotations["{FINISHED}"]: has no effect, because it is read only on a PodGroup',),
+        (
+            f'Pod/p: metadata.annotations["{FINISHED}"]: the annotation has no effect,'
+            " because it is read only on a PodGroup",
+        ),
     ),
     Case("a group's duration is its job's", group({DURATION: "5s"}), ()),
     Case(
         "a workload's stands in its template",
         job({DURATION: "5s"}, {DURATION: "5s"}),
-        (f'Job/j: metadata.annotations["{DURATION}"]: has no effect, because it is read only on a Pod',),
+        (f'Job/j: metadata.annotations["{DURATION}"]: the annotation has no effect, because it is read only on a Pod',),
     ),
     Case("an annotation where it is read is no matter", pod({DURATION: "5s", "example.com/duratio": "1"})),
     Case("nor is one of a group", group({FINISHED: "true"})),
@@ -205,7 +211,7 @@ def test_it_is_named_once_for_each_kind_of_thing() -> None:
     decoder.heed_gates(FeatureGates())
     for name in ("a", "b", "c"):
         decoder.decode(group({"gangsched.dev/x": "1"}, preemptionPolicy="Never") | {"metadata": {"name": name}})
-    assert decoder.warnings == [f"PodGroup/a: spec.preemptionPolicy: {OFF} PodGroupPreemptionPolicy is off (2 more)"]
+    assert decoder.warnings == [f"PodGroup/a: spec.preemptionPolicy {OFF} PodGroupPreemptionPolicy is off (2 more)"]
 
 
 def test_a_decoder_that_was_told_of_no_gates_says_nothing_of_them() -> None:

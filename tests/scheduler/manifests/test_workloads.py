@@ -281,6 +281,6 @@ def test_fields_of_workloads_that_decide_are_named() -> None:
     decoder.decode(job_set(WORKER, startupPolicy={"startupPolicyOrder": "InOrder"}))
     decoder.decode(volcano({"replicas": 1, "template": template(), "dependsOn": {"name": ["x"]}}))
     assert decoder.warnings == [
-        "JobSet/js: spec.startupPolicy: is not modelled, so it has no effect here",
-        "Job/vj: spec.tasks[].dependsOn: is not modelled, so it has no effect here",
+        "JobSet/js: spec.startupPolicy is not modelled, so it has no effect here",
+        "Job/vj: spec.tasks[].dependsOn is not modelled, so it has no effect here",
     ]

@@ -242,7 +242,8 @@ def test_a_queue_whose_admission_check_is_misspelt_or_removed_admits_nothing():
 def test_the_cohort_field_of_the_other_version_draws_a_warning(version, field):
     queue, *rest = one_queue(**{field: "all"})
     change = [kueue.flavor(), queue | {"apiVersion": f"kueue.x-k8s.io/{version}"}, *rest]
-    assert f"spec.{field}: is honoured here, but a cluster drops or refuses it" in warnings(after_change(GOOD, change))
+    expected = f"spec.{field}: the field is honoured here, but a cluster drops or refuses it"
+    assert expected in warnings(after_change(GOOD, change))
 
 
 @pytest.mark.parametrize("is_file", [False, True])

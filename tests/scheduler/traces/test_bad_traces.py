@@ -234,7 +234,9 @@ def test_a_priority_class_ends_with_its_deletion(tmp_path: Path) -> None:
         play(write(tmp_path / "t.jsonl", events))
     result = play(write(tmp_path / "t.jsonl", [*events[:3], add(3, golden | {"value": 8})]))
     assert result.ledger.pods["default/a"].pod.priority == 0
-    with pytest.raises(InputError, match=r"PriorityClass/golden: update\.value: cannot change from 7 to 8"):
+    with pytest.raises(
+        InputError, match=r"PriorityClass/golden: update\.value: the value of a PriorityClass cannot change from 7 to 8"
+    ):
         play(write(tmp_path / "t.jsonl", [add(0, golden), update(1, golden | {"value": 8})]))
 
 

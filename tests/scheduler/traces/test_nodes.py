@@ -122,7 +122,7 @@ def test_a_node_given_twice_is_warned_about(tmp_path: Path) -> None:
     file.write_text("---\n".join(["apiVersion: v1\nkind: Node\nmetadata: {name: n}\n"] * 2))
     decoder = Decoder()
     read_nodes(str(file), decoder)
-    assert decoder.warnings == [f"{file}:5: Node/n: is given 2 times, and only the last one counts"]
+    assert decoder.warnings == [f"{file}:5: Node/n: the object is given 2 times, and only the last one counts"]
 
 
 @pytest.mark.parametrize("text", ["name,gpus\n", "name,gpus\r\n\r\n", "name,count,gpus\npool,0,8\n"])

@@ -178,7 +178,7 @@ def test_what_is_not_modelled_is_named():
 @pytest.mark.parametrize("text", ["", "[", "a: 1\n---\nb: 2", "7"])
 def test_a_status_that_cannot_be_read_draws_a_warning(text):
     engine = loaded(*BUSY, status_of(text))
-    assert any("its pools are unknown" in warning for warning in engine.warnings)
+    assert any("the cluster autoscaler's pools are unknown" in warning for warning in engine.warnings)
     assert engine.why("g").cause == "capacity"
 
 

@@ -70,7 +70,7 @@ def test_a_caveat_goes_only_to_the_job_that_it_touches():
     managed[1]["metadata"]["namespace"] = "lab"
     config = conf(second="predicates usage deviceshare")
     engine = loaded(node("n", 64), *managed, job("b", 1), vcjob("v"), config=config, on_warning=len)
-    assert engine.why("lab/b").not_modelled == ("Job/b: spec.managedBy: is not modelled, so it has no effect here",)
+    assert engine.why("lab/b").not_modelled == ("Job/b: spec.managedBy is not modelled, so it has no effect here",)
     assert engine.why("default/b").not_modelled == ()
     assert engine.why("v").not_modelled == ("Volcano's plugin usage is not modelled",)
 

@@ -52,7 +52,7 @@ _LEFT_OUT = {
 def _warn_of_left_out(context: Context, raw: Raw) -> None:
     for name in raw:
         if name in _LEFT_OUT and raw[name]:
-            context.warn_per_object(f"device {name}", f"{name}: is not modelled: {_LEFT_OUT[name]}")
+            context.warn_per_object(f"device {name}", f"{name}: the field is not modelled: {_LEFT_OUT[name]}")
 
 
 def _below(raw: Raw, path: str, decode: Callable[[Raw], T]) -> T:

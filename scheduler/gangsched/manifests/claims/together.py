@@ -48,8 +48,14 @@ def _warn_of_incomplete_pools(context: Context, slices: Sequence[ResourceSlice])
     for each in newest.values():
         if (count := counts[each.driver, each.pool, each.generation]) != each.slice_count:
             context.where, context.label = "", f"ResourceSlice/{each.name}"
-            why = f'spec.pool.resourceSliceCount: is {each.slice_count}, but the input has {count} for "{each.pool}"'
-            context.warn_once("incomplete pool", f"{why}; the pool's devices are not allocated until the two agree")
+            why = (
+                f"spec.pool.resourceSliceCount: the value is {each.slice_count}, but the input has {count} for "
+                f'"{each.pool}"'
+            )
+            context.warn_once(
+                "incomplete pool",
+                f"{why}; the pool's devices are not allocated until the number of its ResourceSlices equals that value",
+            )
 
 
 def _warn_of_class_requests(context: Context, pods: Sequence[Pod]) -> None:
@@ -58,7 +64,10 @@ def _warn_of_class_requests(context: Context, pods: Sequence[Pod]) -> None:
         for name in (name for each in (*spec.containers, *spec.init_containers) for name in each.requests):
             if name.startswith("deviceclass.resource.kubernetes.io/"):
                 context.where, context.label = "", f"Pod/{pod.name}"
-                context.warn_once("class request", f"{name}: is not modelled; ask for the device with a ResourceClaim")
+                context.warn_once(
+                    "class request",
+                    f"{name}: this form of device request is not modelled; ask for the device with a ResourceClaim",
+                )
 
 
 def _rank(obj: Stored) -> int:
@@ -94,12 +103,14 @@ class _References:
                 else:
                     found = (claim := self._find(ResourceClaim, key)) is not None and claim.allocation is None
                 if found and (hint := self._hint(DeviceClass) or self._hint(ResourceSlice)):
-                    self._context.warn_once("no devices", f"needs devices{hint}")
+                    self._context.warn_once("no devices", f"the pod needs devices{hint}")
 
     def _check_assigned(self, pod: Pod) -> None:
         given = (self._stored.get((ResourceClaim, key)) for key in resource_claims(pod))
         if pod.spec.resource_claim_templates or any(isinstance(c, ResourceClaim) and not c.allocation for c in given):
-            self._context.warn_once("unallocated", "has a node but no allocated ResourceClaim, so it holds no device")
+            self._context.warn_once(
+                "unallocated", "the pod has a node but no allocated ResourceClaim, so it holds no device"
+            )
 
     def _check_volume(self, key: str, request: VolumeRequest | None) -> None:
         """Check that the claim's volume or class exists.
@@ -122,7 +133,7 @@ class _References:
             if request.storage_class:
                 self._find(StorageClass, request.storage_class)
             elif hint := self._hint(StorageClass):
-                self._context.warn_once("no default class", f"needs a volume{hint}")
+                self._context.warn_once("no default class", f"the pod needs a volume{hint}")
 
     def _find(self, kind: type[T], key: str) -> T | None:
         found = self._stored.get((kind, key))

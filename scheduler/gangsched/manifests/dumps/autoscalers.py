@@ -65,7 +65,10 @@ def note_autoscaler(context: Context, kind: str, manifest: Raw) -> None:
     if kind == "ConfigMap" and (others := context.skipped.pop(kind, 1) - 1):  # this one is read, so do not count it
         context.skipped[kind] = others
     if kind == "ConfigMap" and _parsed(text_at(manifest, "data", "status")) is None:
-        context.tell(f"ConfigMap/{STATUS_NAME}: data.status has a format that is not read, so its pools are unknown")
+        context.tell(
+            f"ConfigMap/{STATUS_NAME}: data.status has a format that is not read, so the cluster autoscaler's pools "
+            "are unknown"
+        )
     elif kind == NODE_POOL and context.from_server and context.has_cluster_pods:  # else it has a warning as skipped
         context.tell(_KARPENTERS_CHOICE)
 

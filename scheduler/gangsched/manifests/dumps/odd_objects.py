@@ -80,7 +80,10 @@ def summable(context: Context, pod: Pod, manifest: Raw) -> Raw | None:
     capped: Raw = _capped(manifest, limit=_MOST_ON_A_NODE)
     if capped == manifest:
         return None
-    context.warn_once("huge requests", "spec: amounts above 2**50 count as 2**50 on its node")
+    context.warn_once(
+        "huge requests",
+        "spec: amounts above 2**50 count as 2**50 on the pod's node, so that the node's totals cannot overflow",
+    )
     return capped
 
 

@@ -23,7 +23,9 @@ def routed(context: Context, dumped: Raw) -> Raw:
         return dumped
     if dumped.get("kind") == "Pod":
         Facts(context.facts).note_routed(key_of_manifest(dumped).removeprefix("Pod/"))
-    context.tell(f"schedulerName {OWN_SCHEDULER}: gangsched is using the profile {profile}")
+    context.tell(
+        f"schedulerName {OWN_SCHEDULER}: gangsched is using the profile {profile} for the pods that name this scheduler"
+    )
     return {**dumped, "spec": spec}
 
 

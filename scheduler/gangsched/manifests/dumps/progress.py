@@ -57,7 +57,7 @@ def open_states(manifest: Raw) -> Iterator[OpenState]:
 
 
 def quoted(condition: Raw) -> str:
-    """Return the condition as ``Type=Status (message)``."""
+    """Return a Kubernetes status condition as text of the form ``Type=Status (message)``."""
     message = text_at(condition, "message") or text_at(condition, "reason")
     return f"{text_at(condition, 'type')}={text_at(condition, 'status')}{f' ({message})' if message else ''}"
 
@@ -71,7 +71,7 @@ def times_of_changes(manifest: Raw) -> list[str]:
 
 
 def why_down(containers: Sequence[Raw]) -> str:
-    """Return a clause about the first container that is waiting or has exited with an error, or '' if there is none.
+    """Describe the first container of a pod that is waiting or has exited with an error. Return '' if there is none.
 
     ``containers`` holds a pod's container statuses. An example result is ``container main waits (ImagePullBackOff)``.
     """

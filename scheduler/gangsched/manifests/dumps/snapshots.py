@@ -82,7 +82,7 @@ def unread_warnings(unread: Sequence[Unread]) -> Iterator[str]:
     if names := ", ".join(each.resource for each in unlisted if each.is_forbidden):
         yield f"gangsched was forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)"
     if names := ", ".join(each.resource for each in unlisted if not each.is_forbidden):
-        yield f"the snapshot lacks {names}, which were not listed"
+        yield f"the snapshot lacks {names}, which were not listed when it was taken"
     if limited := [each for each in unread if each.namespace]:
         kinds = ", ".join(dict.fromkeys(each.kind for each in limited))
         yield f"these kinds were read in namespace {limited[0].namespace} only: {kinds}"
@@ -156,7 +156,7 @@ class Snapshots:
             present = self._present[file]
             if removed := listed - present:
                 kinds = ", ".join(f"{printable(kind)} ({present[kind]:,} of {listed[kind]:,})" for kind in removed)
-                yield f"{file}: holds only a part of its snapshot, so answers may miss objects: {kinds}"
+                yield f"{file}: the file holds only a part of its snapshot, so answers may miss objects: {kinds}"
 
 
 def _check(context: Context, item: Raw) -> None:

@@ -34,7 +34,7 @@ _NOT_MODELLED = {
     "admissionScope": "Kueue's admission fair sharing is not modelled",
     "concurrentAdmissionPolicy": "Kueue's concurrent admission is not modelled",
 }
-DYNAMIC_QUOTA = "the effectiveQuotas of Kueue 0.20 are not modelled, so the quotas of the spec count"
+DYNAMIC_QUOTA = "the effectiveQuotas of Kueue 0.20 are not modelled, so gangsched uses the quotas in the spec"
 _MOST_LEVELS = 16
 _SUMMED_NODES = (
     f"a Topology without the level {HOSTNAME} adds up the nodes of a domain, as in Kueue 0.19;"
@@ -141,9 +141,11 @@ def read_topology(_name: str, spec: Raw) -> Topology:
         raise found(f"{len(levels)} levels", f"1 to {_MOST_LEVELS}, each with a nodeLabel", "levels")
     for index, label in enumerate(levels):
         if label in levels[:index]:
-            raise invalid(f"{label} is listed twice; remove one", "levels", index, "nodeLabel")
+            raise invalid(f"the level {label} is listed twice; remove one entry", "levels", index, "nodeLabel")
         if label == HOSTNAME and index < len(levels) - 1:
-            raise invalid(f"{HOSTNAME} must be the last level; list the widest first", "levels", index, "nodeLabel")
+            raise invalid(
+                f"{HOSTNAME} must be the last level; list the widest level first", "levels", index, "nodeLabel"
+            )
     return Topology(levels, () if levels[-1] == HOSTNAME else (_SUMMED_NODES,))
 
 
@@ -215,7 +217,11 @@ def _checked_preemption(raw: Raw) -> Raw:
     part(raw, "borrowWithinCohort", lambda inner: one_of(inner, "policy", (NEVER, LOWER_PRIORITY)))
     borrows = (raw.get("borrowWithinCohort") or {}).get("policy") == LOWER_PRIORITY
     if borrows and (raw.get("reclaimWithinCohort") or NEVER) == NEVER:
-        raise invalid("needs reclaimWithinCohort: LowerPriority or Any", "borrowWithinCohort")
+        raise invalid(
+            "preempting while borrowing needs reclaimWithinCohort: LowerPriority or Any; set one of these, or remove "
+            "borrowWithinCohort",
+            "borrowWithinCohort",
+        )
     return raw
 
 
@@ -275,7 +281,11 @@ def _quota(raw: Mapping[str, Any], *, has_parent: bool) -> tuple[str, Quota]:
     }
     for name, limit in limits.items():
         if limit is not None and not has_parent:
-            raise invalid("needs a cohort to borrow from or lend to; name one, or remove the limit", name)
+            raise invalid(
+                "a borrowing or lending limit needs a cohort to borrow from or lend to; name one in the spec, or "
+                "remove the limit",
+                name,
+            )
     return resource, Quota(nominal, limits["borrowingLimit"], limits["lendingLimit"])
 
 

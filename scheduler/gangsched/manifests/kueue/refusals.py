@@ -44,7 +44,9 @@ def refusals(manifest: Raw) -> list[InputError]:
     version = version_of(manifest)
     if kind == "WorkloadPriorityClass":
         is_too_long = version == "v1beta2" and len(manifest.get("description") or "") > _LONGEST_DESCRIPTION
-        return [invalid(f"may have at most {_LONGEST_DESCRIPTION:,} characters", "description")] * is_too_long
+        return [
+            invalid(f"the description may have at most {_LONGEST_DESCRIPTION:,} characters", "description")
+        ] * is_too_long
     if kind not in _RULES:
         return []
     if not isinstance(spec, Mapping):
@@ -58,7 +60,8 @@ def version_of(manifest: Raw) -> str:
 
 
 def cohort_fields(version: str) -> tuple[str, str]:
-    """Return two names of the ClusterQueue field that names the cohort: in API ``version``, and in the other version.
+    """Return the ClusterQueue field that names the cohort, as a pair: its name in API ``version``, and its name in
+    Kueue's other API version.
 
     The field is ``cohortName`` in v1beta2 and ``cohort`` in v1beta1.
     """
@@ -84,7 +87,7 @@ def _at_most(most: int, count: int, what: str, *path: Step) -> Refusals:
 def _of_cluster_queue(spec: Raw, version: str) -> Refusals:
     own, other = cohort_fields(version)
     if spec.get(other):
-        yield invalid(f"is not a field of {version}, which calls it {own}", other)
+        yield invalid(f"this is not a field of {version}, which calls it {own}", other)
     yield from _of_resource_groups(spec)
     yield from _of_totals(items_at(spec, "resourceGroups"))
     yield from _of_weight(spec)
@@ -102,7 +105,7 @@ def _of_cluster_queue(spec: Raw, version: str) -> Refusals:
 
 def _of_cohort(spec: Raw, version: str) -> Refusals:
     if spec.get("parent") and version != "v1alpha1":
-        yield invalid(f"is not a field of {version}, which calls it parentName", "parent")
+        yield invalid(f"this is not a field of {version}, which calls it parentName", "parent")
     yield from _of_resource_groups(spec)
     yield from _of_weight(spec)
     yield from _of_fractions(spec)
@@ -173,7 +176,9 @@ def _of_fungibility(spec: Raw, version: str) -> Refusals:
     # By default, whenCanBorrow is MayStopSearch and whenCanPreempt is TryNextFlavor.
     when = (fungibility.get("whenCanBorrow"), fungibility.get("whenCanPreempt") or _TRY_NEXT)
     if fungibility.get("preference") and when != (_TRY_NEXT, _TRY_NEXT):
-        yield invalid(f"needs {_TRY_NEXT} in both whenCanBorrow and whenCanPreempt", "preference")
+        yield invalid(
+            f"a flavorFungibility preference needs {_TRY_NEXT} in both whenCanBorrow and whenCanPreempt", "preference"
+        )
 
 
 def _of_required_word(spec: Raw, words: tuple[str, ...], *path: str) -> Refusals:
@@ -186,7 +191,7 @@ def _of_required_word(spec: Raw, words: tuple[str, ...], *path: str) -> Refusals
 
 def _of_checks(spec: Raw, version: str) -> Refusals:
     if spec.get("admissionChecks") and version == "v1beta2":
-        yield invalid("is not a field of v1beta2; list the checks in admissionChecksStrategy", "admissionChecks")
+        yield invalid("this is not a field of v1beta2; list the checks in admissionChecksStrategy", "admissionChecks")
     strategy = spec.get("admissionChecksStrategy")
     if strategy is not None:
         flavors = [flavor["name"] for group in items_at(spec, "resourceGroups") for flavor in group["flavors"]]

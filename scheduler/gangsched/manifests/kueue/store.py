@@ -62,7 +62,9 @@ def keep(context: Context, manifest: Raw) -> None:
     except InputError as error:
         if not context.from_server:
             raise
-        context.warn_once(f"invalid {key_of(manifest)}", f"{path_text(error.path)}: {error.message}; it is left out")
+        context.warn_once(
+            f"invalid {key_of(manifest)}", f"{path_text(error.path)}: {error.message}; the object is left out"
+        )
         if manifest["kind"] in (*READERS, *CHECK_KINDS, "WorkloadPriorityClass"):
             note_refusals(context.facts, key_of(manifest), [error])
     else:
@@ -138,7 +140,7 @@ def _warn_of_other_versions_cohort(context: Context, queue: Raw) -> None:
     version = version_of(queue)
     own, other = cohort_fields(version)
     if dig(queue, "spec", other) and not dig(queue, "spec", own):
-        text = f"spec.{other}: is honoured here, but a cluster drops or refuses it; {version} calls it {own}"
+        text = f"spec.{other}: the field is honoured here, but a cluster drops or refuses it; {version} calls it {own}"
         context.warn_once(f"{other} in {version}", text)
 
 
@@ -160,7 +162,7 @@ def _keep_configuration(context: Context, manifest: Raw) -> None:
     context.label = f"{manifest.get('kind')}/{text_at(manifest, 'metadata', 'name')}".rstrip("/")
     for document in _configurations(manifest):
         for field in read_kueue_configuration(document).not_modelled:
-            context.warn_once(f"kueue {field}", f"{field}: is not modelled, so it has no effect here")
+            context.warn_once(f"kueue {field}", f"{field}: the field is not modelled, so it has no effect here")
         _store(context, manifest, document)
 
 

@@ -63,7 +63,9 @@ def _read(values: tuple[str | None, ...]) -> TopologyRequest:
     given = {key: value for key, value in zip(ANNOTATIONS, values, strict=True) if value is not None}
     modes = [mode for mode, key in MODE_KEYS.items() if key in given]
     if len(modes) > 1:
-        raise invalid(f"cannot be combined with {MODE_KEYS[modes[0]]}; keep one of them", MODE_KEYS[modes[1]])
+        raise invalid(
+            f"this annotation cannot be combined with {MODE_KEYS[modes[0]]}; keep one of them", MODE_KEYS[modes[1]]
+        )
     mode, level, slices = (modes or [UNCONSTRAINED])[0], "", _slices(given)
     key = MODE_KEYS[mode]
     if mode != UNCONSTRAINED:
@@ -81,7 +83,7 @@ def _read(values: tuple[str | None, ...]) -> TopologyRequest:
 def _slices(given: Mapping[str, str]) -> tuple[tuple[str, int], ...]:
     if SLICE_LAYERS in given:
         if other := next((key for key in (SLICE_LEVEL, SLICE_SIZE) if key in given), ""):
-            raise invalid(f"cannot be combined with {other}; keep one of them", SLICE_LAYERS)
+            raise invalid(f"this annotation cannot be combined with {other}; keep one of them", SLICE_LAYERS)
         return _layers(given[SLICE_LAYERS])
     if SLICE_LEVEL not in given and SLICE_SIZE not in given:
         return ()
@@ -119,9 +121,13 @@ def _check_group_name(name: str, *, has_level: bool, has_slices: bool) -> None:
     if name.isdecimal():
         raise found(describe(name), "a name that is not a number", GROUP_NAME)
     if has_slices:
-        raise invalid("cannot be combined with slices. Kueue 0.20 allows that, but it is not modelled", GROUP_NAME)
+        raise invalid(
+            "a pod set group cannot be combined with slices. Kueue 0.20 allows that combination, but it is not "
+            "modelled",
+            GROUP_NAME,
+        )
     if not has_level:
-        raise invalid(f"needs {MODE_KEYS[REQUIRED]} or {MODE_KEYS[PREFERRED]} beside it", GROUP_NAME)
+        raise invalid(f"this annotation needs {MODE_KEYS[REQUIRED]} or {MODE_KEYS[PREFERRED]} beside it", GROUP_NAME)
 
 
 # --- the webhook ------------------------------------------------------------------------------------------------------
@@ -151,7 +157,7 @@ def check_requests(context: Context, templates: Templates, *, is_whole: bool) ->
     except InputError as error:
         if not context.from_server:
             raise
-        text = f"{path_text(error.path)}: {error.message}; its topology annotations are ignored"
+        text = f"{path_text(error.path)}: {error.message}; the workload's topology annotations are ignored"
         context.warn_once(f"topology request {error.message}", text)
 
 

@@ -63,7 +63,7 @@ def read_disruption_budget(context: Context, manifest: Raw, meta: Metadata) -> P
     status: Raw = manifest.get("status") or {}
     if status.get("disruptionsAllowed") is None:
         context.warn_once(
-            budget_subject(meta.namespace, meta.name), "status.disruptionsAllowed: is absent and counts as 0"
+            budget_subject(meta.namespace, meta.name), "status.disruptionsAllowed: the field is absent and counts as 0"
         )
     return PodDisruptionBudget(
         meta.namespace,

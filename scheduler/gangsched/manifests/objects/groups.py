@@ -84,7 +84,9 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
     if context.strict:
         validate_group(manifest, minimum)
     if spec.get("resourceClaims"):
-        context.warn_once("group resourceClaims", "spec.resourceClaims: is not modelled, so it has no effect here")
+        context.warn_once(
+            "group resourceClaims", "spec.resourceClaims: the field is not modelled, so it has no effect here"
+        )
     if context.gates and context.groups:
         _name_gated(context, spec)
     policy = spec.get("schedulingPolicy") or {}

@@ -116,7 +116,11 @@ def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:
     if raw.get("ownerReferences"):
         each(raw, "ownerReferences", _validate_owner)
         if sum(bool(owner.get("controller")) for owner in raw["ownerReferences"]) > 1:
-            raise invalid("two owners have controller: true; keep it on one of them", "ownerReferences")
+            raise invalid(
+                "two owners have controller: true; keep it on one of them, because an object can have only one "
+                "controller",
+                "ownerReferences",
+            )
     if raw.get("finalizers"):
         each(raw, "finalizers", require_qualified)
 

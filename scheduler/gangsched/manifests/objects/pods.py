@@ -70,7 +70,9 @@ class PodReader:
             spec = self.templates.spec_for(template, meta.labels)
             priority, preemption_policy = self._priority(template)
             if node_name and template.scheduling_gates and self.context.strict:
-                raise invalid("cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName")
+                raise invalid(
+                    "nodeName cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName"
+                )
         except InputError as error:
             raise error.under("spec") from None
         if "LimitRange" in self.context.facts and not self.context.from_server:

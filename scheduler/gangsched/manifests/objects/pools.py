@@ -53,9 +53,12 @@ def check_pool(pool: Pool) -> None:
         if not 0 <= size <= MOST_NODES:
             raise found(f"{size} nodes", f"0 to {MOST_NODES}", name)
     if pool.min > pool.max:
-        raise invalid(f"{pool.min} is above the maximum of {pool.max}; lower it, or raise the maximum", "min")
+        raise invalid(
+            f"the pool's minimum of {pool.min} is above the maximum of {pool.max}; lower it, or raise the maximum",
+            "min",
+        )
     if min(pool.boot, pool.scale_down_after) < 0:
-        raise invalid("must not be negative", "boot" if pool.boot < 0 else "scaleDownAfter")
+        raise invalid("the duration must not be negative", "boot" if pool.boot < 0 else "scaleDownAfter")
 
 
 def is_spot(node: Node) -> bool:

@@ -116,7 +116,9 @@ def _validate(spec: Raw) -> None:
     for (path, lower), (other, upper) in combinations(amounts.items(), 2):
         for resource, amount in lower.items():
             if amount > upper.get(resource, amount):
-                raise invalid(f"exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource)
+                raise invalid(
+                    f"this amount exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource
+                )
 
 
 def _refusals(spec: Raw) -> Iterator[InputError]:

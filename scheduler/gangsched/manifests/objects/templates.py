@@ -196,7 +196,8 @@ def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
     known: RuntimeClass | None = context.runtime_classes.get(name)
     if known is None:
         context.warn_once(
-            f"RuntimeClass/{name}", f"spec.runtimeClassName: RuntimeClass {name} is not given, so no overhead is added"
+            f"RuntimeClass/{name}",
+            f"spec.runtimeClassName: RuntimeClass {name} is not given, so no overhead is added to the pod's requests",
         )
         return evolve(spec, unsupported=(*spec.unsupported, "runtimeClassName"))
     selector = dict(spec.node_selector or {})

@@ -261,7 +261,8 @@ class Context:
         if is_of_workload or owner.name.endswith(("Spec", "Task", "Policy")):
             self.note_caveat(f"{self.label}: the field {printable(name)} is not known, and is ignored")
         self.warn_per_object(
-            f"field {owner.name} {name}", f"{printable(name)}: is not a known field of {owner.name}, and is ignored"
+            f"field {owner.name} {name}",
+            f"{printable(name)}: this is not a known field of {owner.name}, and is ignored",
         )
 
     def tell(self, warning: str) -> None:
@@ -280,9 +281,9 @@ class Context:
         An empty ``path`` means the whole object.
         """
         if not self.gates.get(gate, True):
-            field = f"{path}: " if path else ""
+            subject = path or "the object"
             kind = self.label.partition("/")[0]
-            self.warn_once(f"{gate} {kind} {path}", f"{field}has no effect while the feature gate {gate} is off")
+            self.warn_once(f"{gate} {kind} {path}", f"{subject} has no effect while the feature gate {gate} is off")
 
     @property
     def warnings(self) -> list[str]:
@@ -354,7 +355,10 @@ class Context:
         group = api.rpartition("/")[0]
         known = self._group_apis.setdefault(key, group) if group else group
         if known != group:
-            raise invalid(f"PodGroup {key} exists in both {known} and {group}; rename one of them")
+            raise invalid(
+                f"PodGroup {key} exists in both {known} and {group}; rename one of them, because the scheduler cannot "
+                "tell the two API groups apart"
+            )
 
     def forget_pod_group(self, key: str) -> None:
         self._group_apis.pop(key, None)
@@ -368,11 +372,14 @@ class Context:
         if self.strict:
             if before is not None and before.value != known.value:
                 raise invalid(
-                    f"cannot change from {before.value} to {known.value}; delete the class and add it again", "value"
+                    f"the value of a PriorityClass cannot change from {before.value} to {known.value}; delete the "
+                    "class and add it again",
+                    "value",
                 )
             if known.global_default and default is not None and default.name != known.name:
                 raise invalid(
-                    f"{default.name} is already the default class; set this on only one class", "globalDefault"
+                    f"PriorityClass {default.name} is already the default class; set globalDefault on only one class",
+                    "globalDefault",
                 )
         self.forget_priority_class(known.name)
         self.priority_classes[known.name] = known

@@ -366,7 +366,10 @@ class Decoder:
         if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime", ANY_FIELDS) and kind.workload is None:
             return None
         if dig(manifest, "metadata", "generateName") and not dig(manifest, "metadata", "name"):
-            context.tell(f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give its name")
+            context.tell(
+                f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give the object's "
+                "metadata.name"
+            )
             return []
         meta = read_metadata(context, kind.scope, manifest, 0, None)
         if kind.shape == "Pod":
@@ -391,8 +394,8 @@ class Decoder:
             if not context.has_cluster_pods and wants_pods(manifest):
                 context.skip_workload(
                     manifest,
-                    "it was read from a cluster; add the pods,"
-                    " or remove its uid and owner to create pods from its template",
+                    "it was read from a cluster; add the pods, or remove its uid and owner to create pods from its "
+                    "template",
                 )
             return False
         return self._context.strict or kind.read is None or "template" in (manifest.get("spec") or {})

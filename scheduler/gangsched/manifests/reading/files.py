@@ -100,7 +100,8 @@ def read_files(
                 reading.scan(source)
         if not reading.has_documents:
             raise invalid(
-                "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
+                "found no object; give YAML or JSON with apiVersion and kind",
+                where=", ".join(map(shown, paths)),
             )
         reading.snapshots.note_facts()
         objects = reading.objects(beside, ReferenceChecks(known_nodes=known_nodes, known_queues=known_queues))

@@ -267,7 +267,7 @@ class Links:
             _, namespace, name = key.split("/", 2)
             if not _any_is_named_after(name, untraced.get(namespace, ())):
                 self._context.where = where
-                reason = "the dump holds none; remove its uid and resourceVersion to expand it"
+                reason = "the dump holds none; remove its uid and resourceVersion to expand it into new pods"
                 self._context.skip_workload(manifest, reason)
 
     def _top_owner(self, namespace: str, owner: tuple[str, str], pods: Mapping[str, Pod]) -> tuple[str, str]:

@@ -73,7 +73,7 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
             if key in TOPOLOGY_REQUESTS and has_kueue(context):
                 if kind != "Pod":
                     context.warn_per_object(
-                        f"misplaced {key}", f"{key}: has no effect here; move it to the pod template"
+                        f"misplaced {key}", f"{key}: this key has no effect here; move it to the pod template"
                     )
             elif is_mark_of_kueue(key):
                 if key not in _SIMULATED or not has_kueue(context):
@@ -82,7 +82,7 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
                 context.warn_not_heeded(missing, printable(key))
             elif key == MIN_MEMBER and not context.kinds.of_key(kind).reads_min_member:
                 readers = sorted(each.kind for each in context.kinds if each.reads_min_member)
-                text = f"{key}: creates no gang here; Volcano reads it on a {', '.join(readers)}"
+                text = f"{key}: this annotation creates no gang here; Volcano reads it on a {', '.join(readers)}"
                 context.warn_per_object(f"misplaced {key}", text)
 
 

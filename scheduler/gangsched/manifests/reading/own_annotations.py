@@ -89,7 +89,7 @@ def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object
             meant = closest(key.removeprefix(PREFIX), [known.removeprefix(PREFIX) for known in _READ_ON])
             why = f"; did you mean {PREFIX}{meant}?" if meant else ""
         where = path_text((*path, "metadata", "annotations", printable(key)))
-        context.warn_once(f"annotation {kind} {key}", f"{where}: has no effect{why}")
+        context.warn_once(f"annotation {kind} {key}", f"{where}: the annotation has no effect{why}")
 
 
 def not_handed_on(annotations: Mapping[str, str], made: Iterable[ClusterObject]) -> Mapping[str, str]:

@@ -60,7 +60,7 @@ class ReferenceChecks:
         """
         for identity, where in self._again.items():
             name = "/".join(filter(None, identity))
-            yield f"{where}: {name}: is given {self._given[identity]} times, and only the last one counts"
+            yield f"{where}: {name}: the object is given {self._given[identity]} times, and only the last one counts"
         absent = [(node, reference) for node, reference in self._named_nodes.items() if node not in self._nodes]
         for node, reference in absent[:_MOST_NODES]:
             more = f" ({reference.count - 1} more)" if reference.count > 1 else ""
@@ -77,7 +77,7 @@ class ReferenceChecks:
 
     def _wrong_parent(self, queue: str, parent: str) -> str:
         if parent not in self._queues and parent not in self._known_queues and parent not in (_ROOT, DEFAULT_QUEUE):
-            return f"queue {parent} is not there"
+            return f"the parent queue {parent} is not there"
         seen = {queue: None}
         while parent in self._queues and parent not in seen:
             seen[parent] = None

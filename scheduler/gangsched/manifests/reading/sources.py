@@ -84,7 +84,7 @@ def open_sources(paths: Sequence[str], stdin: IO[bytes] | IO[str] | None = None)
 def standard_input() -> BinaryIO:
     """The bytes of standard input. Raises InputError when it was closed before we began (``<&-``)."""
     if sys.stdin is None:
-        raise invalid("cannot be read: it is closed", where=shown(STDIN))
+        raise invalid("standard input cannot be read: it is closed", where=shown(STDIN))
     return sys.stdin.buffer
 
 
@@ -124,7 +124,11 @@ def manifests_in(path: str) -> list[str]:
     """
     files = _files_in(path)
     if not files:
-        raise invalid("found no manifest, but expected *.yaml, *.yml, *.json, each also with .gz", where=shown(path))
+        raise invalid(
+            "found no manifest, but expected *.yaml, *.yml, *.json files in the folder, or such files compressed as "
+            ".gz",
+            where=shown(path),
+        )
     if _has(files, "nodes"):
         for inner in _files_below(path):
             if _has(inner, "pods") and not _has(inner, "nodes"):

@@ -12,8 +12,8 @@ def consequence(path: str) -> str:
     if path.startswith("volumes"):
         return f"spec.{path}: in-tree volumes do not count towards CSI attach limits"
     if path == "runtimeClassName":
-        return "spec.runtimeClassName: the RuntimeClass is not given, so no overhead is added"
-    return f"spec.{path}: is not modelled, so it has no effect here"
+        return "spec.runtimeClassName: the RuntimeClass is not given, so no overhead is added to the pod's requests"
+    return f"spec.{path}: the field is not modelled, so it has no effect here"
 
 
 def unsupported_fields(spec: Raw) -> tuple[str, ...]:

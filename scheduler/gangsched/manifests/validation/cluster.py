@@ -49,7 +49,9 @@ def validate_priority_class(manifest: Raw) -> None:
         raise missing("value", "a whole number")
     name, value = (manifest.get("metadata") or {}).get("name") or "", manifest["value"]
     if name.startswith(_SYSTEM) and name not in _BUILT_IN:
-        raise invalid(f"the prefix {_SYSTEM} is reserved; choose another name", "metadata", "name")
+        raise invalid(
+            f"the prefix {_SYSTEM} is reserved for built-in PriorityClasses; choose another name", "metadata", "name"
+        )
     if value > MAX_USER_PRIORITY and name not in _BUILT_IN:
         raise found(describe(value), f"at most {MAX_USER_PRIORITY}", "value")
     one_of(manifest, "preemptionPolicy", PREEMPTION_POLICIES)

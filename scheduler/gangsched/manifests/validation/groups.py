@@ -32,7 +32,10 @@ def _validate_spec(spec: Raw, minimum: str) -> None:
         if len(modes) != 1:
             raise found(" and ".join(modes) or "neither", "exactly one of single and all", "disruptionMode")
         if modes == ["all"] and not gang and not composite:
-            raise invalid("mode all needs a gang; set schedulingPolicy.gang, or use single", "disruptionMode")
+            raise invalid(
+                "the disruption mode all needs a gang; set schedulingPolicy.gang, or use the mode single",
+                "disruptionMode",
+            )
     topology = (spec.get("schedulingConstraints") or {}).get("topology") or ()
     if len(topology) > 1:
         raise found(f"{len(topology)} constraints", "at most one", "schedulingConstraints", "topology")

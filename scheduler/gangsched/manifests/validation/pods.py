@@ -60,7 +60,7 @@ def validate_pod_level(raw: Raw, spec: PodSpec) -> None:
     for name, amount in amounts_of((raw.get("resources") or {}).get("requests"), round_up=False).items():
         if amount < containers_need(spec).get(name, 0):
             raise invalid(
-                "the pod requests less than its containers together; raise it to their sum",
+                "the pod requests less than its containers together; raise the pod's request to their sum",
                 "resources",
                 "requests",
                 name,
@@ -81,7 +81,10 @@ def validate_toleration(raw: Raw) -> None:
     if operator in ("Lt", "Gt") and not _INTEGER.fullmatch(value or ""):
         raise found(describe(value or ""), f"a whole number for {operator}", "value")
     if raw.get("tolerationSeconds") is not None and raw.get("effect") != "NoExecute":
-        raise invalid("tolerationSeconds needs effect: NoExecute; set that, or remove it", "tolerationSeconds")
+        raise invalid(
+            "tolerationSeconds needs effect: NoExecute; set that effect, or remove tolerationSeconds",
+            "tolerationSeconds",
+        )
 
 
 def _validate_containers(spec: Raw) -> None:

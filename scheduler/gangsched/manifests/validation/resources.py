@@ -33,7 +33,7 @@ def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
             what = "no limit" if limit is None else "a limit that differs from the request"
             raise found(what, "an equal limit, as this resource cannot be overcommitted", "requests", name)
         if limit is not None and amount > limit:
-            raise invalid("the request is above the limit; lower it, or raise the limit", "requests", name)
+            raise invalid("the request is above the limit; lower the request, or raise the limit", "requests", name)
     if not pod_level:
         _huge_pages_need_company(limits, requests)
 
@@ -56,7 +56,9 @@ def _validate_name(name: str, field: str, pod_level: bool) -> None:
     huge = name.startswith(HUGE_PAGES)
     if pod_level and name not in (CPU, MEMORY) and not huge:
         raise invalid(
-            "only cpu, memory and hugepages-* can be set for a whole pod; move it to a container", field, name
+            "only cpu, memory and hugepages-* can be set for a whole pod; move this resource to a container",
+            field,
+            name,
         )
     if not known_to_pods(name):
         allowed = "cpu, memory, ephemeral-storage, hugepages-*, or a name with a domain such as example.com/gpu"

@@ -25,7 +25,7 @@ _GANG_SCHEDULERS = (VOLCANO, *_COSCHEDULERS, "kai-scheduler", "koord-scheduler",
 
 @frozen
 class Gang:
-    """The PodGroup that an operator creates if it runs with gang scheduling."""
+    """Describes the PodGroup that a job's operator creates when the operator has gang scheduling enabled."""
 
     name: str
     minimum: int | None = None
@@ -58,14 +58,14 @@ def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Clu
         if not evidence:
             if len(pods) > 1:
                 text = (
-                    "gangsched has assumed no gang, as it names no gang scheduler or policy;"
-                    " override with --operator-gangs always"
+                    "gangsched has assumed no gang, as the workload names no gang scheduler or policy; override with "
+                    "--operator-gangs always"
                 )
                 context.warn_per_object(f"no gang {kind}", text)
             return [*pods]
         text = (
-            f"gangsched has assumed that its operator creates a gang, as it has {evidence};"
-            " override with --operator-gangs never"
+            f"gangsched has assumed that its operator creates a gang, as the workload has {evidence}; override with "
+            "--operator-gangs never"
         )
         context.warn_per_object(f"gang {kind}", text)
     return as_gang(workload, pods, gang)
@@ -123,7 +123,7 @@ def with_min_member(
         QUEUE_NAME not in pod.annotations and not pod.group_name for pod in pods[:1]
     )
     if owners_queue:
-        warning = f"{QUEUE_NAME}: selects no queue here; Volcano reads it on the pod template"
+        warning = f"{QUEUE_NAME}: this annotation selects no queue here; Volcano reads it on the pod template"
         workload.context.warn_per_object(QUEUE_NAME, warning)
     topology = NetworkTopology.of_pod(pods[0].annotations) if pods and VOLCANO in pods[0].scheduler_name else None
     text = annotations.get(MIN_MEMBER, "1" if topology else None)
@@ -131,7 +131,7 @@ def with_min_member(
         return [*pods]
     first, warn = pods[0], workload.context.warn_per_object
     if VOLCANO not in first.scheduler_name:
-        warn(MIN_MEMBER, f"{MIN_MEMBER}: creates no gang, as the pods lack schedulerName: volcano")
+        warn(MIN_MEMBER, f"{MIN_MEMBER}: this annotation creates no gang, as the pods lack schedulerName: volcano")
         return [*pods]
     if not (text.isascii() and text.isdigit() and len(text) < 10):
         warn(f"{MIN_MEMBER} value", f'{MIN_MEMBER}: "{printable(text)}" is not a number of pods, so Volcano uses 1')

@@ -67,7 +67,7 @@ def warn_of_delegation(workload: Workload) -> None:
 
 def _named_template(workload: Workload, annotations: Mapping[str, str]) -> Template | None:
     if not (name := annotations.get(WORKLOAD_NAME)):
-        _warn_of_waiting(workload, f"{WORKLOAD_NAME}: is missing")
+        _warn_of_waiting(workload, f"{WORKLOAD_NAME}: the annotation is missing")
     elif (templates := KnownWorkloads(workload.context).templates_of(workload.meta.namespace, name)) is None:
         _warn_of_waiting(workload, f"{WORKLOAD_NAME}: the input has no Workload {printable(name)} in its namespace")
     else:
@@ -82,7 +82,9 @@ def _chosen(
     named = [each for each in templates if each.name == wanted]
     if len(named) == 1:
         return named[0]
-    problem = f'{holder_has} {len(named)} templates "{printable(wanted)}", not one' if wanted else "is missing"
+    problem = (
+        f'{holder_has} {len(named)} templates "{printable(wanted)}", not one' if wanted else "the annotation is missing"
+    )
     _warn_of_waiting(workload, f"{TEMPLATE_NAME}: {problem}")
     return None
 
@@ -94,10 +96,15 @@ def _warn_of_waiting(workload: Workload, problem: str) -> None:
 def _only_template(workload: Workload, templates: list[Template], annotations: Mapping[str, str]) -> Template | None:
     """The template of a Job that names no Workload, from those whose ``controllerRef`` names the Job."""
     if len(templates) > 1:
-        text = f"its Workloads have {len(templates)} templates; the Job controller ignores them unless there is one"
+        text = (
+            f"the Job's Workloads have {len(templates)} templates; the Job controller ignores them unless there is "
+            "exactly one"
+        )
         workload.context.warn_per_object("ambiguous Workload", text)
     elif not templates and TEMPLATE_NAME in annotations:
-        workload.context.warn_per_object(TEMPLATE_NAME, f"{TEMPLATE_NAME}: selects no template without {WORKLOAD_NAME}")
+        workload.context.warn_per_object(
+            TEMPLATE_NAME, f"{TEMPLATE_NAME}: this annotation selects no template without {WORKLOAD_NAME}"
+        )
     return templates[0] if len(templates) == 1 else None
 
 

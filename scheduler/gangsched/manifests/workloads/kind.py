@@ -23,7 +23,9 @@ _MUTABLE = {"replicas", "parallelism", "minAvailable", "minCount", "minMember", 
 
 
 class Role(NamedTuple):
-    """One pod set of a job: its role, the number of its pods, and how many of them have a node."""
+    """One pod set of a job, such as its workers: the role's name, the number of its pods, and how many of them have a
+    node.
+    """
 
     name: str
     pods: int
@@ -42,13 +44,13 @@ class WorkloadKind(KindPlugin):
     api: str = ""
     """The ``apiVersion``, such as ``example.com/v1``."""
     kind: str = ""
-    """The ``kind`` of its manifests."""
+    """The ``kind`` field of the manifests that this class reads."""
     other_versions: tuple[str, ...] = ()
     """More versions of the same API group that ``expand`` can read."""
     plural: str = ""
-    """The resource that a snapshot lists. The default is the kind in lower case, with an s."""
+    """The API resource name that ``gangsched dump`` lists. The default is the kind in lower case, with an s."""
     short_names: tuple[str, ...] = ()
-    """What kubectl also accepts for the kind."""
+    """The short names that kubectl also accepts for the kind."""
 
     skips_other_versions: bool = False
     """Whether a manifest in an unknown version is skipped with a warning. Otherwise it is an error."""
@@ -84,13 +86,13 @@ class WorkloadKind(KindPlugin):
     # --- pods and groups ----------------------------------------------------------------------------------------------
 
     is_service: bool = False
-    """Whether it never finishes, because its controller replaces a pod that has succeeded."""
+    """Whether the workload never finishes, because its controller replaces a pod that has succeeded."""
     needs_all_pods: bool = False
-    """Whether its pods do no work until all of them run, even without a gang."""
+    """Whether the workload's pods do no work until all of them run, even without a gang."""
     role_label: str = ""
     """The label in which the controller writes a pod's role, such as ``worker``."""
     suspend_path: tuple[str, ...] = ("spec", "suspend")
-    """The field that suspends it."""
+    """The path of the manifest field that suspends the workload."""
 
     read_annotations: tuple[str, ...] = ()
     """The annotations of its operator that gangsched reads, and that a dump must therefore keep."""
@@ -205,7 +207,7 @@ class WorkloadKind(KindPlugin):
     # --- Kueue --------------------------------------------------------------------------------------------------------
 
     kueue_quota: KueueQuota = "none"
-    """How Kueue admits it, and when it returns its quota.
+    """How Kueue admits the workload, and when the workload returns its quota.
 
     - ``none``: Kueue has no integration for it.
     - ``whole``: as one Workload, which keeps all its quota until its last pod ends.
@@ -219,7 +221,10 @@ class WorkloadKind(KindPlugin):
     has_partial_admission: bool = False
 
     def is_ready_in_part(self, roles: Iterable[Role]) -> bool:
-        """Whether ``waitForPodsReady`` counts the job as ready, although some of its pods have no node."""
+        """Whether Kueue's ``waitForPodsReady`` counts the job as ready, although some of its pods have no node.
+
+        ``roles`` gives, for each pod set of the job, the number of its pods and how many of them have a node.
+        """
         return False
 
     def kueue_exemption(self, manifest: Raw) -> str:
@@ -243,16 +248,20 @@ class WorkloadKind(KindPlugin):
     """What ``why`` adds when a ResourceQuota refuses its pods."""
 
     def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
-        """Write ``patch``, a merge patch of the spec of its ``group``, into the manifest.
+        """Edit the workload's manifest in place, so that its controller would create ``group`` with ``patch`` applied.
 
-        The patch may have ``minMember``, ``schedulingPolicy.gang.minCount`` or ``priorityClassName``. ``why`` offers
-        no remedy that leaves the manifest as it is.
+        ``patch`` is a merge patch of the PodGroup's spec. It may have ``minMember``, ``schedulingPolicy.gang.minCount``
+        or ``priorityClassName``. If this method leaves the manifest unchanged, ``gangsched why`` does not suggest the
+        change.
         """
         if (minimum := minimum_in(patch)) and dig(manifest, "metadata", "annotations", MIN_MEMBER):
             manifest["metadata"]["annotations"][MIN_MEMBER] = str(minimum)
 
     def add_replicas(self, manifest: Manifest, like: Pod, now: int, more: int) -> None:
-        """Edit the manifest, which has ``now`` pods, to add ``more`` pods that are like the pod ``like``."""
+        """Edit the workload's manifest in place, so that it asks for ``more`` additional pods like the pod ``like``.
+
+        ``now`` is the number of pods that the workload has before the edit.
+        """
 
     def pod_specs(self, manifest: Manifest) -> Iterator[tuple[Manifest, str]]:
         """Where the manifest has fields of a pod spec: each object, and the name of its field that holds them."""

@@ -50,7 +50,10 @@ class LostPod:
 
 @frozen(kw_only=True)
 class Reaction:
-    """What the controller does about a lost pod. By default, it replaces that pod alone."""
+    """What a workload's controller does about a pod that has failed, was evicted or has lost its node.
+
+    By default, the controller replaces that pod alone.
+    """
 
     rule: str = ""
     """The name of the field or rule that decides, such as ``backoffLimit``."""

@@ -55,7 +55,7 @@ def with_pod_group(
 
 
 def priority_of(template: Raw | None) -> dict[str, object]:
-    """Return the fields that give a group the same priority as this pod template."""
+    """Return the PodGroup spec fields that give a PodGroup the same priority as the pod ``template``."""
     return {key: dig(template, "spec", key) for key in ("priorityClassName", "priority")}
 
 

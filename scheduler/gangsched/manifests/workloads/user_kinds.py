@@ -53,7 +53,9 @@ def _require_own_names(custom: Sequence[CustomKind], workloads: Sequence[Workloa
                 f"custom_kinds: gangsched reads a kind named {name} itself, so no plugin can declare it"
             )
         if count > 1:
-            raise ConfigurationError(f"custom_kinds: {name} is declared with two values of apiVersion; use only one")
+            raise ConfigurationError(
+                f"custom_kinds: the kind {name} is declared with two values of apiVersion; use only one"
+            )
 
 
 def require_kinds(saved: Iterable[str], kinds: WorkloadKinds) -> None:
@@ -61,7 +63,7 @@ def require_kinds(saved: Iterable[str], kinds: WorkloadKinds) -> None:
     for name in saved:
         if name not in map(full_name, kinds.of_users):
             fix = "install it, or pass it as Engine.load(path, plugins=[…])"
-            raise ConfigurationError(f'needs the workload kind "{name}"; {fix}')
+            raise ConfigurationError(f'the checkpoint needs the workload kind "{name}"; {fix}')
 
 
 def full_name(kind: WorkloadKind) -> str:
@@ -104,7 +106,7 @@ def _bad_method(kind: WorkloadKind) -> str:
         if not name.startswith("_") and name not in _MEMBERS and is_near_miss(name, meant := closest(name, _MEMBERS)):
             return f'{name} is never used; did you mean "{meant}"? Otherwise start its name with an underscore'
     if kind.is_expanded and inspect.getattr_static(kind, "expand") is _MEMBERS["expand"]:
-        return "it creates no pods; write def expand(self, workload)"
+        return "the class creates no pods; write def expand(self, workload)"
     return ""
 
 

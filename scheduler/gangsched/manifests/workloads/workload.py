@@ -167,11 +167,10 @@ class Workload:
         return self.pods(template, (*path, "template"), map(member, range(count)), self.owner)
 
     def role(self, name: str, template: Raw | None, count: int, *path: Step) -> list[Pod]:
-        """Create ``count`` pods of the role ``name``, named ``WORKLOAD-ROLE-INDEX``.
+        """Create and return ``count`` pods from the pod ``template`` for the role ``name``, such as ``worker``.
 
-        ``path`` is the template's field path, for error messages.
-
-        Each pod has the role in the kind's ``role_label``.
+        The pods are named ``WORKLOAD-ROLE-INDEX``, and each carries its role in the label that
+        ``WorkloadKind.role_label`` names. ``path`` is the template's field path, for error messages.
         """
         if count < 0:
             raise ValueError(f"the role {name} has {count} pods")
@@ -188,11 +187,11 @@ class Workload:
         return self.pods(template, path, members, self.owner)
 
     def wrapped(self, manifest: object, *path: Step) -> list[ClusterObject]:
-        """Expand a Pod or workload that this workload creates, and return its pods and groups.
+        """Expand ``manifest``, a Pod or a workload that this workload creates, and return the resulting pods and
+        groups.
 
-        ``path`` is the field path of its ``manifest``.
-
-        An object of another kind gives none, and a warning unless it is of the core API group.
+        ``path`` is the field path of ``manifest`` within this workload, for error messages. A manifest of any other
+        kind gives no objects, and causes a warning unless the kind belongs to the core API group.
         """
         if not isinstance(manifest, Mapping):
             raise found("nothing" if manifest is None else describe(manifest), "an object with a kind", *path)
@@ -293,7 +292,7 @@ class Workload:
     def unmodelled(self, field_path: str) -> None:
         """Warn about a field that affects scheduling in a real cluster but is not modelled here."""
         self.context.warn_once(
-            f"{self.manifest['kind']} {field_path}", f"{field_path}: is not modelled, so it has no effect here"
+            f"{self.manifest['kind']} {field_path}", f"{field_path} is not modelled, so it has no effect here"
         )
 
     def suspended(self, raw: Raw, *path: Step, name: str = "suspend") -> bool:
@@ -305,7 +304,7 @@ class Workload:
             return False
         if not self.is_suspended:
             field_path = path_text((*path, name))
-            self.context.warn_once(f"suspended {self.key}", f"{field_path}: is true, so no pods are created")
+            self.context.warn_once(f"suspended {self.key}", f"{field_path}: the value is true, so no pods are created")
         self.is_suspended = True
         return not self.ignores_suspend
 
@@ -320,7 +319,7 @@ class Workload:
             # A cluster refuses some templates only when it creates a pod, such as one with an unknown PriorityClass.
             objects = self._without_pods(expand)
             self.context.withdraw(f"suspended {self.key}")
-            text = f"it is suspended, and once it is resumed, its template is refused: {error}"
+            text = f"the workload is suspended, and once it is resumed, its template is refused: {error}"
             self.context.warn_once(f"suspended {self.key}", text)
             self.context.note_caveat(f"{self.context.label}: {text}")
         self._check_topology_requests()

@@ -77,17 +77,28 @@ def _levels(scheduling: Raw) -> list[_Level]:
     replica, path = scheduling.get("replica"), (*_PATH, "replica")
     if sets_group(scheduling):
         if replica is not None:
-            raise invalid("LeaderWorkerSet takes one level; set either the fields of the whole set or replica", *_PATH)
+            raise invalid(
+                "a LeaderWorkerSet takes one level of scheduling settings; set them either for the whole set, "
+                "directly in spec.scheduling, or for each replica, in spec.scheduling.replica",
+                *_PATH,
+            )
         return [_Level("set", scheduling, _PATH, "basic")]
     if replica is None or all(replica.get(role) is None for role in _ROLES):
         return [_Level("replica", replica or {}, path, "gang")]
     if sets_group(replica):
-        raise invalid("LeaderWorkerSet takes one level; set either the fields of the replica or its roles", *path)
+        raise invalid(
+            "a LeaderWorkerSet takes one level of scheduling settings; set them either for the whole replica, "
+            "directly in spec.scheduling.replica, or for its roles, in replica.leader and replica.worker",
+            *path,
+        )
     return [_Level(role, replica.get(role) or {}, (*path, role), "basic") for role in _ROLES]
 
 
 def _validate(workload: Workload, levels: Sequence[_Level]) -> None:
-    """Raise InputError for a ``spec.scheduling`` that the webhook refuses. Upstream: ``validatePhaseOneSemantics``."""
+    """Raise InputError if LeaderWorkerSet's admission webhook would refuse the workload's ``spec.scheduling``.
+
+    Upstream: ``validatePhaseOneSemantics``.
+    """
     templates = workload.spec["leaderWorkerTemplate"]
     size = workload.count(templates, "size", 1)
     for level in levels:
@@ -95,7 +106,13 @@ def _validate(workload: Workload, levels: Sequence[_Level]) -> None:
         if level.covers in _ROLES:
             _validate_role(level, size)
         elif dig(level.block, "schedulingPolicy", "gang", "minGroupCount") is not None:
-            raise invalid("is not supported; remove it", *level.path, "schedulingPolicy", "gang", "minGroupCount")
+            raise invalid(
+                "the field is not supported in a LeaderWorkerSet; remove it",
+                *level.path,
+                "schedulingPolicy",
+                "gang",
+                "minGroupCount",
+            )
         elif has_gang and workload.spec.get("startupPolicy") == "LeaderReady":
             raise found("LeaderReady", "LeaderCreated, as leader and workers are one gang", "spec", "startupPolicy")
         has_topology = dig(level.block, "schedulingConstraints", "topology")
@@ -103,9 +120,13 @@ def _validate(workload: Workload, levels: Sequence[_Level]) -> None:
             raise invalid(f"a gang or a topology constraint cannot be combined with {_EXCLUSIVE}", *level.path)
     specs = [dig(templates[name], "spec") for name in ("leaderTemplate", "workerTemplate") if templates.get(name)]
     if len({dig(spec, "priorityClassName") or "" for spec in specs}) > 1:
-        raise invalid("leader and workers need the same priorityClassName, as spec.scheduling is set", *_TEMPLATES)
+        raise invalid("the leader and workers need the same priorityClassName, as spec.scheduling is set", *_TEMPLATES)
     if any(dig(spec, "schedulingGroup") for spec in specs):
-        raise invalid("remove schedulingGroup from the templates, as spec.scheduling makes the groups", *_TEMPLATES)
+        raise invalid(
+            "the pod templates must not name a group; remove schedulingGroup from the templates, as spec.scheduling "
+            "makes the groups",
+            *_TEMPLATES,
+        )
 
 
 def _validate_role(level: _Level, size: int) -> None:

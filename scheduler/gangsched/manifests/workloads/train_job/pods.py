@@ -102,12 +102,18 @@ def _job_set(workload: Workload, template: Raw, runtime: Raw) -> Raw:
     if (scheduling := runtime.get("scheduling")) is None:
         return job_set
     if runtime.get("podGroupPolicy") is not None or job_set.get("scheduling") is not None:
-        text = "the runtime has scheduling, so it may have neither a podGroupPolicy nor a JobSet with scheduling"
+        text = (
+            "the runtime sets spec.scheduling, so it may have neither a podGroupPolicy nor a JobSet with scheduling "
+            "settings of its own"
+        )
         raise invalid(text, "spec", "runtimeRef")
     entries = (entry for entry in scheduling.get("replicatedJobs") or () if entry.get("job") is not None)
     by_job = {name for entry in entries for name in entry.get("targetReplicatedJobs") or ()}
     if any(job.get("name") in by_job and (job.get("replicas") or 1) > 1 for job in jobs):
-        text = "Trainer 2.4 refuses its runtime, which has a group for each Job of a replicated job with replicas"
+        text = (
+            "Trainer 2.4 refuses its runtime, which asks for a group for each Job of a replicated job that has more "
+            "than one replica"
+        )
         workload.context.warn_per_object("Trainer job groups", text)
     return {**job_set, "scheduling": scheduling}
 
