@@ -25,7 +25,9 @@ def _import(request: Document) -> Document:
     """A file's name is only shown in errors; its text comes with the request."""
     files = request.get("files")
     if not isinstance(files, list) or not all(isinstance(get(file, "text"), str) for file in files):
-        raise GangschedError("the request's files must be a list of names and texts")
+        raise GangschedError(
+            "the request's field files must be a list of names and texts, with one name and one text for each file"
+        )
     return import_sources(source_of(str(file.get("name")), file["text"]) for file in files)
 
 

@@ -72,7 +72,10 @@ def _index(entries: Sequence[Entry], reference: Mapping[str, str]) -> int:
     for at, entry in enumerate(entries):
         if entry.key == key:
             return at
-    raise GangschedError(f"make this change in the YAML of {reference.get('workload') or reference['name']}")
+    raise GangschedError(
+        "the builder's form cannot apply this remedy; make this change in the YAML of "
+        f"{reference.get('workload') or reference['name']}"
+    )
 
 
 def _new_member(entries: Sequence[Entry], pod: Mapping[str, str]) -> Manifest:
@@ -82,4 +85,7 @@ def _new_member(entries: Sequence[Entry], pod: Mapping[str, str]) -> Manifest:
             for path, value in ((NAME, pod["name"]), (("metadata", "uid"), None), (("spec", "nodeName"), None)):
                 copy = put(copy, path, value)
             return copy
-    raise GangschedError(f"make this change in the YAML of {pod.get('workload') or pod['podGroup']}")
+    raise GangschedError(
+        "the builder's form cannot apply this remedy; make this change in the YAML of "
+        f"{pod.get('workload') or pod['podGroup']}"
+    )

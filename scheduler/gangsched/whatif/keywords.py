@@ -70,7 +70,9 @@ def _several(given: Source | Iterable[Source] | None) -> list[Source]:
 def _count_as_text(nodes: Any) -> Source:
     if isinstance(nodes, bool | float) or (isinstance(nodes, Integral) and int(nodes) < 0):
         shown = "a float" if isinstance(nodes, float) else nodes
-        raise GangschedError(f"add_nodes: found {shown}, but expected a count, a shape, a file or a node")
+        raise GangschedError(
+            f"add_nodes: found {shown}, but expected a count, a shape, a file or a node; a shape is text such as 2x8gpu"
+        )
     given: Source = str(nodes) if isinstance(nodes, Integral) else nodes
     return given
 

@@ -91,7 +91,7 @@ def test_real_manifests_load_or_are_refused_with_a_place_and_a_reason(project: s
         rf"{place}(\S+: )?[a-zA-Z./\"\[\]0-9]+: found .*, but expected .*",
         rf"{place}(\S+: )?`\S+` is missing; expected .*",
         rf"{place}found a list",
-        rf"{place}\S+: \S+: \S+ is already in \S+; rename or remove one",
+        rf"{place}\S+: \S+: the value \S+ is already in \S+; rename or remove one",
         r": found no object",  # nothing but comments
     )
     assert [error for error in errors if not any(re.match(kind, error) for kind in kinds)] == []

@@ -260,14 +260,14 @@ def test_what_was_read_from_a_cluster_is_not_expanded(mark: Mapping[str, Any]) -
         pytest.param(deployment(template=template({"app": "web"}, containers=[])), "Deployment/web: `spec.template.spec.containers` is missing", id="no containers"),
         pytest.param(deployment(replica=2), "Deployment/web: spec.replica: found an unknown field, but expected the fields of DeploymentSpec; did you mean replicas?", id="an unknown field"),
         pytest.param(job_set({"name": "A", "template": {}}), 'JobSet/js: spec.replicatedJobs[0].name: found text "A"', id="a bad job name"),
-        pytest.param(job_set(WORKER, WORKER), "JobSet/js: spec.replicatedJobs[1].name: \"w\" is already in replicatedJobs[0]; rename or remove one", id="two jobs of one name"),
+        pytest.param(job_set(WORKER, WORKER), "JobSet/js: spec.replicatedJobs[1].name: the value \"w\" is already in replicatedJobs[0]; rename or remove one", id="two jobs of one name"),
         pytest.param(job_set({**WORKER, "replicas": 2**30}), f"JobSet/js: spec.replicatedJobs: found {2**30} jobs", id="more jobs than fit"),
         pytest.param(job_set({**WORKER, "replicas": 60_000}), "JobSet/js: spec.replicatedJobs[0].template.spec.parallelism: found 120000 pods", id="more pods of jobs than fit"),
         pytest.param(leader_worker_set(size=0, workerTemplate=template()), "LeaderWorkerSet/lws: spec.leaderWorkerTemplate.size: found number 0", id="a group without leader"),
         pytest.param(leader_worker_set(size=1), "LeaderWorkerSet/lws: `spec.leaderWorkerTemplate.workerTemplate` is missing", id="no worker template"),
         pytest.param(volcano(), "Job/vj: `spec.tasks` is missing", id="no tasks"),
         pytest.param(volcano({"replicas": 2, "template": template()}, minAvailable=3), "Job/vj: spec.minAvailable: found number 3, but expected 0 to 2", id="a minimum beyond the replicas"),
-        pytest.param(volcano({"name": "a"}, {"name": "a"}), "Job/vj: spec.tasks[1].name: \"a\" is already in tasks[0]", id="two tasks of one name"),
+        pytest.param(volcano({"name": "a"}, {"name": "a"}), "Job/vj: spec.tasks[1].name: the value \"a\" is already in tasks[0]", id="two tasks of one name"),
     ],
 )  # fmt: skip
 def test_bad_workloads_are_refused_with_the_path_in_the_workload(bad: Mapping[str, Any], want: str) -> None:

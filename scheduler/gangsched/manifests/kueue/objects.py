@@ -269,7 +269,7 @@ def _quotas(spec: Raw, *, has_parent: bool) -> dict[FlavorResource, Quota]:
 
 def _add_once(seen: set[str], name: str) -> None:
     if name in seen:
-        raise invalid(f"{name} is listed twice; it may appear only once, in one resource group")
+        raise invalid(f"the resource or flavor {name} is listed twice; it may appear only once, in one resource group")
     seen.add(name)
 
 

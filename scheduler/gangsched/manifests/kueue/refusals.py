@@ -87,7 +87,7 @@ def _at_most(most: int, count: int, what: str, *path: Step) -> Refusals:
 def _of_cluster_queue(spec: Raw, version: str) -> Refusals:
     own, other = cohort_fields(version)
     if spec.get(other):
-        yield invalid(f"this is not a field of {version}, which calls it {own}", other)
+        yield invalid(f"{other} is not a field of {version}, which calls it {own}", other)
     yield from _of_resource_groups(spec)
     yield from _of_totals(items_at(spec, "resourceGroups"))
     yield from _of_weight(spec)
@@ -105,7 +105,7 @@ def _of_cluster_queue(spec: Raw, version: str) -> Refusals:
 
 def _of_cohort(spec: Raw, version: str) -> Refusals:
     if spec.get("parent") and version != "v1alpha1":
-        yield invalid(f"this is not a field of {version}, which calls it parentName", "parent")
+        yield invalid(f"parent is not a field of {version}, which calls it parentName", "parent")
     yield from _of_resource_groups(spec)
     yield from _of_weight(spec)
     yield from _of_fractions(spec)
@@ -191,7 +191,9 @@ def _of_required_word(spec: Raw, words: tuple[str, ...], *path: str) -> Refusals
 
 def _of_checks(spec: Raw, version: str) -> Refusals:
     if spec.get("admissionChecks") and version == "v1beta2":
-        yield invalid("this is not a field of v1beta2; list the checks in admissionChecksStrategy", "admissionChecks")
+        yield invalid(
+            "admissionChecks is not a field of v1beta2; list the checks in admissionChecksStrategy", "admissionChecks"
+        )
     strategy = spec.get("admissionChecksStrategy")
     if strategy is not None:
         flavors = [flavor["name"] for group in items_at(spec, "resourceGroups") for flavor in group["flavors"]]

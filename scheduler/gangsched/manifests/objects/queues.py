@@ -117,7 +117,10 @@ def _validate(spec: Raw) -> None:
         for resource, amount in lower.items():
             if amount > upper.get(resource, amount):
                 raise invalid(
-                    f"this amount exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource
+                    f"this amount exceeds the {resource} of {other[0]}; lower it or raise {other[0]}, because a Queue "
+                    "needs guarantee <= deserved <= capability",
+                    *path,
+                    resource,
                 )
 
 

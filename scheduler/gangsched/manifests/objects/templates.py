@@ -204,7 +204,9 @@ def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
     for key, value in known.node_selector.items():
         if selector.setdefault(key, value) != value:
             raise invalid(
-                f"found {selector[key]}, but expected {value}, as RuntimeClass {name} says", "nodeSelector", key
+                f"found {selector[key]}, but expected {value}, as RuntimeClass {name} says in its own nodeSelector",
+                "nodeSelector",
+                key,
             )
     return evolve(
         spec,

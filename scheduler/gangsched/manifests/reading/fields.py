@@ -81,7 +81,7 @@ def unique(raw: Raw, name: str, key: Callable[[Any], Any], field: str = "") -> N
             what = " with ".join(f'"{printable(each)}"' for each in (value if isinstance(value, tuple) else (value,)))
             fix = "rename or remove" if field else "remove"
             raise invalid(
-                f"{what} is already in {name}[{seen[value]}]; {fix} one of the two",
+                f"the value {what} is already in {name}[{seen[value]}]; {fix} one of the two entries",
                 name,
                 index,
                 *([field] if field else []),
