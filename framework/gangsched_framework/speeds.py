@@ -58,9 +58,10 @@ class Speeds:
         return speed
 
     def cells_of(self, pod: Pod) -> tuple[str, ...]:
-        """Return the values that the pod's job has in the job table columns on which the speed rules match.
+        """Return the pod's job's values in those columns of the job table that the speed rules use to select jobs.
 
-        Two pods with equal values run at the same speed on any given node.
+        For example, if the rules select jobs by the column ``model``, the result holds the job's model. Two pods with
+        equal values run at the same speed on any given node.
         """
         return tuple([cell_of(pod, column) for column in self.columns])
 

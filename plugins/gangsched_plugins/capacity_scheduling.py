@@ -191,9 +191,10 @@ class CapacityScheduling(Preemption):
         return tuple(pod.key for pod in pods), self._lister.version, repr(amounts)
 
     def powerless(self, priority: int) -> bool:
-        """Return False, meaning that preemption may always help, because this plugin can evict pods of any priority.
+        """Return False, because this plugin can evict pods of any priority and so may always find victims.
 
-        The method is defined because a replay can then skip a pod's retries while the cluster is unchanged.
+        The engine calls ``powerless`` to ask whether a preemptor of this priority certainly has nothing to evict.
+        Defining the method also lets a trace replay skip a pod's retries while the cluster is unchanged.
         """
         return False
 

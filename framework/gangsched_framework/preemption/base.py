@@ -200,8 +200,9 @@ def _not_eligible(prefix: str, reason: str) -> str:
 
 
 def may_read_clock(plugin: object) -> bool:
-    """Return whether the plugin is a ``LowerPriorityPreemption`` whose own rule may depend on the time.
+    """Return whether the plugin is a ``LowerPriorityPreemption`` whose own choice of victims may depend on the time.
 
-    Unless such a plugin is powerless, it may answer differently when only the time has changed.
+    While some pod has a lower priority than the preemptor, such a plugin may give a different answer although nothing
+    but the time has changed.
     """
     return isinstance(plugin, LowerPriorityPreemption) and plugin._may_read_clock

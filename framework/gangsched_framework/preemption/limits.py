@@ -46,10 +46,11 @@ class Limits:
         return bool(_first_refusing(self._own, state, pod, (node,)))
 
     def foreign_refusal(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> str:
-        """Return why the pod may not preempt if it exceeds a limit that another preempting plugin enforces.
+        """Return the reason why the pod may not preempt, if the pod exceeds a quota or similar limit of another plugin.
 
-        The text names that plugin, and is meant as the end of a status message. Returns '' if no such limit is
-        exceeded.
+        Only the limits of plugins that preempt too are checked, because only such a plugin knows which pods its limit
+        protects. The reason names that plugin, and is meant as the end of a status message. Returns '' if no such limit
+        is exceeded.
         """
         name = _first_refusing(self._foreign, state, pod, nodes)
         return name and f"not eligible, as it exceeds a limit of {name}."

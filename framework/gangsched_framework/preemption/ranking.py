@@ -58,9 +58,9 @@ class VictimRanking:
 def _cost(victims: Sequence[Unit]) -> tuple[Pairs, Pairs]:
     """Return a sort key for the cost of evicting these victims. A smaller key means a cheaper eviction.
 
-    The first part of the key has a pair (priority, number of pods) for each priority, highest priority first. The
-    second part breaks ties. It has a pair (kind, number of pods) for each victim, most important victim first, where
-    the kind is a number that orders pod, PodGroup and CompositePodGroup.
+    Two sets of victims are compared by how many pods they hold at each priority, highest priority first. If those
+    counts are equal, the victims are compared one by one, most important first. Each is compared by its kind (pod,
+    PodGroup or CompositePodGroup), and then by its number of pods.
     """
     pods: Counter[int] = Counter()
     for unit in victims:

@@ -72,8 +72,9 @@ class CustomRule:
 
 
 def awaits_victim(node: NodeInfo, priority: int, finder: UnitFinder, custom: CustomRule | None) -> bool:
-    """Return whether the node has a pod that is still terminating after a preemption and that the preemptor may evict.
+    """Return whether the preemptor should wait for an earlier victim to leave this node.
 
+    This is the case if a pod on the node is still terminating after a preemption, and the preemptor may evict that pod.
     By default, the preemptor may evict pods whose priority is below ``priority``. If the plugin has its own rule for
     choosing victims, given as ``custom``, that rule decides instead.
     """

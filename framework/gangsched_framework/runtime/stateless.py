@@ -8,9 +8,10 @@ _CALLED_IN_EVERY_ATTEMPT = ("pre_enqueue", "sort_key", "pre_filter", "reserve")
 
 
 def is_stateless(plugin: object) -> bool:
-    """Return whether the plugin declares ``stateless = True``, and no ``locality`` that contradicts it.
+    """Return whether the plugin declares ``stateless = True``, and leaves ``locality`` unset or at ``"node"``.
 
-    Only True itself counts, because a plugin may use an attribute of this name for something else.
+    A stateless plugin promises that its answers depend only on the pod and the node that it is asked about. Other true
+    values of ``stateless`` do not count, because a plugin may use an attribute of this name for something else.
     """
     return getattr(plugin, "stateless", None) is True and getattr(plugin, "locality", "node") == "node"
 
@@ -28,7 +29,10 @@ def may_declare_stateless(each: NodePlugin) -> bool:
 
 
 def prepares_state(each: NodePlugin) -> bool:
-    """Return whether the plugin has a PreFilter or a PreScore, which may read any node."""
+    """Return whether the plugin implements PreFilter or PreScore.
+
+    These methods can read every node, so the plugin's answer for one node may depend on the other nodes.
+    """
     return hasattr(each.plugin, "pre_filter") or hasattr(each.plugin, "pre_score")
 
 
@@ -41,9 +45,9 @@ def hears_every_attempt(each: NodePlugin) -> bool:
 
 
 def only_ranks_nodes(each: NodePlugin) -> bool:
-    """Return whether a failed scheduling attempt would call the plugin only for node scores that may be cached.
+    """Return whether the plugin does nothing but score nodes, with scores that the engine may cache.
 
     Such a plugin can change which node a pod gets, but not whether the pod gets a node. The plugin also keeps no state,
-    so the engine may skip an attempt without the plugin noticing.
+    so the engine may skip a scheduling attempt that would fail without the plugin noticing.
     """
     return not each.filters and is_cacheable(each) and not prepares_state(each) and not hears_every_attempt(each)

@@ -73,14 +73,14 @@ SCHEDULING: tuple[Case, ...] = (
     ),
     Case(
         "PreemptionBasic",
-        "pods that need the room of three others",
+        "pods that need the capacity of three others",
         Sizes(500, 500),
         workloads.preemption,
         patient=True,
     ),
     Case(
         "PreemptionGang",
-        "gangs whose members need the room of three others each",
+        "gangs whose members need the capacity of three others each",
         Sizes(500, 50, 0, 10),
         workloads.gang_preemption,
         patient=True,
@@ -133,5 +133,5 @@ def _matching(pattern: str) -> list[AnyCase]:
     if not matching:
         known = [*dict.fromkeys(case.family for case in CASES), *(case.name for case in CASES)]
         hint = did_you_mean(pattern, known) or "; gangsched bench --list shows them"
-        raise GangschedError(f"no benchmark case {pattern}{hint}")
+        raise GangschedError(f"there is no benchmark case {pattern}{hint}")
     return matching

@@ -120,7 +120,9 @@ def _count_stopped_rounds_in_full(benchmark: Any, outcomes: Sequence[Outcome], l
 def _workload(name: str) -> Workload:
     case, *others = find([name])
     if others or not isinstance(case, Case):
-        raise GangschedError(f"case: {name} must name one scheduling case; see gangsched bench --list")
+        raise GangschedError(
+            f"case: {name} must name one scheduling case; see gangsched bench --list for the names of the cases"
+        )
     return case.build(case.sizes)
 
 

@@ -104,7 +104,10 @@ class PhasedTrial:
             self._check(phase)
         self.engine.on_report.remove(count)
         if not attempted:
-            raise GangschedError("nothing to measure: no pod was attempted while the clock ran")
+            raise GangschedError(
+                "there is nothing to measure: no pod was attempted while the clock ran, that "
+                "is, in the timed part of the benchmark"
+            )
         pods = len(attempted)
         finished = pods if complete else max(1, pods - self._nominated(attempted))
         progress = 1.0 if complete else finished / len(self._measured)
@@ -172,5 +175,5 @@ class PhasedTrial:
         if pending:
             raise GangschedError(
                 f"{len(pending)} of {len(phase.required)} pods cannot be scheduled, such as {pending[0]}; "
-                "check their requests and groups, or set skipWaitToCompletion"
+                "check their requests and groups, or set skipWaitToCompletion on the operation that creates them"
             )

@@ -38,7 +38,14 @@ _MORE_ORACLE = 10
 )
 @click.option("--list", "only_list", is_flag=True, help="List the cases without running them.")
 @click.option("--nodes", type=click.IntRange(1, MOST_NODES), metavar="N", help="Use N nodes in every scheduling case.")
-@click.option("--oracle", is_flag=True, help="Measure the oracle ratio on ten times as many pods.")
+@click.option(
+    "--oracle",
+    is_flag=True,
+    help=(
+        "Measure the oracle ratio, which is the CPU cost of a pod with the fast paths off "
+        "relative to on, on ten times as many pods."
+    ),
+)
 @click.option(
     "--by-plugin", is_flag=True, help="Measure the CPU time of each plugin and extension point, in one more round."
 )
@@ -93,14 +100,16 @@ def bench(
     if files and (nodes is not None or oracle):
         raise click.UsageError("--nodes and --oracle apply to the built-in cases, not to -f")
     if by_plugin and output == "dataitems":
-        raise click.UsageError("-o dataitems has no place for the times of --by-plugin; use -o json")
+        raise click.UsageError("the output format -o dataitems has no place for the times of --by-plugin; use -o json")
     patterns = names or ["*"]
     cases: Sequence[AnyCase | FileCase] = find_in_file(files[0], patterns) if files else find(patterns, nodes)
     if plugins:
         warn(Engine(plugins=plugins).warnings)
         cases = [evolve(case, plugins=plugins) for case in cases if isinstance(case, Case | FileCase)]
         if not cases:
-            raise click.UsageError("--plugin applies to scheduling cases, not to queue operations")
+            raise click.UsageError(
+                "--plugin applies to scheduling cases, not to queue operations; name at least one scheduling case"
+            )
     if only_list and output != "table":
         print_document([{"case": case.name, "about": case.about} for case in cases], "json")
         return

@@ -51,7 +51,9 @@ def builder(files: tuple[str, ...], more: tuple[str, ...], port: int, no_browser
         listener = listen(port)
     except OSError as error:
         reason = os.strerror(error.errno or 0)
-        raise GangschedError(f"cannot listen on port {port}: {reason}; --port 0 takes any free port") from None
+        raise GangschedError(
+            f"the builder cannot listen on port {port}: {reason}; --port 0 takes any free port"
+        ) from None
     with listener, contextlib.suppress(KeyboardInterrupt):
         address = f"http://127.0.0.1:{listener.getsockname()[1]}/"
         click.echo(address)

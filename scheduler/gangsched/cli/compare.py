@@ -61,7 +61,9 @@ class _Experiment(Grouped):
             takes_one = not option.multiple or isinstance(option, Assignments)
             once = takes_one and (option in replay.params or option.name in ("nodes", "by"))
             if once and given.count(option) > 1:
-                hint = _HOW_TO_VARY.get(option.name or "", "to vary it, compare the folders of replay --out")
+                hint = _HOW_TO_VARY.get(
+                    option.name or "", "to vary it, compare the folders of replay --out, with one replay for each value"
+                )
                 raise click.UsageError(f"{option.opts[-1]} may be given once; {hint}", ctx)
         return super().parse_args(ctx, args)
 
@@ -169,7 +171,10 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
     for option in context.command.params:
         typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
         if typed and not traces and option.name in asked.keys() - {"processes", "by", "require", "causes"}:
-            raise click.UsageError(f"{option.opts[-1]} needs a TRACE, as run folders are not replayed")
+            raise click.UsageError(
+                f"{option.opts[-1]} needs a TRACE, as run folders are not replayed; "
+                "they hold the results of finished replays"
+            )
     if context.get_parameter_source("resample") is ParameterSource.DEFAULT:
         del asked["resample"]  # --seeds has a default of its own
     wants_causes = asked["causes"]
@@ -179,7 +184,7 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         told = {text for run in result.runs[len(folders) :] for text in run.summary.get("warnings", ())}
         warn([text for text in result.warnings if text not in {*told, *result.seed_warnings}])
         lacking = (run.name for run in result.runs if wants_causes and "causes" not in run.summary)
-        warn(f"{name} has no causes; write it with replay --causes --out" for name in lacking)
+        warn(f"{name} has no causes of waiting recorded; write it with replay --causes --out" for name in lacking)
     with report_afterwards(result, report):
         _print_comparison(result, output)
     return 0 if result.goals_met else 1
@@ -187,14 +192,14 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
 
 def _traces_and_folders(sources: Sequence[str]) -> tuple[list[str], list[str]]:
     if not sources:
-        raise click.UsageError("nothing to compare: give a trace, or folders that replay --out wrote")
+        raise click.UsageError("there is nothing to compare: give a trace, or folders that replay --out wrote")
     folders = [name for name in sources if _is_run_folder(name)]
     traces = [name for name in sources if name not in folders]
     for name in traces:
         if name != "-" and not os.path.exists(name):
             raise found("no such file or folder", "a trace or a run folder", where=name)
     if len(traces) > 1:
-        raise click.UsageError(f"compare takes one trace, not {len(traces)}; gangsched sweep takes several")
+        raise click.UsageError(f"gangsched compare takes one trace, not {len(traces)}; gangsched sweep takes several")
     return traces, folders
 
 

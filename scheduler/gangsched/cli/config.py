@@ -57,7 +57,9 @@ def config(context: click.Context) -> None:
 @gates_option
 @groups_option
 @click.option(
-    "--nodes", metavar="SHAPE|FILE", help="With --policy kueue, give the nodes whose resources the queues share."
+    "--nodes",
+    metavar="SHAPE|FILE",
+    help="With --policy kueue, name the nodes whose resources are divided into the queues' quotas.",
 )
 @click.option(
     "--queues", metavar="FILE", help="With --policy kueue, read the queues' weights from these Queue objects."
@@ -117,7 +119,7 @@ def view(
 def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None, level: str | None) -> dict[str, Any]:
     """Kueue's settings, and the objects that its policies make. Empty if neither applies."""
     if level and not effective.kueue_places:
-        raise invalid("needs --policy kueue-topology", "--topology")
+        raise invalid("this option needs --policy kueue-topology", "--topology")
     if not effective.queues_in_kueue:
         return {} if effective.kueue is None else {"settings": settings_document(effective.kueue)}
     # Imported on use: only these policies need them.
@@ -133,7 +135,14 @@ def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None, le
     given = list(by_weight.sharing_queues(closed_with_parents(read)).values())
     warn([*others.warnings(), *by_weight.not_carried_over(given)])
     if nodes is None and any(queue.capability or queue.guarantee for queue in given):
-        warn(["without --nodes the ClusterQueues have no quotas, and so none of the Queues' limits"])
+        warn(
+            [
+                (
+                    "without --nodes the ClusterQueues have no quotas, and so none of the Queues' limits "
+                    "(capability and guarantee) applies to them"
+                )
+            ]
+        )
     cluster = [] if nodes is None else named_nodes(nodes, decoder)
     catalog = Catalog(decoder.context.facts.get(KUEUE_OBJECTS, {}))
     if effective.kueue_places:
@@ -154,7 +163,7 @@ def _slow_paths(effective: SchedulerConfig, registry: Registry) -> list[SlowPath
         core = Scheduler(effective.profiles, registry, settings=effective.settings(), feature_gates=effective.gates)
         return [each for framework in core.frameworks.values() for each in slow_paths(framework, registry)]
     except GangschedError as problem:
-        warn([f"cannot tell which fast paths are off: {problem}"])
+        warn([f"gangsched cannot tell which fast paths are off: {problem}"])
         return []
 
 

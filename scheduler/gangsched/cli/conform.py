@@ -31,7 +31,11 @@ from gangsched.conform.scenario import Difference, Options, Outcome
 @config_option
 @plugin_option
 @click.option("--fields", default="", metavar="A,B,-C", help="Compare only fields A and B; leave out C.")
-@click.option("--state-only", is_flag=True, help="For Volcano, compare only the initial shares and orders.")
+@click.option(
+    "--state-only",
+    is_flag=True,
+    help="For Volcano, compare only the shares and scheduling orders at the start of the first session.",
+)
 @click.option("-o", "--output", type=Words(["text", "json"]), default="text", show_default=True)
 @click.option(
     "--jobs", metavar="N", type=click.IntRange(min=1), default=1, show_default=True, help="Number of worker processes."

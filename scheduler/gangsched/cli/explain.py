@@ -33,7 +33,9 @@ _KINDS = {
 @click.argument("what", metavar="pod/NAME|podgroup/NAME")
 @cluster_options
 @click.option("-n", "--namespace", help="Namespace of the pod or group.  [default: that of the context, else default]")
-@click.option("--no-run", is_flag=True, help="Explain the state the files describe, before any cycle.")
+@click.option(
+    "--no-run", is_flag=True, help="Explain the state that the files describe, before any scheduling cycle runs."
+)
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     """Show how each node filters and scores a pod.
@@ -69,7 +71,9 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     key = subject.full_name
     admission = engine.api_server.admission
     if key in engine.evicted and admission.pod(key) is None:
-        raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
+        raise GangschedError(
+            f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that eviction"
+        )
     if key in admission.held and (obstacle := admission.rules().obstacle(admission.held[key])) is not None:
         if not obstacle.waits_for:
             raise GangschedError(
@@ -91,5 +95,7 @@ def _subject(what: str, namespace: str) -> EntityKey:
     kind = next((kind for kind, words in _KINDS.items() if given.lower() in words), None)
     if kind is None or len(names) > 2:
         allowed = "pod/NAME, podgroup/NAME and compositepodgroup/NAME, also with NAMESPACE/ before NAME"
-        raise click.UsageError(f"only pods and groups can be explained: {allowed}; found {what}. For a job, use why")
+        raise click.UsageError(
+            f"only pods and groups can be explained: {allowed}; found {what}. For a job, use gangsched why"
+        )
     return EntityKey.of(kind, *(names if len(names) == 2 else (namespace, *names)))

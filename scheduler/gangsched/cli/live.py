@@ -188,7 +188,9 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     config = on_nodes(live_config(engine.config, given["scheduler_name"], allow_preemption), selector)
     enabled = config.profiles[0].plugin_names()
     if controller := next(filter(engine.registry.is_controller, enabled), None):
-        raise ConfigurationError(f'the plugin "{controller}" is also a Controller, and schedule runs no controllers')
+        raise ConfigurationError(
+            f'the plugin "{controller}" is also a Controller, and gangsched schedule runs no controllers'
+        )
     setup = Setup(config, partial(_show, output, dry_run), log, plugins, allow_preemption, selector)
     setup.custom_kinds = engine.registry.custom_kinds(enabled)
     client = connect_in_cluster() if given["in_cluster"] else connect(given["kubeconfig"], given["kube_context"])

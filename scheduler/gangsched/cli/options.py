@@ -103,8 +103,8 @@ def kubeconfig_options(command: Command) -> Command:
 
 def keep_option(command: Command) -> Command:
     text = (
-        "Keep this annotation, or this field of your own kind, in the output whatever its value. * matches any text. "
-        "May be repeated."
+        "Keep this annotation, or this field of your own custom resources, in the output even if its value "
+        "might be a secret. * matches any text. May be repeated."
     )
     return click.option("--keep", multiple=True, metavar="KEY", help=text)(command)
 

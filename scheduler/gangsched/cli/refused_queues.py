@@ -30,7 +30,11 @@ def reporting_refused_queues(command: Callable[_Parameters, int]) -> Callable[_P
         except QueueRefused as refused:
             _print(refused.check, str(options["output"]), is_whatif="fail_on" in options)
             if report := options.get("report"):
-                earlier = "; the file of that name is not about this change" if os.path.exists(str(report)) else ""
+                earlier = (
+                    "; the file of that name is from an earlier run, and is not about this change"
+                    if os.path.exists(str(report))
+                    else ""
+                )
                 warn([f"{report} was not written, because nothing was replayed{earlier}"])
             return 1
 

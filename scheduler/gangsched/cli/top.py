@@ -24,7 +24,9 @@ _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 @click.command(cls=ClusterCommand)
 @click.argument("what", type=Words(["queues", "jobs"]), metavar="queues|jobs")
 @cluster_options
-@click.option("--no-run", is_flag=True, help="Show the state the files describe, before any cycle.")
+@click.option(
+    "--no-run", is_flag=True, help="Show the state that the files describe, before any scheduling cycle runs."
+)
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     """Show the fair shares of queues or jobs.

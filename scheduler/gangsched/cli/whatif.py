@@ -84,7 +84,9 @@ def whatif(
         fail_on=fail_on,
     )
     if not trial.has_changes and not trial.fit:
-        raise click.UsageError("nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit")
+        raise click.UsageError(
+            "there is nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit"
+        )
     unchanged, changed, finished = _engines(options, with_config, more_pods=bool(add or workload))
     # The namespace may come from the kubeconfig, so it is known only once the input has been read.
     result = run_trial(evolve(trial, namespace=options.namespace), unchanged, changed, finished)

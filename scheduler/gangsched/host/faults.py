@@ -32,7 +32,10 @@ def fail(api: ApiServer, target: Target, exit_code: int) -> None:
 
 
 def evict(api: ApiServer, target: Target) -> None:
-    """Evict the running pods of ``target``."""
+    """Evict the running pods of the pod or job ``target``, as Kubernetes' Eviction API does.
+
+    If a PodDisruptionBudget covers a pod, the pod is evicted anyway, and the user gets a warning.
+    """
     pods = _running_pods(api, "evict", target)
     _warn_of_budgets(api, pods)
     api.lifecycle.loops.progressed()  # a user who evicts a pod again and again makes no loop

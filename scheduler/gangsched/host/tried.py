@@ -13,9 +13,10 @@ from gangsched_framework.status import Code
 
 
 def wait_of(pod_key: str) -> EntityKey:
-    """Return the key that stands for this pod's wait at the Permit extension point in the ``Tried`` set.
+    """Return a key that identifies this pod's wait at the Permit extension point.
 
-    If the set holds the key, the engine may stop running without waiting for the pod to be allowed or rejected.
+    The ``Tried`` set holds the keys of the work that the engine need not continue. If that set holds this key, the
+    engine may stop running without waiting for the pod to be allowed or rejected.
     """
     return EntityKey(f"permit/{pod_key}")
 
@@ -62,10 +63,11 @@ class Tried:
             self._waits[each.pod.key] = self._waits.get(each.pod.key, 0) + 1
 
     def note_waits(self, report: CycleReport, waiting: WaitingPods) -> None:
-        """Record the waits at Permit that one scheduling cycle began or ended, and let the other jobs be tried again.
+        """Record which pods began or ended a wait at Permit in the scheduling cycle that ``report`` describes.
 
-        A pod that has exceeded its limit of waits causes no new attempts. ``report`` describes the cycle. Call this
-        method after calling ``add`` or ``clear`` for the same cycle.
+        Such a pod has reserved or released a node, so the jobs that did not fit get another scheduling attempt. A pod
+        that has already waited more often than the limit causes no new attempts. Call this method after calling ``add``
+        or ``clear`` for the same cycle.
         """
         if self._waits and any(isinstance(each, Bind | Evict) for each in report.decisions):
             self.forget_waits()

@@ -9,9 +9,10 @@ _THREE_YEARS_IN_SECONDS = 100_000_000
 
 
 def seconds_warning(time: int, now: int) -> str:
-    """Return a warning if the caller of ``run_until`` seems to have passed seconds instead of nanoseconds, or else ''.
+    """Return a warning if the caller of ``run_until`` seems to have passed seconds instead of nanoseconds.
 
-    ``time`` is suspect if it looks like a number of seconds since the start, or like ``now`` plus a number of seconds.
+    ``time`` is the caller's argument, and ``now`` is the engine's current time in nanoseconds. ``time`` is suspect if
+    it looks like a number of seconds since the start, or like ``now`` plus a number of seconds. Returns '' otherwise.
     """
     step = time - now
     if step <= 0 or time % _MILLISECOND == 0:

@@ -149,8 +149,11 @@ def test_nodes_replaces_the_number_of_nodes() -> None:
 
 
 UNKNOWN = {
-    "a misspelt family": ("SchedulingBasics", 'no benchmark case SchedulingBasics; did you mean "SchedulingBasic"?'),
-    "a size of another kind": ("SchedulingBasic/7Nodes_2x5", "no benchmark case SchedulingBasic/7Nodes_2x5"),
+    "a misspelt family": (
+        "SchedulingBasics",
+        'there is no benchmark case SchedulingBasics; did you mean "SchedulingBasic"?',
+    ),
+    "a size of another kind": ("SchedulingBasic/7Nodes_2x5", "there is no benchmark case SchedulingBasic/7Nodes_2x5"),
 }
 
 

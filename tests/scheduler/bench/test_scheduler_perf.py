@@ -152,7 +152,7 @@ def test_templates_compute_as_go_does(text, expected):
 def test_a_missing_template_field_is_empty_with_a_warning():
     warnings = []
     assert render("a: {{.b}}", "t", {}, warnings.append) == "a: "
-    assert warnings == ["t: .b is not in templateParams and stays empty"]
+    assert warnings == ["t: .b is not in templateParams and stays empty in the rendered template"]
 
 
 @pytest.mark.parametrize("action", ["if 1", "DivideInt 1 0", "Mod 1", "AddInt .gone", "(1", "1)", "1 2", ""])

@@ -98,7 +98,7 @@ def test_an_unknown_case_is_bad_input() -> None:
     result = gangsched("bench", "SchedulingBasics")
     assert (result.exit_code, result.stderr) == (
         2,
-        'no benchmark case SchedulingBasics; did you mean "SchedulingBasic"?\n',
+        'there is no benchmark case SchedulingBasics; did you mean "SchedulingBasic"?\n',
     )
 
 

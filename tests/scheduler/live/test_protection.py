@@ -356,7 +356,7 @@ def test_a_tainted_node_is_shared_if_another_schedulers_pod_runs_there(owner, wa
     "group, queue, parent, warning",
     [
         ({}, {}, {}, None),
-        ({"queue": "typo"}, {}, {}, "Queue/typo: is absent"),
+        ({"queue": "typo"}, {}, {}, "Queue/typo: the queue is absent"),
         ({"minResources": {"cpu": "100"}}, {}, {}, "minResources"),
         ({"networkTopology": {"mode": "hard", "highestTierAllowed": 1}}, {}, {}, "networkTopology"),
         ({}, {"affinity": {"nodeGroupAffinity": {REQUIRED: ["a"]}}}, {}, "spec.affinity"),

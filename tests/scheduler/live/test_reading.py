@@ -276,7 +276,7 @@ def test_a_login_plugin_that_hangs_is_named(slow_login, tmp_path, monkeypatch):
     lines = []
     slow_login.tell = lambda line: (lines.append(str(line)), (tmp_path / "go").touch())
     assert slow_login.get("/")["Authorization"] == "Bearer new"
-    assert lines[0].startswith(f"warning: requests wait for the login plugin {tmp_path}")
+    assert lines[0].startswith(f"warning: API requests wait for the login plugin {tmp_path}")
     assert "hunter2" not in lines[0]
 
 

@@ -145,4 +145,7 @@ def test_the_coarse_causes_are_those_of_the_whole_job(tmp_path, name, job):
 
 def test_a_name_that_no_job_has_draws_a_warning(tmp_path):
     result = gangsched("replay", write(tmp_path / "t.jsonl", BUSY), "--why", "job/first")
-    assert result.stderr == "warning: --why: no job job/first arrived; --out lists the jobs in groups.csv\n"
+    assert (
+        result.stderr
+        == "warning: --why: no job job/first arrived during the replay; --out lists the jobs in groups.csv\n"
+    )

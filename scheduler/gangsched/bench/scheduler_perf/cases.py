@@ -89,5 +89,5 @@ def find_in_file(file: str, patterns: Sequence[str]) -> list[FileCase]:
     for pattern in patterns:
         if not any(case.matches(pattern) for case in cases.values()):
             known = [*cases, *(case.test_case["name"] for case in cases.values())]
-            raise GangschedError(f"{file}: no benchmark case {pattern}{did_you_mean(pattern, known)}")
+            raise GangschedError(f"{file}: there is no benchmark case {pattern}{did_you_mean(pattern, known)}")
     return [case for case in cases.values() if any(map(case.matches, patterns))]

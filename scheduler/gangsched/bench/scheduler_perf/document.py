@@ -88,7 +88,9 @@ class Document:
         self._text = read_text(file)
         documents = [document for document in parse(self._text, file) if document is not None]
         if len(documents) != 1 or not isinstance(documents[0], list):
-            raise self.error((), "expected one list of scheduler_perf test cases, each with a workloadTemplate")
+            raise self.error(
+                (), "gangsched expected one list of scheduler_perf test cases, each with a workloadTemplate"
+            )
         self.test_cases: list[Any] = documents[0]
 
     def locate(self, path: str) -> str:

@@ -155,7 +155,9 @@ class Operation:
             source, manifest = self._plain_template(path)
             metadata = manifest.get("metadata")
             if several and isinstance(metadata, dict) and metadata.get("name"):
-                raise InputError(source, None, "churn creates this object many times; use generateName, not name")
+                raise InputError(
+                    source, None, "the opcode churn creates this object many times; use generateName, not name"
+                )
             templates.append((source, changed(manifest, "metadata", namespace=self.fields["namespace"])))
         return templates
 

@@ -62,10 +62,10 @@ class Plan:
     def _sleep(self, operation: Operation) -> Phase:
         duration = nanoseconds(str(operation.value("duration", "0")))
         if duration is None or duration < 0:
-            raise operation.error("sleep needs a duration such as 5s")
+            raise operation.error("the opcode sleep needs a duration such as 5s")
         tickers = [phase.start for phase in self.phases if phase.start is not None]
         if any(min(duration // ticker.interval, ticker.ticks) > MAX_PODS for ticker in tickers):
-            raise operation.error(f"churn would act over {MAX_PODS:,} times during this sleep; shorten it")
+            raise operation.error(f"the opcode churn would act over {MAX_PODS:,} times during this sleep; shorten it")
         whole_seconds = -(-duration // SECOND)
         return Phase(sleep=whole_seconds * SECOND, until="attempted")
 
@@ -99,7 +99,7 @@ class Plan:
         timed = operation.fields.get("collectMetrics", False)
         if operation.opcode != "createPods" or operation.fields.get("skipWaitToCompletion"):
             if timed:
-                raise operation.error("set either collectMetrics or skipWaitToCompletion, not both")
+                raise operation.error("an operation may set either collectMetrics or skipWaitToCompletion, not both")
             return Phase(add=objects)
         keys = [obj.key for obj in objects if isinstance(obj, Pod)]
         if timed:

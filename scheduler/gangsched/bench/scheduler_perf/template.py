@@ -36,7 +36,7 @@ def render(text: str, source: str, values: Mapping[str, Any], warn: Callable[[st
         if body.startswith("/*"):
             return ""
         if re.fullmatch(r"\.\w+", body) and body[1:] not in values:
-            warn(f"{source}: {body} is not in templateParams and stays empty")
+            warn(f"{source}: {body} is not in templateParams and stays empty in the rendered template")
             return ""
         try:
             return _printed(_pipeline(iter(_TOKEN.findall(body)), values, nested=False))

@@ -23,7 +23,9 @@ def churn(operation: Operation, decoder: Decoder) -> Ticker:
     recreates = operation.required("mode") == "recreate"
     number = operation.whole("number")
     if recreates and not number:
-        raise operation.error("churn in mode recreate needs a number from 1")
+        raise operation.error(
+            'the opcode churn in mode recreate needs a number from 1; set its field "number" to 1 or more'
+        )
     templates = operation.churn_templates(several=number != 1)
 
     @cache  # cached, because all rounds share the objects and a later tick must delete the same ones

@@ -51,7 +51,10 @@ class Permits:
 
     @property
     def has_work(self) -> bool:
-        """Whether a pod's wait at Permit has an outcome still to be applied or reported, or a pod awaits activation."""
+        """Return whether the engine still has to act on a plugin's request to allow, reject or activate a pod.
+
+        The result is also True if a pod's wait at Permit has ended, but no ``CycleReport`` has reported that yet.
+        """
         return bool(self._waiting.decided or self._to_activate or self._unreported)
 
     # --- activation ---------------------------------------------------------------------------------------------------
@@ -79,14 +82,20 @@ class Permits:
     # --- verdicts -----------------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
-        """Return the key of the next pod or root pod group whose ended wait at Permit is to be reported, or None."""
+        """Return the key of the pod or root pod group that the next report on an ended wait at Permit will cover.
+
+        Returns None if there is no ended wait to report.
+        """
         if self._unreported:
             return self._unreported[0][1].entity
         first = next(iter(self._waiting.decided.values()), None)
         return None if first is None else self._entity_of(first)
 
     def next_cycle(self, number: int) -> PermitCycle:
-        """Return a cycle, numbered ``number``, that reports on the next pods whose wait at Permit has ended."""
+        """Return a ``PermitCycle``, which reports the results of the next pods whose wait at Permit has ended.
+
+        ``number`` is the cycle's position in the engine's sequence of scheduling cycles.
+        """
         first = self._unreported[0][0] if self._unreported else next(iter(self._waiting.decided.values())).outcome.info
         return PermitCycle(self, first, number)
 

@@ -58,7 +58,10 @@ def _closest(
     usage: Counter[FlavorResource] = Counter()
 
     def lacking(flavor: str, amounts: Mapping[str, int]) -> float:
-        """The largest fraction of any request that the flavor's free quota does not cover."""
+        """Return how far the flavor's free quota falls short of ``amounts``, as a fraction of the requested amount.
+
+        The resource with the largest such fraction counts.
+        """
         free = {name: queue.free((flavor, name)) - usage[flavor, name] for name in amounts}
         return max(0, *(1 - free[name] / amount for name, amount in amounts.items()))
 
@@ -103,10 +106,13 @@ def shortages(assigner: Assigner, workload: Workload, queue: Queue) -> list[Shor
 def shortage_in(
     assigner: Assigner, workload: Workload, queue: Queue, flavor: str, *, lacks_place: bool = False
 ) -> Shortage | None:
-    """Return a ``Shortage`` that says how much quota the Workload lacks in ``flavor`` at its smallest allowed size.
+    """Return a ``Shortage`` that says how much quota the Workload lacks in ``flavor``.
 
-    Return None if none of the Workload's pod sets can use the flavor. Set ``lacks_place`` if the Workload fits no
-    topology domain. The Workload's whole request in the flavor then counts as lacking.
+    A Workload that may be admitted with fewer pods is measured at its minimum number of pods. Return None if none of
+    the Workload's pod sets can use the flavor.
+
+    The caller sets ``lacks_place`` if the Workload fits no topology domain. The Workload's whole request in the flavor
+    then counts as lacking.
     """
     sizes = [(pod_set, workload.smallest_size(pod_set)) for pod_set in workload.pod_sets]
     chosen, usage = _closest(assigner, queue, sizes, flavor)
@@ -174,10 +180,10 @@ def _unused(node: QuotaNode, key: FlavorResource) -> int:
 
 
 def ruled_out_flavors(assigner: Assigner, workload: Workload, queue: Queue, short: Usage) -> dict[str, str]:
-    """Return the flavors that have enough free quota for the Workload, but that suit none of the pod sets in need.
+    """Return the Kueue flavors that have enough free quota for the Workload, but that its pods cannot use.
 
-    ``short`` holds the requests that the Workload's own flavors cannot cover, by (flavor, resource) pair. The result
-    maps each flavor's name to the reason for the mismatch, such as a taint that the pods do not tolerate.
+    ``short`` holds the requests that the Workload's usable flavors cannot cover, by (flavor, resource) pair. The result
+    maps each flavor's name to the reason why the pods cannot use it, such as a taint that they do not tolerate.
     """
     found = {}
     for (_, resource), amount in short.items():
@@ -211,8 +217,8 @@ def later_free_flavors(assigner: Assigner, workload: Workload, queue: Queue, *, 
 def quota_without_borrowing(assigner: Assigner, workload: Workload, queue: Queue, contested: Usage) -> Usage:
     """Return the nominal quota that the ClusterQueue would need to run the Workload without borrowing.
 
-    The result maps a (flavor, resource) pair to the ClusterQueue's usage including the Workload. The result holds only
-    the pairs of ``contested`` for which that usage exceeds the present nominal quota.
+    ``contested`` holds the (flavor, resource) pairs to check. The result maps each pair whose present nominal quota is
+    too small to the quota needed, which is the ClusterQueue's usage plus the Workload's request.
     """
     sizes = [(pod_set, pod_set.count) for pod_set in workload.pod_sets]
     needed: Usage = {}

@@ -192,6 +192,6 @@ class Client:
         wait = min(int(header) if header.isdecimal() else 0, _LONGEST_RETRY_AFTER)
         hint = "; renew the credentials in the kubeconfig" if code == 401 else ""
         if hint and self._transport.server.startswith("http:"):
-            hint += ", and note that http carries them to loopback only"
+            hint += ", and note that http carries them to loopback only, so other servers need https"
         message = status.get("message") or responses.get(code, "refused")
         return ApiError(f"{self.name}: {message} ({code}){hint}", code, wait or int(code == 429))

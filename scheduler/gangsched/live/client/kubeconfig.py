@@ -25,13 +25,15 @@ def connect(kubeconfig: str | None, context: str | None = None) -> Client:
     Without ``kubeconfig``, look for ``context`` in ``$KUBECONFIG``, or else in ``~/.kube/config``.
     """
     if "" in (kubeconfig, context) or not (kubeconfig or context):  # an unset shell variable must not pick a cluster
-        raise GangschedError("no cluster given: use --context NAME or --kubeconfig FILE, with a value")
+        raise GangschedError(
+            "no cluster given: use --context NAME or --kubeconfig FILE, with a value that is not empty"
+        )
     paths = [kubeconfig] if kubeconfig else _search_path()
     where = ", ".join(paths)
     current, sections = _merged(paths)
     name = context or current
     if not name:
-        raise GangschedError(f"{where}: has no current-context; choose one with --context")
+        raise GangschedError(f"{where}: the kubeconfig has no current-context; choose one with --context")
 
     def entry(section: str, key: object) -> dict[str, Any]:
         if str(key) not in sections[section]:
@@ -53,13 +55,18 @@ def connect_in_cluster() -> Client:
     """The server and the ServiceAccount that the kubelet gives a pod."""
     host, port = (os.environ.get(f"KUBERNETES_SERVICE_{part}") for part in ("HOST", "PORT"))
     if not host or not port:
-        raise GangschedError("--in-cluster works only in a pod, where KUBERNETES_SERVICE_HOST and _PORT are set")
+        raise GangschedError(
+            "--in-cluster works only in a pod, where KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are set"
+        )
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
     cluster = {"server": server, "certificate-authority": f"{SERVICE_ACCOUNT}/ca.crt"}
     try:
         return Client("in-cluster", Transport(cluster, {"tokenFile": f"{SERVICE_ACCOUNT}/token"}))
     except LoginError as problem:
-        raise GangschedError(f"--in-cluster: {problem}; check the pod's automountServiceAccountToken") from None
+        raise GangschedError(
+            f"--in-cluster: {problem}; check the pod's automountServiceAccountToken, because this "
+            "option needs the ServiceAccount's token in the pod"
+        ) from None
 
 
 def _search_path() -> list[str]:
@@ -83,10 +90,10 @@ def _merged(paths: list[str]) -> tuple[str, dict[str, _Entries]]:
             raise GangschedError(f"{path}: {unreadable(problem)}") from None
         except yaml.YAMLError as problem:  # the error's text quotes the line, which may hold a token
             mark = getattr(problem, "problem_mark", None)
-            raise GangschedError(f"{path}{f':{mark.line + 1}' if mark else ''}: is not valid YAML") from None
+            raise GangschedError(f"{path}{f':{mark.line + 1}' if mark else ''}: the file is not valid YAML") from None
         except (AttributeError, KeyError, TypeError, ValueError):
             raise GangschedError(
-                f"{path}: is not a kubeconfig, which lists named clusters, contexts and users"
+                f"{path}: the file is not a kubeconfig, which lists named clusters, contexts and users"
             ) from None
     return current, sections
 

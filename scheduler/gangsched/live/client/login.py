@@ -58,7 +58,9 @@ class Login:
 
     def __init__(self, cluster: Entry, user: Entry) -> None:
         if "auth-provider" in user:
-            raise LoginError("auth-provider is not supported; use its exec plugin, such as kubelogin for OIDC")
+            raise LoginError(
+                "the user's auth-provider is not supported; use its exec plugin, such as kubelogin for OIDC"
+            )
         self._cluster, self._user = cluster, user
         self._lock = threading.Lock()
         self._authority = _pem(cluster, "certificate-authority")
@@ -151,7 +153,7 @@ def _reported_while_running(who: str, tell: Tell) -> Iterator[None]:
         waited = 0
         while not ended.wait(pause := 6 * _PATIENCE if waited else _PATIENCE):
             waited += pause
-            tell(as_warning(f"requests wait for {who}, which has run for {waited} s"))
+            tell(as_warning(f"API requests wait for {who}, which has run for {waited} s without returning credentials"))
 
     ended = threading.Event()
     threading.Thread(target=report, daemon=True).start()

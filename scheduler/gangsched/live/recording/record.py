@@ -39,10 +39,10 @@ class Recorder:
             self._file = path.open("x", encoding="ascii", buffering=1)
         except FileExistsError:
             raise GangschedError(
-                f"{path}: exists already, and a recording is never overwritten; choose another name"
+                f"{path}: the file exists already, and a recording is never overwritten; choose another name"
             ) from None
         except OSError as problem:
-            raise GangschedError(f"{path}: cannot be written: {problem.strerror}") from None
+            raise GangschedError(f"{path}: the file cannot be written: {problem.strerror}") from None
         self._append({"gangsched_trace": VERSION, "name": name, "start": start, "recorded": True})
 
     def write(self, change: Change, milliseconds: int) -> None:

@@ -137,6 +137,11 @@ def _autoscaler_status(client: Client, events: list[Manifest], tell: Tell) -> li
         if error.code in (0, 401):
             raise
         if error.code != 404 and any(event.get("reason") in OF_CLUSTER_AUTOSCALER for event in events):
-            tell(as_warning(f"cannot read the ConfigMap {STATUS_NAME}, so only the autoscaler's events are used"))
+            tell(
+                as_warning(
+                    f"gangsched cannot read the ConfigMap {STATUS_NAME}, so only the autoscaler's events "
+                    "are used to explain what the autoscaler does"
+                )
+            )
         return []
     return [redacted(status)] if status.get("kind") == "ConfigMap" else []

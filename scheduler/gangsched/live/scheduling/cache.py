@@ -218,7 +218,12 @@ class Cache:
     def skip(self, entity: EntityKey) -> None:
         """Hide a pod or group that made a plugin fail from later engines, because it would break them too."""
         self._skipped.add(self.refs[key_of(entity)].uid)
-        self._tell(as_warning(f"{entity} made a plugin fail; it is skipped until it is created again"))
+        self._tell(
+            as_warning(
+                f"{entity} made a plugin fail; it is skipped until it is created again, because "
+                "it would make the plugin fail again"
+            )
+        )
 
     def is_current(self, ref: Ref) -> bool:
         """Whether the object still exists, in any version."""

@@ -81,8 +81,8 @@ class Evictor:
         if guard.refusal(plan.by_uid) or not guard.protected().isdisjoint(each.pod.uid for each in plan.victims):
             self._tell(
                 as_warning(
-                    f"a plugin's preemption is skipped: {plan.by} has reached its limit of preemptions,"
-                    " or names a victim that is being spared"
+                    f"a plugin's preemption is skipped: {plan.by} has reached its limit of preemptions, or the "
+                    "plugin names a victim that is being spared for now"
                 )
             )
             return

@@ -19,11 +19,18 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
     ``default-scheduler`` is served only if ``name`` asks for it, because an unnamed profile gets that name by default.
     """
     if config.volcano is not None:
-        raise ConfigurationError("schedule does not run Volcano sessions; choose a kube profile or another --policy")
+        raise ConfigurationError(
+            "gangsched schedule does not run Volcano sessions; choose a kube profile or another --policy"
+        )
     if config.queues_in_kueue:
-        raise ConfigurationError("schedule does not simulate Kueue; run it beside the real one, without --policy kueue")
+        raise ConfigurationError(
+            "gangsched schedule does not simulate Kueue; run it beside the real one, without --policy kueue"
+        )
     if config.group_scheduling.victim_ranking:
-        raise ConfigurationError("schedule chooses the cheapest victims by its own rule; remove victimRanking")
+        raise ConfigurationError(
+            "gangsched schedule chooses the cheapest victims by its own rule; "
+            "remove victimRanking from the group scheduling settings"
+        )
     profiles = {profile.scheduler_name: profile for profile in config.profiles}
     only = config.profiles[0] if len(profiles) == 1 else None
     if name is None:
@@ -31,7 +38,10 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
     DNS_SUBDOMAIN.require(name, "--scheduler-name")
     profile = profiles.get(name, only)
     if profile is None:
-        raise ConfigurationError(f"schedule runs one profile; choose with --scheduler-name: {', '.join(profiles)}")
+        raise ConfigurationError(
+            "gangsched schedule runs one profile, but the configuration has several; "
+            f"choose with --scheduler-name: {', '.join(profiles)}"
+        )
     points = dict(profile.points)
     if not allow_preemption:
         for point in ("postFilter", "podGroupPostFilter"):  # DynamicResources frees claims there, and evicts nobody

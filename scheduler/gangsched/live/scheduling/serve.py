@@ -65,7 +65,7 @@ def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, s
                 started = True
             elif not started and not (error.code and error.transient and failures < _RETRIES_AT_START):
                 raise
-            setup.tell(as_warning(f"starting again after: {error}"))
+            setup.tell(as_warning(f"the scheduler is starting again after: {error}"))
         failures = 1 if started and time.monotonic() - began > 60 else failures + 1
         setup.health.report("starting again")
         stop.wait(backoff(failures + 2, 8))
@@ -105,7 +105,11 @@ def _lead(
         paused_since = None
         while not stop.is_set():
             if writer.stopped:
-                setup.tell(as_warning("the Lease could not be renewed; nothing is written until it is held again"))
+                setup.tell(
+                    as_warning(
+                        "the Lease could not be renewed; nothing is written until it is held again by this replica"
+                    )
+                )
                 return
             stale = ", ".join(paused())
             if stale and paused_since is None:

@@ -48,9 +48,9 @@ class Unheeded:
 
     def _of_queue(self, name: str, queues: list[Queue]) -> Iterator[str]:
         if not queues and name != DEFAULT_QUEUE:
-            yield "is absent or unreadable, and its jobs are scheduled without its limits"
+            yield ("the queue is absent or unreadable, and its jobs are scheduled without its limits")
         if queues and (affinity := queues[0].affinity) and (affinity.required or affinity.forbidden):
-            yield "spec.affinity: is not honoured, because gangsched schedule runs no Volcano sessions"
+            yield ("spec.affinity: the field is not honoured, because gangsched schedule runs no Volcano sessions")
         hierarchical = self._setup.config.profiles[0].args.get("Capacity", {}).get("hierarchical")
         for parent in queues[1:]:
             if parent.state != "Open":

@@ -32,9 +32,10 @@ def plugin_key(
     may_preempt: bool,
     nominated: bool,
 ) -> PluginKey | None:
-    """Return the part of a failed attempt's cache key that covers the plugins which are called node by node.
+    """Return the plugins' part of the key under which the engine caches a failed scheduling attempt.
 
-    Returns None if a failure must not be cached, so that every scheduling attempt has to run.
+    This part covers the plugins that the engine calls once for each node, because they have no vectorised form. Returns
+    None if a failure must not be cached, so that every scheduling attempt has to run.
 
     ``pods`` are the pods of one group hierarchy, and ``columns`` holds the cached per-node results for each pod.
     ``is_plain_gang`` is True if the pods form a single group without a constraint, for which every node is searched.
@@ -73,9 +74,10 @@ def plugin_key(
 
 
 def are_interchangeable(pods: Sequence[Pod], columns: Sequence[SignatureColumn]) -> bool:
-    """Return whether the pods have the same priority and the same Filter results, and affect only their own nodes.
+    """Return whether the order in which these pods are placed cannot matter to the Filter plugins.
 
-    Placing one such pod then reduces only the capacity of the chosen node for the other pods.
+    This is the case if the pods have the same priority and the same Filter results, and placing one of them changes
+    only the node that the pod is placed on.
     """
     first, priority = columns[0], pods[0].priority
     return first.local and all(each is first for each in columns) and all(pod.priority == priority for pod in pods)
