@@ -131,7 +131,10 @@ class Choice:
 
     @cached_property
     def rivals(self) -> list[list[Judged]]:
-        """The settings that compete with each other: one list for each trace and load, sorted by cost."""
+        """Return the settings of the sweep, grouped so that the settings within a group can be compared by cost.
+
+        There is one list for each combination of trace and load, and each list starts with its cheapest setting.
+        """
         groups: dict[object, list[Judged]] = {}
         for each in self.judged:
             groups.setdefault(each.candidate.demand, []).append(each)
@@ -139,10 +142,11 @@ class Choice:
 
     @cached_property
     def cheapest(self) -> Judged | None:
-        """The sweep setting with the cheapest cluster and policy that meet the goals for every trace and load, or None.
+        """Return the cheapest setting of the sweep whose cluster and policy meet the goals on every trace and load.
 
-        A cluster and policy have one setting for each trace and load. The most expensive of those settings represents
-        them, both in the comparison and as the result.
+        The sweep replays each pair of cluster and policy once for each trace and load. A pair is ranked by the most
+        expensive of those settings, and that setting is the one returned. Returns None if no pair always meets the
+        goals.
         """
         by_cluster: dict[object, list[Judged]] = {}
         for each in self.judged:

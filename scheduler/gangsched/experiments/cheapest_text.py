@@ -170,7 +170,8 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
 def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
     """Return the cost of the sweep setting ``own`` as text: money per day, or node hours if there are no prices.
 
-    If the sweep also tried the same priced setting without added nodes, the text gives the difference in cost too.
+    If there are prices and the sweep also tried the same setting without added nodes, the text also says how much more
+    or less ``own`` costs than that setting.
     """
 
     def rest_of(each: Judged) -> tuple[object, ...]:

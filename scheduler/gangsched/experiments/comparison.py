@@ -92,7 +92,11 @@ class Comparison(ShownAsText):
 
     @cached_property
     def by(self) -> list[Row]:
-        """Return one row for each run and each ``value`` of the column ``by``, with the metrics of those jobs."""
+        """Return the metrics for each set of jobs, such as each queue, in one row for each run and set.
+
+        The argument ``by`` of ``compare`` names the job column that splits the jobs. A row's key ``value`` holds that
+        column's value, such as the queue's name.
+        """
         outcome = self._outcome
         return [
             {"run": name, "by": self._by, "value": value, **run.by[value].metrics}
@@ -103,7 +107,7 @@ class Comparison(ShownAsText):
 
     @cached_property
     def resamples(self) -> list[Row]:
-        """Return one row for each run and seed, with every metric."""
+        """Return every metric on the randomly resampled traces, in one row for each run and seed."""
         return [
             {"run": run.name, "seed": seed, "resample": self._resamples.resample, **figures.whole.metrics}
             for run, own in zip(self.runs, self._outcome.resamples, strict=True)
@@ -132,22 +136,27 @@ class Comparison(ShownAsText):
 
     @property
     def goals(self) -> list[Verdict]:
-        """Return whether the last run meets the goals, in one row for each goal and each ``value`` of ``by``."""
+        """Return whether the last run meets the goals that were given to ``compare`` as ``require``.
+
+        There is one row for each goal. If the argument ``by`` splits the jobs, for example by queue, there is one row
+        for each goal and each set of jobs.
+        """
         return self._outcome.verdicts
 
     @property
     def goals_met(self) -> bool:
-        """Whether the last run meets every goal. If not, the command exits with 1.
+        """Whether the last run meets every goal. If not, ``gangsched compare`` exits with code 1.
 
-        It is also False if there are goals and ``queue_check`` has failures.
+        The result is also False if there are goals and ``queue_check`` finds a failure in the last run's queues.
         """
         return self._outcome.passes
 
     @property
     def queue_check(self) -> dict[str, Any]:
-        """Return the ``failures`` and ``doubts`` that the last run's queues introduce.
+        """Return the problems that the last run's Kueue or Volcano queues introduce.
 
-        docs/reference/queue-check.md describes the checks.
+        The key ``failures`` lists the errors, and ``doubts`` lists the warnings. docs/reference/queue-check.md
+        describes the checks.
         """
         return self._queue_checks[-1].document()
 
@@ -254,7 +263,7 @@ class Comparison(ShownAsText):
 
     @property
     def seed_warnings(self) -> Sequence[str]:
-        """Return those of the ``warnings`` that say what the seeds could not vary."""
+        """Return the items of ``warnings`` that are about resampling, such as that the trace is too short."""
         return self._resamples.warnings
 
     @property
@@ -331,7 +340,11 @@ class Comparison(ShownAsText):
         return as_text(self._shown(), width, wide=wide)
 
     def markdown(self) -> str:
-        """Return a comment for a pull request, with the finding, short tables, the goals and what was not judged."""
+        """Return the comparison as Markdown for a comment on a pull request.
+
+        The comment has the conclusion, short tables, the results of the goals, and a list of what the runs leave out or
+        do not model.
+        """
         return as_markdown(self._shown())
 
     def _shown(self) -> Shown:
@@ -410,7 +423,11 @@ def compare(
         if by is not None and run.jobs and by not in run.jobs[0]:
             raise not_one_of(by, run.jobs[0], "--by")
     if seeds is not None and finished:
-        raise invalid("finished runs cannot be resampled; give only a trace and its policies", "--seeds")
+        raise invalid(
+            "finished runs cannot be resampled, because each seed needs a new replay; give only a trace and its "
+            "policies, and no run folder",
+            "--seeds",
+        )
     resamples, queue_checks = None, list[QueueCheck]()
     if options.trace is not None:
         if options.out is not None:
@@ -438,7 +455,11 @@ def _seeds(given: int | Iterable[int] | None, named: Mapping[str, ReplayOptions]
     if not 1 <= len(seeds) * len(named) <= MOST_RUNS:
         raise found("too many runs" if seeds else "no seed", f"1 to {MOST_RUNS:,}", "--seeds")
     if any(options.seed is not None for options in named.values()):
-        raise invalid("leave out --seed, since the figures and the goals are those of the unchanged trace", "--seeds")
+        raise invalid(
+            "--seed cannot be combined with --seeds; leave out --seed, since the figures and the goals are those of "
+            "the unchanged trace, and not of one resample",
+            "--seeds",
+        )
     return seeds
 
 

@@ -12,9 +12,10 @@ _YEAR = 365
 
 
 def change_text(effect: Effect) -> str:
-    """Describe how a metric differs between two runs on the unchanged trace, such as ``21% less`` or ``5m more``.
+    """Describe how a metric differs between two runs, such as ``21% less`` or ``5m more``.
 
-    Returns ``no clear difference`` if the difference is not statistically clear.
+    The figure comes from the replays of the original trace, not from its random resamples. Returns ``no clear
+    difference`` if the difference is not statistically clear.
     """
     if effect["direction"] is None or effect["on_trace"] is None:
         return "no clear difference"
@@ -45,9 +46,10 @@ def evidence_text(effect: Effect) -> str:
 
 
 def other_days_text(effect: Effect) -> str:
-    """Return a clause that says whether two runs' difference in mean time queued would hold for other days' jobs.
+    """Return a clause that says whether two runs would differ in the same way if they replayed other days' jobs.
 
-    If the answer is uncertain, the clause also says whether more days of history or more seeds would settle it.
+    The runs are compared by their mean time queued. If the answer is uncertain, the clause also says whether more days
+    of history or more seeds would settle it.
     """
     if _is_always_equal(effect):
         return f"the mean time queued is equal in {_every_resample(effect)}"

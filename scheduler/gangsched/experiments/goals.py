@@ -167,8 +167,11 @@ def check_baseline(goals: Sequence[Goal], runs: int) -> None:
     """Raise InputError if a relative goal would compare the only run with itself, and so always be met."""
     for goal in goals:
         if goal.factor is not None and runs < 2:
-            fix = "give the setting of today first, and then the change, as with --policy A --policy B"
-            raise invalid(f"{goal.text} compares with the first run, but there is only one; {fix}", _FLAG)
+            raise invalid(
+                f"the goal {goal.text} compares with the first run, but there is only one run; give the setting of "
+                "today first, and then the change, as with --policy A --policy B",
+                _FLAG,
+            )
 
 
 def _factor(text: str, limit: str) -> float:

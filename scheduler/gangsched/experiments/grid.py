@@ -43,12 +43,19 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
     """One ``Point`` for each combination of the arguments. Raises InputError."""
     for options in policies.values():
         if clash := [name for name in _SET_BY_SWEEP if name in options.keywords()]:
-            fix = "use the arguments traces, nodes, loads, seeds and cache"
-            raise invalid(f"remove the option {clash[0]}; {fix}", "sweep")
+            raise invalid(
+                f"a sweep sets this replay option itself, so remove the option {clash[0]}; use the arguments traces, "
+                "nodes, loads, seeds and cache",
+                "sweep",
+            )
     trace_of = _by_name(traces, "trace")
     nodes_of = _by_name(nodes, "nodes") or {None: None}
     if len(nodes_of) > 1 and any(options.nodes is not None for options in policies.values()):
-        raise invalid("give several clusters with --nodes, or one to each policy with +nodes=, but not both", "sweep")
+        raise invalid(
+            "the clusters of the sweep are given in two ways; give several clusters with --nodes, or one to each "
+            "policy with +nodes=, but not both",
+            "sweep",
+        )
     distinct_loads = dict.fromkeys(Variation(load=load).load for load in listed(loads))
     ranges = {policy: _ranges(options.add_nodes) for policy, options in policies.items()}
     others: list[Any] = [nodes_of, distinct_loads, distinct_seeds(seeds)]
@@ -83,7 +90,10 @@ def _ranges(given: Any) -> list[list[str]]:
     shapes = [each[0].partition("x")[2] for each in ranges]
     added_nodes(each[-1] for each in ranges)  # raises now what the largest cluster would
     if len(set(shapes)) < len(shapes):
-        raise invalid("a shape is given twice; give it once, with a wider range", "--add-nodes")
+        raise invalid(
+            "the same node shape is given twice; give it once, with a wider range of counts, such as 0..8x8gpu",
+            "--add-nodes",
+        )
     return ranges
 
 

@@ -99,8 +99,10 @@ def with_own_plugins(options: ReplayOptions) -> ReplayOptions:
     try:
         return evolve(options, plugins=deepcopy(plugin_sources(options.plugins)))
     except (TypeError, ValueError, RuntimeError) as problem:
-        text = f"each run needs its own copy of a plugin instance, but copying failed ({problem})"
-        raise GangschedError(f"plugins: {text}; pass the class, or define __deepcopy__") from problem
+        raise GangschedError(
+            f"plugins: each run needs its own copy of a plugin instance, but copying failed ({problem}); pass the "
+            "class, or define __deepcopy__"
+        ) from problem
 
 
 @frozen
@@ -200,7 +202,9 @@ class Packer:
         for callback in _CALLBACKS:
             if getattr(options, callback) is not None:
                 raise invalid(
-                    "a run in another process cannot call your callback; use compare or replay_trace", callback
+                    "a sweep replays in worker processes, and a run in another process cannot call your callback; "
+                    "use compare or replay_trace, which are functions that accept callbacks",
+                    callback,
                 )
         sent = _map_files(options, as_file).keywords()
         sources = plugin_sources(options.plugins)
@@ -227,8 +231,11 @@ class Packer:
             try:
                 (identity, only_named), content = fingerprint(value), pickled(value)
             except Exception as problem:  # an object's own __reduce__ may raise anything
-                fix = "open files, locks and connections inside a method, not in a global or a class attribute"
-                raise invalid(f"cannot send {what} to a worker ({problem}); create {fix}", "sweep") from problem
+                raise invalid(
+                    f"gangsched cannot send {what} to a worker ({problem}); create open files, locks and connections "
+                    "inside a method, not in a global or a class attribute",
+                    "sweep",
+                ) from problem
             name = f"{_digest(identity)}.pickle"
             self.blobs[name] = zlib.compress(content, 1)
             self._uncovered[name] = [f"{code}, which {what} uses" for code in only_named]
@@ -324,7 +331,9 @@ def _read(path: str) -> bytes:
     try:
         size = os.path.getsize(path)
         if size > LARGEST_FILE:
-            raise InputError(path, None, "a sweep takes files of at most 1 GiB; compress it with gzip")
+            raise InputError(
+                path, None, "the file is too large, because a sweep takes files of at most 1 GiB; compress it with gzip"
+            )
         with open(path, "rb") as stream:
             return stream.read(size)
     except OSError as problem:

@@ -130,11 +130,10 @@ class RowChanges:
         return as_sentence(among + self._facts(best, "gains", "less") + self._on_other_days(best, "less"))
 
     def other_losers_sentence(self) -> str:
-        """Return a sentence that lists the sets of jobs, such as queues, that are queued longer, besides the worst-hit
-        set.
+        """Return a sentence that lists the further sets of jobs, such as queues, whose time queued grows, or ''.
 
-        Only the run that contains the worst-hit set is considered. With ``--seeds``, only statistically clear increases
-        are listed. Returns '' if there is nothing to list.
+        Another sentence already names the set whose time queued grows most, so this sentence lists the other sets of
+        the same run. With ``--seeds``, only statistically clear increases are listed.
         """
         others = [each for each in self.sure_losers if each is not self.losers[0] and each.run == self.losers[0].run]
         has_seeds = self._outcome.seed_count > 0

@@ -22,10 +22,10 @@ _LOSS_METRICS = (LOST_WORK, "gpu_lost")
 
 
 def check_sentences(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
-    """Yield sentences that say whether the last run of a comparison passes the check against the user's goals, and why.
+    """Yield sentences that say whether the last run of a comparison meets the user's goals, and why.
 
-    Errors in that run's queue configuration also fail the check. A final sentence mentions any lesser doubts about the
-    queue configuration.
+    The run is also reported as failing if its Kueue or Volcano queues are misconfigured. A final sentence mentions any
+    problems in those queues that are only warnings.
     """
     label, check = outcome.labels[-1], outcome.queue_check
     missed = [verdict for verdict in outcome.verdicts if not verdict["met"]]
@@ -91,8 +91,8 @@ def _what_is_met(outcome: Outcome) -> str:
 def _reservations(outcome: Outcome, rows: RowChanges) -> str:
     """Return caveats to append to the sentence which says that a change meets its goals, or '' if there are none.
 
-    The caveats name any harm that no goal limits, such as more lost GPU time. They also say if a goal is met on so few
-    resampled traces that the pass may be luck.
+    One caveat names side effects that the user's goals do not cover, such as more lost GPU time. Another warns that the
+    pass may be luck, if a goal is met on only a few of the randomly resampled traces.
     """
     goals, harms = outcome.goals, []
     if not any(goal.needs_served_jobs for goal in goals):
@@ -163,7 +163,7 @@ def _no_direction(outcome: Outcome) -> str:
 def _of_many_runs(outcome: Outcome) -> str:
     """Return a sentence that names the run with the least time queued, for a comparison of three or more runs.
 
-    Only the runs that serve the most jobs can be named.
+    A run cannot be named if more of its jobs never start, fail or get stuck than in another run.
     """
     if outcome.seed_count:
         if (best := outcome.best(HEADLINE)) is None:

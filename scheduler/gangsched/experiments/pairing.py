@@ -30,7 +30,10 @@ class Pair:
 
     @cached_property
     def stuck_in_both(self) -> Sequence[Unserved]:
-        """The jobs that never start, fail or get stuck in both compared runs. The records come from the later run."""
+        """The later run's records of the jobs that are unserved in both compared runs.
+
+        A job is unserved if it never starts, fails or gets stuck.
+        """
         earlier = Counter(job.key for job in self.before.unserved_jobs)  # a later group may reuse a name
         both = []
         for job in self.after.unserved_jobs:
@@ -41,12 +44,12 @@ class Pair:
 
     @property
     def newly_stopped(self) -> int:
-        """The number of jobs that fail or get stuck only in the later run."""
+        """The number of jobs that fail or get stuck in the later of two compared runs, but not in the first."""
         return self.after.stopped - sum(job.is_stopped for job in self.stuck_in_both)
 
     @property
     def newly_unplaced(self) -> int:
-        """The number of jobs that never start in the later run, although the first run serves them."""
+        """The number of jobs that never start in the later of two compared runs, but run normally in the first."""
         return self.newly_unserved - self.newly_stopped
 
     @property

@@ -57,7 +57,12 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
         named[str(name)] = evolve(evolve(common, **changes), plugin_args=own_arguments, on_note=None, quiet=False)
     named = with_each_argument(named, argument_texts(common.plugin_args))
     if common.policy and all(each.policy != common.policy for each in named.values()):
-        common.note(as_warning(f"policy {common.policy} is not replayed, as each of the policies names its own preset"))
+        common.note(
+            as_warning(
+                f"policy {common.policy} is not replayed, as each of the policies names its own preset; to replay it "
+                "too, add it to the policies that are compared"
+            )
+        )
     return named
 
 

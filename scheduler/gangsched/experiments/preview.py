@@ -129,14 +129,24 @@ class Preview:
         arrivals, resample = self._arrivals, asked or "days"
         # Without outages to draw, a seed that cannot move the jobs would vary nothing.
         instead: Resample = "none" if has_outages else "chance"
-        varied = "only the outages" if has_outages else "only what a scheduler leaves to chance"
+        outages_or_chance = "only the outages" if has_outages else "only what a scheduler leaves to chance"
         if resample in ("none", "chance"):
             return resample
         if arrivals is None:
-            tell(as_warning(f"only the jobs of a table or a list can be resampled, so the seeds vary {varied}"))
+            tell(
+                as_warning(
+                    "only the jobs of a table or a list can be resampled, and this trace is neither a job table nor "
+                    f"a list from kubectl, so the seeds vary {outages_or_chance}"
+                )
+            )
             return instead
         if resample == "jobs" and has_outages and isinstance(self._source, JobList):
-            tell(as_warning("with --mtbf, the jobs of a list are not drawn, so the seeds vary only the outages"))
+            tell(
+                as_warning(
+                    "the trace is a list from kubectl, and with --mtbf, the jobs of a list are not drawn at random "
+                    "for each seed, so the seeds vary only the outages"
+                )
+            )
             return "none"
         if resample not in PERIODS:
             return resample
@@ -145,13 +155,19 @@ class Preview:
         if asked is not None:
             variation.arrivals(arrivals)  # raises now what each resample would raise
         if periods < 2:
-            part = "the trace has" if self._until is None else "until --until, the trace has"
-            tell(as_warning(f"{part} fewer than two whole {resample} to reorder, so the seeds vary {varied}"))
+            up_to_until = "" if self._until is None else "up to the time of --until, "
+            tell(
+                as_warning(
+                    f"{up_to_until}the trace has fewer than two whole {resample} to reorder, so the seeds vary "
+                    f"{outages_or_chance}"
+                )
+            )
             return instead
         if (orders := math.factorial(min(periods, 10))) < seeds:
             tell(
                 as_warning(
-                    f"the trace's {periods} whole {resample} have only {orders} orders, so some resamples are equal"
+                    f"the trace's {periods} whole {resample} have only {orders} orders, which is fewer than the "
+                    "number of seeds, so some resamples are equal"
                 )
             )
         return resample

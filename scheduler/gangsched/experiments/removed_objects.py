@@ -74,10 +74,11 @@ def _keys_in(queues: Any) -> _Keys:
 
 
 def _removed(own: _Keys, earlier: Sequence[_Keys], every: Sequence[_Keys]) -> list[str]:
-    """Return the keys of the Kueue objects that an ``earlier`` queue file has and that the file ``own`` lacks.
+    """Return the keys of the Kueue objects that the queue file ``own`` removes, compared with other runs' files.
 
-    Objects that only a later file has do not count, with one exception: if ``own`` has no LocalQueue at all, the
-    LocalQueues of every file count as removed.
+    ``earlier`` holds the files of the runs that come before this run in the comparison, and ``every`` holds the files
+    of all runs. An object counts as removed if a file in ``earlier`` has the object and ``own`` does not. If ``own``
+    has no LocalQueue at all, the LocalQueues of all files in ``every`` count as removed.
     """
     removed = {key for other in earlier for key in other.cluster_wide - own.cluster_wide}
     if own.local_queues:

@@ -180,7 +180,12 @@ def read_run(path: File) -> Run:
         if summary.get("recorded"):
             _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]
         if len(groups) != summary["gangs"]["submitted"] or len(pods) < summary["pods"]["submitted"]:
-            raise InputError(name, None, "groups.csv or pods.csv does not have the rows that summary.json counts")
+            raise InputError(
+                name,
+                None,
+                "the run folder is inconsistent: groups.csv or pods.csv does not have the rows that summary.json "
+                "counts",
+            )
     columns = ("time", "queue", "resource", "allocated", "deserved")
     shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
     jobs = _jobs(groups, pods, summary)
@@ -208,7 +213,7 @@ def _reading(file: Path) -> Iterator[Path]:
     except (OSError, ValueError, csv.Error, RecursionError) as problem:
         raise InputError(str(file), None, unreadable(problem)) from None
     except (LookupError, TypeError, AttributeError) as problem:
-        raise InputError(str(file), None, f"is not as replay --out writes it: {problem!r}") from None
+        raise InputError(str(file), None, f"the file is not as replay --out writes it: {problem!r}") from None
 
 
 def _table(file: Path, *required: str, numbers: frozenset[str] = frozenset()) -> list[Row]:

@@ -153,7 +153,11 @@ def _check_goals(goals: Sequence[Goal], by: object, points: Sequence[Point]) -> 
     if not isinstance(by, str | None):
         raise found(describe(by), "the name of one column", "by")
     if by is not None and not goals:
-        raise invalid("a sweep uses --by only to judge goals; add --require, or use compare", "--by")
+        raise invalid(
+            "this sweep has no goal, and a sweep uses --by only to judge goals for each value of a column, such as "
+            "each queue; add --require with a goal, or use the compare command to see the figures for each value",
+            "--by",
+        )
     check_baseline(goals, len({(point.labels["policy"], point.labels["nodes"]) for point in points}))
 
 
@@ -318,7 +322,10 @@ def _run(packed: Packed, column: str | None, *blobs: bytes) -> Row:
             return text
 
         if code_digest(*installed_plugins(options.plugins)) != packed.code:
-            raise GangschedError("the worker has another version of gangsched or of an installed plugin")
+            raise GangschedError(
+                "the worker has another version of gangsched or of an installed plugin than the process that started "
+                "the sweep"
+            )
         try:
             run, notes = replayed("", options, only_figures=True)
         except GangschedError as problem:
@@ -353,7 +360,7 @@ class _Cache:
                 self._folder.mkdir(parents=True, exist_ok=True)
                 tempfile.TemporaryFile(dir=self._folder).close()
             except OSError as problem:
-                raise invalid(f"cannot write to {path}: {problem.strerror}", "--cache") from None
+                raise invalid(f"the sweep cannot write to {path}: {problem.strerror}", "--cache") from None
 
     def warnings(self, runs: Iterable[_Run]) -> list[Note]:
         """Why some of the runs are not kept."""
@@ -362,9 +369,10 @@ class _Cache:
         counts = Counter("; ".join(run.packed.uncovered) for run in runs if run.packed.uncovered)
         return [
             as_warning(
-                f"{counted(count, '[run is|runs are]')} not cached, because the cache would miss a change to {causes}"
+                f"{counted(count, '[run is|runs are]')} not cached, because the cache would miss a change to "
+                f"{untracked_code}"
             )
-            for causes, count in counts.items()
+            for untracked_code, count in counts.items()
         ]
 
     def read(self, run: _Run) -> Row | None:

@@ -54,7 +54,11 @@ def _plugins_of(options: ReplayOptions) -> list[str]:
 
 
 def _name_with(name: str, arguments: Sequence[Argument], texts: Sequence[str]) -> str:
-    """Return the policy's name, with each argument's list of values replaced by the value chosen in ``texts``."""
+    """Return the name of one variant of a policy that was given several values for its plugin arguments.
+
+    In ``name``, each argument's list of values, such as ``1h,24h``, is replaced by the single value that this variant
+    uses. ``texts`` holds the chosen values.
+    """
     chosen = {
         f"{each.plugin}.{each.name}=": text for each, text in zip(arguments, texts, strict=True) if each.values[1:]
     }

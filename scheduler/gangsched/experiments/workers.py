@@ -122,7 +122,7 @@ def on_dask(
     try:
         client = dask.Client(address, timeout=CONNECT_SECONDS, set_as_default=False)
     except (OSError, ValueError, TypeError) as problem:
-        raise GangschedError(f"--scheduler: cannot reach a Dask scheduler at {address}: {problem}") from None
+        raise GangschedError(f"--scheduler: gangsched cannot reach a Dask scheduler at {address}: {problem}") from None
     left = dict.fromkeys(range(len(tasks)))
     with _without_dask_logs():
         try:
@@ -132,9 +132,11 @@ def on_dask(
         except Exception as problem:  # Dask has no common class for its failures
             if not isinstance(problem, GangschedError | OSError) and client.status == "running":
                 raise
-            cause = problem if isinstance(problem, GangschedError) else f"lost the Dask scheduler at {address}"
+            cause = (
+                problem if isinstance(problem, GangschedError) else f"the sweep lost the Dask scheduler at {address}"
+            )
             tell(f"{cause}; {len(tasks) - len(left):,} of {len(tasks):,} runs had ended and are kept")
-            yield from ((index, GangschedError(f"not finished: {cause}")) for index in left)
+            yield from ((index, GangschedError(f"the run is not finished: {cause}")) for index in left)
         finally:
             with suppress(OSError):
                 client.close(timeout=CONNECT_SECONDS)
@@ -162,14 +164,14 @@ def _gather(client: Any, indexes: dict[Any, int], address: str, tell: Callable[[
     while indexes:
         before, workers = workers, len(client.nthreads(callback_timeout=ANSWER_SECONDS))
         if before is None and not workers:
-            tell(f"waiting for a worker to join {address}")
+            tell(f"the sweep is waiting for a worker to join {address}")
         elif before and workers < before:
-            plan = "the others take over" if workers else f"waiting {WORKER_SECONDS} s for a new one"
-            tell(f"lost {before - workers} of {before} Dask workers; {plan}")
+            plan = "the others take over" if workers else f"it is waiting {WORKER_SECONDS} s for a new one"
+            tell(f"the sweep lost {before - workers} of {before} Dask workers; {plan}")
         if workers:
             last_seen = time.monotonic()
         elif last_seen is not None and time.monotonic() > last_seen + WORKER_SECONDS:
-            raise GangschedError(f"lost all Dask workers of {address}")
+            raise GangschedError(f"the sweep lost all Dask workers of {address}")
         for future in list(indexes):
             if future.status == "cancelled":
                 raise ConnectionError

@@ -30,7 +30,7 @@ def of_queues(queues: QueueSet) -> Iterator[Problem]:
 
 def _why_nothing_fits(queue: ClusterQueue) -> str:
     if queue.namespaces is None:
-        return "has no namespaceSelector, so it admits the jobs of no namespace; {} selects all"
+        return "has no namespaceSelector, so it admits the jobs of no namespace; {} selects all namespaces"
     if not queue.quotas:
         return "has no resourceGroups, so it admits no job that requests a resource"
     if not queue.parent and not any(quota.nominal for quota in queue.quotas.values()):

@@ -79,10 +79,11 @@ def _needs(queues: QueueSet, queue: ClusterQueue) -> Iterator[tuple[str, str]]:
 def _of_dangling(
     reference: _Reference, earlier: list[_Reference], before: QueueSet, after: QueueSet
 ) -> Iterator[Problem]:
-    """Yield at most one problem for a queue that refers to an object which is missing from the input after the change.
+    """Yield a problem for a Kueue queue that refers to an object which is missing from the changed configuration.
 
-    The object may still exist in the cluster. If the input seems to omit the object's whole kind, the problem is only a
-    warning. Nothing is yielded if the earlier queues suggest that the cluster has the object.
+    The object may exist in the cluster although the user's files omit it. The problem is therefore only a warning if
+    the files seem to omit all objects of that kind. Nothing is yielded if the configuration before the change suggests
+    that the cluster has the object, for example because an active queue already used it.
     """
     kind, target = reference.kind, title_of(reference.target)
     users = [each.queue for each in earlier if each.target == reference.target]

@@ -95,7 +95,7 @@ def _capability_above_ancestor(queues: Queues, queue: Queue) -> Iterator[str]:
 
 
 def _children_above_parent(queues: Queues, queue: Queue) -> Iterator[str]:
-    """Yield a message for each resource of which a Volcano Queue's children together are promised more than the Queue.
+    """Yield a message for each resource where a Volcano Queue's amount is below the sum of its children's amounts.
 
     ``spec.guarantee`` and ``spec.deserved`` are checked separately. An amount that the parent Queue does not set counts
     as 0.

@@ -90,7 +90,7 @@ class Fleet:
             if all(column not in unknown for column, _ in row.cells)
         ]
         if not rows:
-            raise invalid(f"{_lacks(unknown)}; remove it from the table of speeds, or rename it", "--speed")
+            raise invalid(f"{_lacks(unknown)}; remove that column from the table of speeds, or rename it", "--speed")
         if unknown:
             self._tell(as_warning(f"--speed: {_lacks(unknown)}"))
         of_nodes = filter(ran_on.is_node_column, table.extra_columns)
@@ -165,8 +165,12 @@ class Fleet:
         if absent := [printable(model) for model, own in labels.items() if own[0] not in known]:
             existing = listed(map(printable, known), _MOST_NAMED)
             has_models = not {NO_GPU, UNNAMED_GPU}.issuperset(known)
-            has = f"the models are {existing}" if has_models else "no node has a model; give it as in 4x8gpu,model=H100"
-            self._tell(as_warning(f"{flag}: no node or pool has the model {listed(absent, _MOST_NAMED)}; {has}"))
+            known_models = (
+                f"the models are {existing}" if has_models else "no node has a model; give it as in 4x8gpu,model=H100"
+            )
+            self._tell(
+                as_warning(f"{flag}: no node or pool has the model {listed(absent, _MOST_NAMED)}; {known_models}")
+            )
         for model, own in labels.items():
             if [each.casefold() for each in own] != [model.casefold()]:
                 self._tell(f"{flag}: the model {printable(model)} is taken to mean {printable(' or '.join(own))}")
@@ -176,16 +180,24 @@ class Fleet:
         lacking = {"speed": not self._rows, "price": not self._given_prices}
         for label, value in {label: value for node in nodes for label, value in node.labels.items()}.items():
             if lacking.get(label.lower()) and _NUMBER.fullmatch(value):
-                usage = "--speed MODEL=FACTOR" if label.lower() == "speed" else "--price MODEL=AMOUNT"
-                self._tell(as_advice(f"the nodes' column {label} is only a label; to use it, give {usage}"))
+                flag_with_values = "--speed MODEL=FACTOR" if label.lower() == "speed" else "--price MODEL=AMOUNT"
+                self._tell(
+                    as_advice(
+                        f"the nodes' column {label} is only a label; to use it, give {flag_with_values}, because the "
+                        "replay takes no speeds or prices from node labels"
+                    )
+                )
 
     def _price_of(self, models: tuple[str, ...], node: str) -> Fraction:
         for model in models:
             if model in self._prices:
                 return self._prices[model]
         if UNNAMED_GPU in models:
-            fix = f"add --price {UNNAMED_GPU}=AMOUNT for all such nodes, or give it a model, as in 4x8gpu,model=H100"
-            raise invalid(f"the node {node} has GPUs but no model, and so no price; {fix}", "--price")
+            raise invalid(
+                f"the node {node} has GPUs but no model, and so no price; add --price {UNNAMED_GPU}=AMOUNT for all "
+                "such nodes, or give it a model, as in 4x8gpu,model=H100",
+                "--price",
+            )
         model = NO_GPU if NO_GPU in models else printable(models[0])
         raise invalid(f"the node {node} has no price; add --price {model}=AMOUNT", "--price")
 
@@ -206,10 +218,10 @@ class Fleet:
         return Cost(leases, prices, period_of(records), records.end, pool_minimums)
 
     def doubts_on_added_nodes(self, summary: ReplaySummary) -> Iterator[str]:
-        """Yield warnings about the nodes from ``--add-nodes`` that may distort the estimated benefit of adding them.
+        """Yield warnings that the nodes from ``--add-nodes`` may not be the nodes that the user meant to add.
 
-        One warning says that the nodes' default CPU or memory is unlike that of the existing nodes. Another says that
-        jobs waited, but no pod ran on an added node.
+        One warning says that the added nodes got a default amount of CPU or memory that differs from that of the
+        existing nodes. Another says that jobs waited, but no pod ran on an added node.
         """
         if self._shapes and any(job.milli_cpu for job in summary.records.jobs):
             own = [node for node in self._nodes if node.name not in self.added_names]

@@ -49,7 +49,12 @@ class Notes(Observer):
             if report.changed:
                 del attempts_run[report.entity]
             elif names and attempts_run[report.entity] >= _MANY_ATTEMPTS:
-                tell(as_advice(f"some backoff retries run one by one because of {', '.join(sorted(names))}"))
+                tell(
+                    as_advice(
+                        "the replay is slower than it could be: some backoff retries run one by one because of "
+                        f"{', '.join(sorted(names))}"
+                    )
+                )
                 tell("  A plugin may keep state, so a retry that may call it is never skipped.")
                 for name in sorted(undeclared):
                     tell(f"  Add stateless = True to the class {name} if it reads only the pod, the node and its pods.")
@@ -86,7 +91,10 @@ class Notes(Observer):
         Facts(engine.decoder.context.facts).note_release(f"1.{Facts(decoder.context.facts).release}")
         yield from (as_warning(text) for text in engine.surprises)
         yield from (
-            as_warning(f"a replay creates the pods that the trace lists, despite {rule}") for rule in self._admission()
+            as_warning(
+                f"a replay creates the pods that the trace lists, despite {rule} that could block them in a cluster"
+            )
+            for rule in self._admission()
         )
         if skipped := engine.decoder.skipped | decoder.skipped:
             kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(skipped.items()))

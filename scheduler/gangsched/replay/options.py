@@ -423,13 +423,14 @@ class ReplayOptions:
                 raise not_one_of(str(getattr(self, name)), option.takes, name)
         for name, (kinds, allowed) in _TYPES.items():
             if (given := getattr(self, name)) and not isinstance(given, kinds):
-                raise invalid(f"must be {allowed}, not a value of type {type(given).__name__}", name)
+                raise invalid(f"the value must be {allowed}, not a value of type {type(given).__name__}", name)
         for name in TIMES:
             if (time := getattr(self, name)) is not None:
                 nanoseconds(time, name)
         if self.evicted not in (None, "resume") and nanoseconds(self.restart_cost, "restart_cost"):
             raise invalid(
-                f"this option applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost"
+                f"this option applies only to pods that resume after an eviction; leave out --evicted {self.evicted}",
+                "--restart-cost",
             )
         self._check_failures()
         slowdowns(self.slowdown)
@@ -445,7 +446,9 @@ class ReplayOptions:
                 raise found(repr(time), "a time above 0", f"--{name}")
         if self.evicted not in (None, "resume") and self.checkpoint is not None:
             raise invalid(
-                f"this option applies only to jobs that resume; leave out --evicted {self.evicted}", "--checkpoint"
+                "this option applies only to jobs that resume after an eviction or a failure; leave out --evicted "
+                f"{self.evicted}",
+                "--checkpoint",
             )
 
     def keywords(self) -> dict[str, Any]:
@@ -540,7 +543,7 @@ def merge_options(
 ) -> ReplayOptions:
     """The options of a call of ``function``. Its ``keywords``, and ``inputs`` other than None, override ``options``."""
     if not isinstance(options, ReplayOptions | None):
-        raise invalid(f"must be a ReplayOptions, not a {type(options).__name__}", "options")
+        raise invalid(f"the value must be a ReplayOptions, not a {type(options).__name__}", "options")
     _require_known(keywords, inspect.signature(function).parameters)
     given = {name: value for name, value in inputs.items() if value is not None}
     return evolve(options or ReplayOptions(), **keywords, **given)

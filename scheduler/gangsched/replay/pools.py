@@ -25,7 +25,7 @@ def pools_of(options: ReplayOptions, source: EventSource, tell: Tell) -> list[Po
     times: dict[str, Any] = {
         name: nanoseconds(time, name) for name in POOL_TIMES if (time := getattr(options, name)) is not None
     }
-    own_pools = "" if is_table else "; a trace's own Pool keeps its times"
+    own_pools = "" if is_table else "; a trace's own Pool keeps its times, which its manifest sets"
     for name in () if pools else times:
         tell(as_warning(f"--{name.replace('_', '-')} has no effect without --pool{own_pools}"))
     if pools and not pools[0].template.name:

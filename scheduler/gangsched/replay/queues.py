@@ -142,7 +142,8 @@ class ReplayQueues:
         if others.has_resource_quota and self._in_kueue and has_only_pods:
             self._tell(
                 as_warning(
-                    "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table"
+                    "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table, "
+                    "so those quotas limit no job"
                 )
             )
         return given
@@ -156,8 +157,12 @@ class ReplayQueues:
         table.queue_namespaces = namespaces = {obj.namespace for obj in self._given.custom} - {""}
         if namespaces and "default" not in namespaces and namespaces.isdisjoint(job.queue for job in table.jobs()):
             kinds = ", ".join(sorted({obj.kind for obj in self._given.custom if obj.namespace}))
-            text = f"no {kinds} of --queues applies, because no job's queue is named like its namespace"
-            self._tell(as_warning(f"{text}; choose the column with --columns queue=NAME"))
+            self._tell(
+                as_warning(
+                    f"no {kinds} of --queues applies, because no job's queue is named like its namespace; choose the "
+                    "column with --columns queue=NAME, so that each job's queue is the name of a namespace"
+                )
+            )
 
     def _take_listed(self, workloads: WorkloadList) -> None:
         """Apply the namespaces and queues that come with an exported list of Kueue Workloads to the engine, at time 0.
@@ -180,8 +185,8 @@ class ReplayQueues:
         else:
             self._tell(
                 as_warning(
-                    "the list has no ClusterQueue, so its queues share the nodes equally; give the real quotas with "
-                    "--queues"
+                    "the trace is a list from kubectl, and the list has no ClusterQueue, so its queues share the "
+                    "nodes equally; give the real quotas with --queues"
                 )
             )
 
@@ -202,7 +207,10 @@ class ReplayQueues:
 
     @property
     def may_be_the_traces(self) -> bool:
-        """Return whether the replay runs Kueue and the trace is of a kind that can define its own Kueue queues."""
+        """Return whether Kueue's queues may come from the trace itself, and not only from ``--queues``.
+
+        That is so if the replay runs Kueue, and the trace's format can contain Kueue objects.
+        """
         source = self._source
         has_none = self._is_plain_table or (isinstance(source, WorkloadList) and not source.has_cluster_queues)
         return self._in_kueue and not has_none
@@ -218,10 +226,10 @@ class ReplayQueues:
 
     @property
     def _has_lost_its_queues(self) -> bool:
-        """Return whether the configuration change being compared has removed every queue from the ``--queues`` file.
+        """Return whether this run's ``--queues`` file has no queues because the change under test removed them all.
 
-        The result is False if the file still has a Topology, because a file with only a Topology asks for default
-        queues that share the cluster equally.
+        The result is False if the file still has a Topology object. Such a file is the way to ask for default queues
+        that share the cluster equally.
         """
         return removes_local_queues(self._removed) and not self._given.volcano and "Topology" not in self._given.kinds
 

@@ -255,7 +255,10 @@ def _takes_job_level(options: ReplayOptions, engine: Engine, table: TableTrace, 
     expected = options.policy in PRESETS or (options.policy is None and engine.config.retry == "on-release")
     if reason and expected and len(table.jobs()) >= LONG_REPLAY:
         options.note(
-            as_advice(f"this replay takes the full engine, which is several times slower, because of {reason}")
+            as_advice(
+                "gangsched can often simulate whole jobs instead of single pods, but this replay takes the full "
+                f"engine, which is several times slower, because of {reason}"
+            )
         )
     return not reason
 
@@ -393,13 +396,18 @@ def _causes_of(history: History) -> Causes:
 def _vary(source: EventSource, options: ReplayOptions) -> None:
     variation = Variation(options.load, options.seed, options.resample, _until(options))
     if variation.shuffles_nothing:
-        options.note(as_warning(f"--until leaves fewer than two whole {options.resample}, so the seed moves no job"))
+        options.note(
+            as_warning(
+                f"--until leaves fewer than two whole {options.resample}, so the seed moves no job: a seed only "
+                f"reorders whole {options.resample} of the trace"
+            )
+        )
     if isinstance(source, JobList) and variation.draws_jobs and options.mtbf is not None:
         source.variation = evolve(variation, resample="none")  # released programs get only other outages from this
         options.note(
             as_advice(
                 "with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder the jobs of a "
-                "list too"
+                "list from kubectl too"
             )
         )
     elif isinstance(source, TableTrace | JobList):

@@ -37,7 +37,11 @@ def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
         source.default_topology = options.topology or ""
     elif options.gangs != "tree" or options.topology:
         flag = "--topology" if options.topology else "--gangs"
-        raise invalid("this option applies to job tables only; leave it out for a native trace", flag)
+        raise invalid(
+            "this option applies to job tables only; leave it out for a native trace, whose events already describe "
+            "each pod",
+            flag,
+        )
 
 
 def retry_of(options: ReplayOptions) -> str | None:
@@ -130,8 +134,11 @@ def check_dates(result: ReplayResult, options: ReplayOptions) -> None:
     outages = () if result.failures is None else result.failures.listed
     if outages and options.seed is None and options.until is None:
         if all(outage.is_dated and outage.begin > result.end for outage in outages):
-            what = f"every outage begins after the replay has ended, at {duration(result.end)}"
-            raise invalid(f"{what}; give the dates of a similar day within the trace", "--failures")
+            raise invalid(
+                f"every outage begins after the replay has ended, at {duration(result.end)}; give the dates of a "
+                "similar day within the trace, so that the outages hit recorded jobs",
+                "--failures",
+            )
 
 
 def _time(time: Time | None, name: str) -> int:

@@ -90,8 +90,10 @@ def _numbers(parts: Sequence[Any], flag: str, least: Fraction, most: int) -> dic
         if not model or not least <= number <= most:
             raise found(describe(item), _EXPECTED[flag], flag)
         if numbers.setdefault(spelling.setdefault(model.casefold(), model), number) != number:
-            fix = f"to compare them, use --policy kube+{flag[2:]}={printable(item)}"
-            raise invalid(f"the model {printable(model)} is given twice, with different numbers; {fix}", flag)
+            how_to_compare = f"to compare them, use --policy kube+{flag[2:]}={printable(item)}"
+            raise invalid(
+                f"the model {printable(model)} is given twice, with different numbers; {how_to_compare}", flag
+            )
     return numbers
 
 
@@ -141,11 +143,17 @@ def _read_table(given: Any) -> list[SpeedRow]:
         try:
             row = SpeedRow(model, filled, _speed(cells[speed_at], notation))
             if rows.setdefault((model.casefold(), filled), row).speed != row.speed:
-                raise invalid("an earlier row gives the same jobs another speed on this model; keep one of them")
+                raise invalid(
+                    "this row of the table of speeds is a duplicate: an earlier row gives the same jobs another "
+                    "speed on this model; keep one of them"
+                )
         except InputError as problem:
             raise complaints.at(line, problem) from None
     if not rows:
-        raise complaints.at(table.line, invalid("the table lists no speeds; add a row such as H100,2.2"))
+        raise complaints.at(
+            table.line,
+            invalid("the table lists no speeds; add a row such as H100,2.2, with a GPU model and its speed factor"),
+        )
     return list(rows.values())
 
 

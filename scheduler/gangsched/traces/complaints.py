@@ -52,7 +52,12 @@ class Complaints:
         if self._warnings <= _MOST_WARNINGS:
             self.tell(as_warning(f"{self.at(line, problem)} ({consequence})"))
         elif self._warnings == _MOST_WARNINGS + 1:
-            self.tell(as_warning(f"{self.name}:{line}: the trace has further faults of this sort, which are not shown"))
+            self.tell(
+                as_warning(
+                    f"{self.name}:{line}: the trace has further faults that do not stop the replay; after the first "
+                    f"{_MOST_WARNINGS} warnings, they are not shown"
+                )
+            )
 
     def add(self, line: int, problem: GangschedError, *, optional: bool = False) -> None:
         """Raise ``problem`` with its line, or count it if ``lenient``.

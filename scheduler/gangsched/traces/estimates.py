@@ -61,10 +61,12 @@ class _Peers:
         return bool(self.ended) and self.ended[-1] > ran
 
     def stands_out_of(self, queue: _Peers) -> bool:
-        """Return whether this group of equally sized jobs predicts durations better than the whole queue's jobs.
+        """Return whether to estimate a job's duration from this group of equally sized jobs, and not from the whole
+        queue.
 
-        The result is True if at least ten jobs of the group have ended. The result is also True if no job of another
-        size in ``queue`` has a duration between the group's shortest and longest durations.
+        The group is preferred if at least ten of its jobs have ended. A smaller group is preferred if its durations are
+        distinctive: no job of another size in ``queue`` has a duration between the group's shortest and longest
+        durations.
         """
         between = bisect_left(queue.ended, self.ended[-1]) - bisect_right(queue.ended, self.ended[0])
         own_between = bisect_left(self.ended, self.ended[-1]) - bisect_right(self.ended, self.ended[0])

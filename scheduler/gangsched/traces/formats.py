@@ -89,7 +89,8 @@ def _open_text(
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
             raise invalid(
-                "this option applies to job tables only; leave it out for a native trace",
+                "this option applies to job tables only; leave it out for a native trace, whose events already "
+                "describe each pod",
                 "--pod-per-gpu" if pod_per_gpu else "--columns",
             )
         return NativeTrace(text, kinds)
@@ -115,7 +116,11 @@ def _open_list(
         raise text.complaints.at(0, problem) from None
     if not by_pods:
         if pod_per_gpu:
-            raise invalid("a Workload already states its pods; leave this option out", "--pod-per-gpu")
+            raise invalid(
+                "the trace is a list of Kueue's Workloads, and a Workload already states its pods; leave this option "
+                "out",
+                "--pod-per-gpu",
+            )
         return WorkloadList(text, given, kinds)
     if given:
         raise invalid("this option applies to job tables only; leave it out for a list of Jobs", "--columns")

@@ -347,7 +347,12 @@ class JobList:
         yield from (counted(count, text) for text, count in self._jobs.caveats.items() if count)
         yield from (counted(count, text) for text, count in (self._left_out | self._of_exports).items() if count)
         if not self._nodes:
-            self._complaints.tell(as_advice("the list has no nodes, so its jobs run only on the nodes of --nodes"))
+            self._complaints.tell(
+                as_advice(
+                    "the trace is a list from kubectl, and the list has no nodes, so its jobs run only on the nodes "
+                    "of --nodes; to replay on the real nodes, export them together with the jobs"
+                )
+            )
 
 
 def _without_recorded_wait(event: TraceEvent) -> TraceEvent:

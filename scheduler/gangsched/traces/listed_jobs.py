@@ -172,7 +172,7 @@ class ListedJobs:
                 yield Podless(None, workload)
 
     def _top_job(self, job: Raw) -> Raw:
-        """Return the highest object in the job's chain of owners that is itself a job, which may be ``job``.
+        """Return the outermost job that owns ``job``, such as the JobSet of a Job, or ``job`` itself if no job owns it.
 
         A CronJob does not count as a job, so each Job that a CronJob creates is treated separately.
         """

@@ -35,7 +35,8 @@ _SMALLER_GANGS = (
 )
 _UNKNOWN_FLAVORS = (
     "[pod that Kueue admitted has|pods that Kueue admitted have] a nodeSelector that may come from a ResourceFlavor. "
-    "The replay keeps the selector; list workloads.kueue.x-k8s.io too, so that it can tell"
+    "The replay keeps the selector; list workloads.kueue.x-k8s.io too, so that it can tell where the selector comes "
+    "from"
 )
 
 

@@ -120,7 +120,11 @@ class NativeTrace:
             try:
                 time, verb, body = _event(parse_line(text))
                 if time < last:
-                    raise invalid("this event is earlier than the one on the line above; sort the events by t", "t")
+                    raise invalid(
+                        "this event is earlier than the one on the line above; sort the events by t, the field that "
+                        "holds their time",
+                        "t",
+                    )
                 events = list(self._events_of(time, line, verb, body))
                 for event in events if self._header.recorded else ():
                     if isinstance(event.obj, Pod):
@@ -232,7 +236,10 @@ def without_twins(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         seen: dict[str, None] = {}
         for key, _ in pairs:
             if key in seen:
-                raise invalid(f'found the key "{printable(key)}" twice; remove one')
+                raise invalid(
+                    f'found the key "{printable(key)}" twice; remove one, because a JSON object may have each key '
+                    "only once"
+                )
             seen[key] = None
     return result
 

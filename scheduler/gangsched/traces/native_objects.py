@@ -139,10 +139,22 @@ class NativeObjects:
         if event.optional and current is None:
             self._optional.add(identity)
         elif event.optional and event.verb == "update" and identity not in self._optional:
-            self._complaints.warn(event.line, at(identity, invalid("is the trace's own")), "it is not updated")
+            self._complaints.warn(
+                event.line,
+                at(
+                    identity,
+                    invalid(
+                        "the object is the trace's own: the trace added it directly, and this workload did not "
+                        "create it"
+                    ),
+                ),
+                "it is not updated",
+            )
             return
         elif not event.optional and event.verb == "add" and identity in self._optional:
-            self._complaints.warn(event.line, at(identity, invalid("exists already")), "this one replaces it")
+            self._complaints.warn(
+                event.line, at(identity, invalid("an object of this name exists already")), "this one replaces it"
+            )
             self._optional.remove(identity)
             self._expanded[identity] = {}  # allow a second deletion of this name
             yield evolve(event, verb="delete", obj=None, optional=True)

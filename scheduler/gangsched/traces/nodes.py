@@ -78,14 +78,17 @@ def node_of_shape(shape: str, limit_pods: bool) -> tuple[Node, int]:
     items = shape.split(",")
     models, partitions, racks = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     if len(models) > 1:
-        raise invalid("a node has only one GPU model; give --nodes once for each model")
+        raise invalid(
+            "the node shape names several GPU models, but a node has only one GPU model; give --nodes once for each "
+            "model"
+        )
     if racks and (len(racks) > 1 or not re.fullmatch("[1-9][0-9]{0,5}", racks[0])):
         raise found(describe(",".join(racks)), "one number of nodes for each rack, such as rack=4", RACK)
     others = [item for item in items if not item.startswith(_LABELS)]
     labels, amounts = labels_of(filter(is_label, others)), list(filterfalse(is_label, others))
     for label, is_set in ((GPU_MODEL, models), (RACK, racks)):
         if is_set and label in labels:
-            raise invalid(f"the label {label} is set twice; give it once")
+            raise invalid(f"the label {label} is set twice; give it once in the node shape")
     allocatable = shape_of(",".join(amounts), limit_pods) if amounts else _allocatable({}, limit_pods)
     node = _node("", allocatable, "".join(models), dict.fromkeys(partition_names(",".join(partitions))))
     return evolve(node, labels={**node.labels, **labels}), int(racks[0]) if racks else 0
@@ -128,7 +131,7 @@ def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
     if len(taken) < len(listed):
         raise invalid(f"the node {taken.most_common(1)[0][0]} is listed twice; give each node once", "--nodes")
     if total > MOST_NODES:
-        raise invalid(f"these add up to {total:,} nodes; the limit is {MOST_NODES:,}", "--nodes")
+        raise invalid(f"the given nodes add up to {total:,} nodes; the limit is {MOST_NODES:,}", "--nodes")
     names = (f"node-{number:0{len(str(total))}d}" for number in range(1, total + 1))
     return listed + [
         evolve(node, name=name, uid=f"Node|{name}#1", labels={**node.labels, "kubernetes.io/hostname": name})
@@ -207,7 +210,7 @@ def shape_of(text: str, limit_pods: bool = True) -> Resources:
         elif not equals:
             raise found(describe(item), "NAME=QUANTITY or a number of GPUs such as 8gpu")
         if name in named:
-            raise invalid(f"found {name} twice; give each resource once")
+            raise invalid(f"found {name} twice; give each resource once in a node shape")
         named[name] = _amount(name, quantity)
     return _allocatable(named, limit_pods)
 

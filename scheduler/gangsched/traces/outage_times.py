@@ -127,12 +127,13 @@ class OutageTimes:
             yield f"time 0 is {date_text(calendar.origin)}; a date without a time zone is read as UTC"
             if calendar.load != 1:
                 yield as_warning(
-                    "--load moves the jobs but not the outages, so an outage on a given date hits other jobs than "
-                    "it really did"
+                    "--load moves the jobs but not the outages, because it scales only the jobs' arrival times; an "
+                    "outage on a given date therefore hits other jobs than it really did"
                 )
         elif self._downs and all(self._is_serial_date(text, calendar) for text in self._downs):
             yield as_warning(
-                "the times of the outages are read as seconds; if they are a spreadsheet's dates, save them as text"
+                "the times of the outages are read as seconds; if they are a spreadsheet's dates, save them as text, "
+                "such as 2026-03-01 14:30"
             )
 
     def _is_serial_date(self, text: str, calendar: Calendar) -> bool:

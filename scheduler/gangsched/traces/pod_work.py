@@ -144,7 +144,8 @@ def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assu
 def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
     """Estimate the durations of a Job's unfinished pods from the durations of the same Job's finished pods.
 
-    Return the unfinished pods whose duration could not be estimated in this way.
+    The estimates are stored on the pods. The function returns the unfinished pods that got no estimate, because the Job
+    has no suitable finished pod.
     """
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []

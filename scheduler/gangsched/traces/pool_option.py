@@ -64,7 +64,7 @@ def name_if_alone(pool: Pool) -> str:
 def _pools(item: Any, name: str, decoder: Decoder, limit_pods: bool) -> Iterator[Pool]:
     if isinstance(item, str | os.PathLike) and os.path.exists(item):
         if not (pools := read_only(Pool, os.fspath(item), decoder, "--pool")):
-            raise invalid("holds no Pool", "--pool", where=os.fspath(item))
+            raise invalid("the file holds no Pool", "--pool", where=os.fspath(item))
         yield from pools
     elif isinstance(item, str) and (pool := pool_of_shape(item, name, limit_pods=limit_pods)):
         if is_spot(pool.template):

@@ -147,7 +147,10 @@ def _say_what_is_assumed(converted: int, jobs: int, is_doubtful: bool, tell: Tel
         tell(
             as_warning(_AT_SPEED_1)
             if is_doubtful
-            else as_advice("--speed: the replay takes each duration as the time at speed 1")
+            else as_advice(
+                "--speed: the replay takes each duration as the time at speed 1, so a job on a node of speed 2 runs "
+                "for half of its duration in the trace"
+            )
         )
         return
     tell(

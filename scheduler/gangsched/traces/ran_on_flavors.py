@@ -44,10 +44,11 @@ class FlavorSpeeds:
             self._admitted_in_queue.setdefault((workload.namespace, workload.queue), {}).setdefault(flavors, workload)
 
     def of_job(self, job: Job) -> Fraction | None:
-        """Return the speed of the nodes on which the job ran, or None if the job's ResourceFlavors leave that open.
+        """Return the speed factor of the nodes on which the job ran, or None if its ResourceFlavors do not determine
+        it.
 
-        A job that Kueue never admitted gets the speed of the admitted jobs in its queue, provided that those jobs all
-        have the same speed. The reason is that such a job's duration is preferably estimated from those jobs.
+        A job that Kueue never admitted has no recorded duration, so its duration is estimated from the admitted jobs of
+        its queue. Such a job therefore gets the speed of those jobs, provided that they all have the same speed.
         """
         workload, pod = self._source.workload_of(job), first_pod(self._source, job)
         if _was_admitted(workload):
@@ -76,10 +77,11 @@ class FlavorSpeeds:
         return self._nodes_by_labels[labels]
 
     def _selected(self, labels: frozenset[tuple[str, str]]) -> list[Node]:
-        """Return the nodes that match ``labels``, preferring the nodes that were exported with the Workloads.
+        """Return the nodes that have all of ``labels``, which are the ``nodeLabels`` of a job's ResourceFlavors.
 
-        If no exported node matches, the nodes of the simulated cluster are searched. Those nodes may be hypothetical,
-        so none of them is returned if ``labels`` is empty.
+        The real nodes, which were exported together with the Workloads, are searched first. If none matches, the nodes
+        of the simulated cluster are searched, but only if ``labels`` is not empty. Empty labels would match every
+        simulated node, including nodes that the real cluster never had.
         """
         if listed := [node for node in self._listed_nodes if labels <= node.labels.items()]:
             return listed

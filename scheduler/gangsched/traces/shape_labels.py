@@ -30,9 +30,9 @@ def labels_of(items: Iterable[str]) -> dict[str, str]:
         require_qualified(name)
         LABEL_VALUE.require(value, name)
         if name == HOSTNAME:
-            raise invalid(f"the label {HOSTNAME} is set to each node's own name; leave it out")
+            raise invalid(f"the label {HOSTNAME} is set to each node's own name; leave it out of the node shape")
         if name in labels:
-            raise invalid(f"found {printable(name)} twice; give each label once")
+            raise invalid(f"found {printable(name)} twice; give each label once in a node shape")
         labels[name] = value
     if "gpu.product" in labels:  # most manifests select a GPU model by NVIDIA's name for this label
         labels.setdefault(GPU_MODEL, labels["gpu.product"])

@@ -120,11 +120,11 @@ def _note_evictions(line: Timeline, manifest: Raw, requeued: _Condition | None, 
 
 
 def _start(ready: _Condition | None, admitted: int, ended: int | None) -> tuple[int | None, bool]:
-    """Return the pair (start time of the Workload's last run, whether that time is certain).
+    """Return a pair: the time at which a Kueue Workload's last run started, and whether that time is certain.
 
-    A run normally starts when the pods become ready, because until then the job waits for nodes. If the pods were ready
-    within seconds of the admission, the run starts at the admission, because the pods already held their nodes. The
-    start time is None if the Workload still waits for its pods to become ready.
+    The start is normally the time of the PodsReady condition, because until then the job may wait for nodes. If the
+    pods were ready within seconds of the admission, the start is the time of the admission. The start is None if the
+    Workload still waits for its pods to become ready.
     """
     if ready is None:
         return admitted, True

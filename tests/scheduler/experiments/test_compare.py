@@ -64,7 +64,7 @@ def test_a_policy_that_all_policies_replace_is_named():
 
 @pytest.mark.parametrize("name", ["columns", "feature_gates", "out"])
 def test_an_option_of_the_wrong_type_is_named(name):
-    with pytest.raises(InputError, match=f"{name}: must be"):
+    with pytest.raises(InputError, match=f"{name}: the value must be"):
         compare("jobs.csv", "1x8gpu", **{name: 5})
 
 
@@ -137,7 +137,7 @@ def test_a_folder_equals_its_replay_also_without_the_columns_that_0_1_0_lacked(g
         ("pods.csv", ",100,", ",soon,", "pods.csv:2: finished: found 'soon'"),
         ("groups.csv", ",", ";", "groups.csv:1: found no column group"),
         ("summary.json", '"submitted": 4', '"submitted": 5', "does not have the rows"),
-        ("summary.json", "waiting_seconds", "other", "summary.json: is not as replay --out writes it"),
+        ("summary.json", "waiting_seconds", "other", "summary.json: the file is not as replay --out writes it"),
         ("run.json", "}", "", "run.json: cannot be read"),
     ],
 )

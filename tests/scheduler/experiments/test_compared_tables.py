@@ -50,7 +50,10 @@ def test_runs_of_one_name_are_numbered(replay):
         (dict(processes=0), "processes: found 0, but expected a whole number from 1"),
         (dict(seeds=0), "--seeds: found no seed, but expected 1 to 100,000"),
         (dict(seeds=50_001, policies=["fifo", "sjf"]), "--seeds: found too many runs, but expected 1 to 100,000"),
-        (dict(seeds=2, policies={"a": {}, "b": {"seed": 1}}), "--seeds: leave out --seed"),
+        (
+            dict(seeds=2, policies={"a": {}, "b": {"seed": 1}}),
+            "--seeds: --seed cannot be combined with --seeds; leave out --seed",
+        ),
         (dict(policies=["fifo", "absent.py:Mine"]), ".*absent.py"),
     ],
 )

@@ -36,9 +36,9 @@ def test_a_file_that_several_tasks_read_is_uploaded_once(monkeypatch):
     "workers, told",
     [
         ([2, 2, 3, 3], []),
-        ([0] * 20, [f"waiting for a worker to join {ADDRESS}"]),
-        ([3, 1, 1], ["lost 2 of 3 Dask workers; the others take over"]),
-        ([1, *[0] * 6], ["lost 1 of 1 Dask workers; waiting 60 s for a new one"]),
+        ([0] * 20, [f"the sweep is waiting for a worker to join {ADDRESS}"]),
+        ([3, 1, 1], ["the sweep lost 2 of 3 Dask workers; the others take over"]),
+        ([1, *[0] * 6], ["the sweep lost 1 of 1 Dask workers; it is waiting 60 s for a new one"]),
     ],
 )
 def test_the_sweep_waits_for_workers_and_says_so_once(monkeypatch, workers, told):
@@ -49,10 +49,13 @@ def test_the_sweep_waits_for_workers_and_says_so_once(monkeypatch, workers, told
 
 def test_a_minute_without_workers_ends_the_sweep_with_what_has_finished(monkeypatch):
     client = Client(monkeypatch, first_ends, 0)
-    cause = f"lost all Dask workers of {ADDRESS}"
+    cause = f"the sweep lost all Dask workers of {ADDRESS}"
     assert outcomes() == (
-        [(0, 1), (1, f"not finished: {cause}"), (2, f"not finished: {cause}")],
-        ["lost 1 of 1 Dask workers; waiting 60 s for a new one", f"{cause}; 1 of 3 runs had ended and are kept"],
+        [(0, 1), (1, f"the run is not finished: {cause}"), (2, f"the run is not finished: {cause}")],
+        [
+            "the sweep lost 1 of 1 Dask workers; it is waiting 60 s for a new one",
+            f"{cause}; 1 of 3 runs had ended and are kept",
+        ],
     )
     assert client.seconds == 70
 
@@ -74,9 +77,9 @@ def closes(client):
 @pytest.mark.parametrize("loss", [times_out, cancels, closes])
 def test_a_lost_scheduler_ends_the_sweep_with_what_has_finished(monkeypatch, loss):
     Client(monkeypatch, first_ends, loss)
-    cause = f"lost the Dask scheduler at {ADDRESS}"
+    cause = f"the sweep lost the Dask scheduler at {ADDRESS}"
     assert outcomes() == (
-        [(0, 1), (1, f"not finished: {cause}"), (2, f"not finished: {cause}")],
+        [(0, 1), (1, f"the run is not finished: {cause}"), (2, f"the run is not finished: {cause}")],
         [f"{cause}; 1 of 3 runs had ended and are kept"],
     )
 
@@ -132,7 +135,10 @@ def test_a_sweep_reports_the_runs_that_dask_lost_and_caches_the_others(monkeypat
         return sweep("jobs.csv", "2x8gpu", policies=["fifo", "sjf"], scheduler=ADDRESS, cache="cache", quiet=True)
 
     Client(monkeypatch, first_ends, times_out)
-    assert [run["error"] for run in swept().runs] == [None, f"not finished: lost the Dask scheduler at {ADDRESS}"]
+    assert [run["error"] for run in swept().runs] == [
+        None,
+        f"the run is not finished: the sweep lost the Dask scheduler at {ADDRESS}",
+    ]
     client = Client(monkeypatch)
     assert (swept().reused, len(client.tasks)) == (1, 1)
     client = Client(monkeypatch)

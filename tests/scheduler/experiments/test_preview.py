@@ -33,14 +33,22 @@ def resampled(trace, asked=None, seeds=2, has_outages=False, **options):
     "days, options, want",
     [
         (2, {}, ("days",)),
-        (2, dict(seeds=3), ("days", "the trace's 2 whole days have only 2 orders, so some resamples are equal")),
+        (
+            2,
+            dict(seeds=3),
+            (
+                "days",
+                "the trace's 2 whole days have only 2 orders, which is fewer than the number of seeds, so some "
+                "resamples are equal",
+            ),
+        ),
         (1, {}, ("chance", f"the trace has fewer than two whole days to reorder, {CHANCE}")),
         (5, dict(load=2, until="1d"), ("days",)),
         (1, dict(has_outages=True), ("none", f"the trace has fewer than two whole days to reorder, {OUTAGES}")),
         (
             5,
             dict(until="1d"),
-            ("chance", f"until --until, the trace has fewer than two whole days to reorder, {CHANCE}"),
+            ("chance", f"up to the time of --until, the trace has fewer than two whole days to reorder, {CHANCE}"),
         ),
         (0, dict(asked="jobs", has_outages=True), ("jobs",)),
         (14, dict(asked="weeks"), ("weeks",)),
@@ -52,7 +60,10 @@ def test_seeds_shuffle_the_days_of_a_table_that_has_enough(days, options, want):
 
 def test_the_seeds_of_a_native_trace_move_no_job():
     trace = native((0, pod("a")))
-    warning = f"only the jobs of a table or a list can be resampled, {OUTAGES}"
+    warning = (
+        "only the jobs of a table or a list can be resampled, and this trace is neither a job table nor a list from "
+        f"kubectl, {OUTAGES}"
+    )
     assert resampled(trace, "jobs", has_outages=True) == ("none", warning)
     assert [resampled(trace, asked) for asked in ("none", "chance")] == [("none",), ("chance",)]
 
@@ -61,7 +72,15 @@ def test_the_seeds_of_a_native_trace_move_no_job():
     "asked, has_outages, want",
     [
         ("jobs", False, ("jobs",)),
-        ("jobs", True, ("none", f"with --mtbf, the jobs of a list are not drawn, {OUTAGES}")),
+        (
+            "jobs",
+            True,
+            (
+                "none",
+                "the trace is a list from kubectl, and with --mtbf, the jobs of a list are not drawn at random for "
+                f"each seed, {OUTAGES}",
+            ),
+        ),
         (None, True, ("none", f"the trace has fewer than two whole days to reorder, {OUTAGES}")),
     ],
 )

@@ -324,13 +324,17 @@ def test_a_folder_needs_both_of_its_records(folder, name):
 )
 def test_a_summary_with_a_bad_part_is_named(folder, damage):
     edit_summary(damage)
-    assert refusal().startswith("run/summary.json: is not as replay --out writes it: ")
+    assert refusal().startswith("run/summary.json: the file is not as replay --out writes it: ")
 
 
 @pytest.mark.parametrize(
     "change, message",
     [
-        (lambda lines: lines[:-1], "run: groups.csv or pods.csv does not have the rows that summary.json counts"),
+        (
+            lambda lines: lines[:-1],
+            "run: the run folder is inconsistent: "
+            "groups.csv or pods.csv does not have the rows that summary.json counts",
+        ),
         (lambda lines: [*lines, "a,b"], "run/pods.csv:4: found 2 cells, but expected 15 as in the header"),
         (lambda lines: [*lines, "," * 13 + "x,0"], "run/pods.csv:4: pod: found an empty cell, but expected a value"),
         (lambda lines: [*lines, '"a"b'], "run/pods.csv: cannot be read: ',' expected after '\"'"),

@@ -143,7 +143,7 @@ def test_what_cannot_be_pickled_is_named(waits, value, what):
     class Opens:
         lines = (at for at in ())
 
-    with pytest.raises(InputError, match=f"^sweep: cannot send {what} to a worker"):
+    with pytest.raises(InputError, match=f"^sweep: gangsched cannot send {what} to a worker"):
         waits(trace=value) if value else waits(plugins=[Opens])
 
 
@@ -239,7 +239,9 @@ def test_a_worker_with_another_version_of_a_plugin_refuses_its_run(monkeypatch, 
     importable()
     Client(monkeypatch, edits)
     (run,) = sweep(THREE, "3x8gpu", plugins=["own_package:Closes"], scheduler=ADDRESS, quiet=True).runs
-    assert run["error"] == "the worker has another version of gangsched or of an installed plugin"
+    assert run["error"] == (
+        "the worker has another version of gangsched or of an installed plugin than the process that started the sweep"
+    )
 
 
 def test_each_run_of_a_comparison_needs_its_own_copy_of_an_instance():

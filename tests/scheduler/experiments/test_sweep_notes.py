@@ -96,7 +96,10 @@ def test_a_policy_with_its_own_nodes_names_them_in_its_rows():
         (dict(traces=[]), "found no run, but expected 1 to 100,000"),
         (dict(loads=[]), "found no run, but expected 1 to 100,000"),
         (dict(nodes="1..1001x8gpu", seeds=100), "found too many runs, but expected 1 to 100,000"),
-        (dict(policies={"p": ReplayOptions(seed=1, out="run")}), "remove the option seed; use the arguments"),
+        (
+            dict(policies={"p": ReplayOptions(seed=1, out="run")}),
+            "a sweep sets this replay option itself, so remove the option seed; use the arguments",
+        ),
     ],
 )
 def test_a_grid_that_cannot_be_run_is_refused(arguments, message):
@@ -108,10 +111,10 @@ def test_a_grid_that_cannot_be_run_is_refused(arguments, message):
     "arguments, message",
     [
         (dict(by=["queue"], require="jobs<=9"), "by: found a list, but expected the name of one column"),
-        (dict(by="queue"), "--by: a sweep uses --by only to judge goals"),
+        (dict(by="queue"), "--by: this sweep has no goal, and a sweep uses --by only to judge goals"),
         (dict(require="jobs<=1x", loads=[1, 2]), "compares with the first run, but there is only one"),
         (dict(failures=[dict(node="node-1", down="soon", up=None)]), "soon"),
-        (dict(cache="jobs.csv/cache"), "--cache: cannot write to jobs.csv/cache"),
+        (dict(cache="jobs.csv/cache"), "--cache: the sweep cannot write to jobs.csv/cache"),
         (dict(processes=0), "processes: found 0, but expected a whole number from 1"),
         (dict(processes=1.5), "processes: found 1.5, but expected a whole number from 1"),
     ],

@@ -252,7 +252,10 @@ def test_what_cannot_reach_a_worker_stops_the_sweep_before_it_starts():
 
     with pytest.raises(GangschedError, match=r"cannot send class Locks to a worker .*lock"):
         sweep(FRAME, "1x8gpu", plugins=[Locks])
-    with pytest.raises(GangschedError, match="on_start: a run in another process cannot call your callback"):
+    with pytest.raises(
+        GangschedError,
+        match="on_start: a sweep replays in worker processes, and a run in another process cannot call your callback",
+    ):
         sweep(FRAME, "1x8gpu", on_start=print)
     with pytest.raises(GangschedError, match="<rows>"):
         sweep(FRAME.drop(columns="duration"), "1x8gpu")

@@ -233,7 +233,10 @@ def test_the_note_names_the_first_reason_for_the_engine(options, reason, monkeyp
     monkeypatch.setattr(run, "LONG_REPLAY", len(ROWS))
     lines = []
     path(on_note=lines.append, **options)
-    slow = "note: this replay takes the full engine, which is several times slower, because of "
+    slow = (
+        "note: gangsched can often simulate whole jobs instead of single pods, but this replay takes the full "
+        "engine, which is several times slower, because of "
+    )
     assert [line.removeprefix(slow) for line in lines if line.startswith(slow)] == ([reason] if reason else [])
 
 

@@ -39,7 +39,8 @@ SPLIT = (
     "so a job may have waited while enough {} were free across several nodes; compare with {}"
 )
 ONE_FIRST = (
-    "easy and strict-fifo protect only one first job across all {}; use --policy conservative, or replay each {} alone"
+    "the policies easy and strict-fifo protect only one first job across all {}; use --policy conservative, or "
+    "replay each {} alone"
 )
 ONE_QUEUE = (
     "all jobs are in one queue, so past usage has no effect under fairshare; "

@@ -29,16 +29,18 @@ SLOWDOWN = "but expected LABEL=FACTOR such as rack=1.5, from 1 to 1000"
             ({"slowdown": text}, f"--slowdown: found '{text}', {SLOWDOWN}")
             for text in ("rack=slow", "=2", "rack", "rack=0.99", "rack=1000.5", "rack=nan")
         ),
-        ({"topology": 5}, "topology: must be the name of a node label, not a value of type int"),
+        ({"topology": 5}, "topology: the value must be the name of a node label, not a value of type int"),
         ({"mtbf": 0}, "--mtbf: found 0, but expected a time above 0"),
         ({"checkpoint": "0s"}, "--checkpoint: found '0s', but expected a time above 0"),
         (
             {"checkpoint": 5, "evicted": "lost"},
-            "--checkpoint: this option applies only to jobs that resume; leave out --evicted lost",
+            "--checkpoint: this option applies only to jobs that resume after an eviction or a failure; leave out "
+            "--evicted lost",
         ),
         (
             {"restart_cost": 5, "evicted": "restart"},
-            "--restart-cost: this option applies only to pods that resume; leave out --evicted restart",
+            "--restart-cost: this option applies only to pods that resume after an eviction; leave out --evicted "
+            "restart",
         ),
     ],
 )
@@ -74,7 +76,9 @@ def test_a_replay_without_a_trace_is_refused():
         replay_trace()
 
 
-FOR_TABLES = "this option applies to job tables only; leave it out for a native trace"
+FOR_TABLES = (
+    "this option applies to job tables only; leave it out for a native trace, whose events already describe each pod"
+)
 FOR_LISTS = "this option applies to job tables and lists of Jobs only; leave it out for a native trace"
 
 
@@ -124,7 +128,10 @@ def test_an_option_that_changes_nothing_draws_a_warning(options, warnings):
 def test_a_seed_that_has_too_few_days_to_shuffle_before_the_cut_draws_a_warning(until, warns):
     jobs = [row(f"day-{day}", day * 86400) for day in range(4)]
     replay = noted(jobs, nodes="1x8gpu", policy="fifo", seed=1, resample="days", until=until)
-    assert replay.warnings == warns * ["--until leaves fewer than two whole days, so the seed moves no job"]
+    assert replay.warnings == warns * [
+        "--until leaves fewer than two whole days, so the seed moves no job: a seed only reorders whole days of the "
+        "trace"
+    ]
 
 
 def test_a_seed_with_drawn_outages_says_that_it_moves_no_job_of_a_list(tmp_path):
@@ -132,7 +139,7 @@ def test_a_seed_with_drawn_outages_says_that_it_moves_no_job_of_a_list(tmp_path)
     notes = noted(tmp_path / "list.json", policy="fifo", seed=1, mtbf="900d").notes
     assert (
         "note: with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder "
-        "the jobs of a list too" in notes
+        "the jobs of a list from kubectl too" in notes
     )
 
 
@@ -173,7 +180,7 @@ DESPITE = "a replay creates the pods that the trace lists, despite "
 )
 def test_a_rule_of_admission_that_could_block_a_listed_pod_is_named(tmp_path, objects, rule):
     replay = replayed(tmp_path, [add(0, each) for each in (node("n1"), *objects)])
-    assert replay.warnings == ([DESPITE + rule] if rule else [])
+    assert replay.warnings == ([f"{DESPITE}{rule} that could block them in a cluster"] if rule else [])
 
 
 def test_objects_of_unknown_kinds_are_counted_in_a_note(tmp_path):
@@ -207,7 +214,7 @@ def test_a_plugin_that_keeps_retries_from_being_skipped_is_named_once(tmp_path, 
     events = [add(0, node("n1", "1")), add(0, group("g", 2)), *pods, add(11, node("n2", "1"))]  # refused 4 times
     found = replayed(tmp_path, events, plugins=[Counts], retry=retry).notes
     assert found == advises * [
-        "note: some backoff retries run one by one because of Counts",
+        "note: the replay is slower than it could be: some backoff retries run one by one because of Counts",
         "  A plugin may keep state, so a retry that may call it is never skipped.",
         "  Add stateless = True to the class Counts if it reads only the pod, the node and its pods.",
         '  If that is slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.',
@@ -240,7 +247,10 @@ TOPOLOGY = kueue.topology([kueue.HOST])
 IN_LAB = marked(with_gpus(pod("a", "0", duration="5s"), 1), labels={"kueue.x-k8s.io/queue-name": "lab"})
 REMOVED = {"removed_objects": "LocalQueue/default/lab"}
 EQUAL_SHARES = "--queues has no ClusterQueue, so the queues are assumed to share the nodes equally"
-NO_QUOTA = "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table"
+NO_QUOTA = (
+    "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table, so those quotas "
+    "limit no job"
+)
 
 
 def given(tmp_path, queues, own=(), header=None, **options):
@@ -324,7 +334,8 @@ def test_the_error_for_a_file_without_queues_gives_a_hint_if_it_has_nothing_of_k
 
 
 NO_CLUSTER_QUEUE = (
-    "warning: the list has no ClusterQueue, so its queues share the nodes equally; give the real quotas with --queues"
+    "warning: the trace is a list from kubectl, and the list has no ClusterQueue, so its queues share the nodes "
+    "equally; give the real quotas with --queues"
 )
 
 

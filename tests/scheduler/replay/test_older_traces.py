@@ -7,7 +7,10 @@ from tests.scheduler.replay.noted import DURATION, columns, marked, replayed
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update
 
 SKIPPED = "(the event is skipped)"
-STAYS = "a later line names one of its pods or groups (its earlier pods stay until they end or the trace deletes them)"
+STAYS = (
+    "the workload is changed or deleted here, but a later line names one of its pods or groups (its earlier pods "
+    "stay until they end or the trace deletes them)"
+)
 
 
 def manifest(api, kind, **spec):
@@ -56,22 +59,23 @@ CASES = {
     "the trace's pod replaces an operator's": (
         [add(0, pytorch()), add(5, OWN)],
         [("a-worker-0", 0, None, 5), ("a-worker-0", 5, 55, None)],
-        ["t.jsonl:4: Pod/default/a-worker-0: exists already (this one replaces it)"],
+        ["t.jsonl:4: Pod/default/a-worker-0: an object of this name exists already (this one replaces it)"],
     ),
     "an operator leaves the trace's pod alone": (
         [add(0, OWN), add(5, pytorch())],
         [("a-worker-0", 0, 50, None)],
         [
-            "t.jsonl:4: Pod/default/a-worker-0: already exists; update it, or delete it before adding it again "
-            + SKIPPED
+            "t.jsonl:4: Pod/default/a-worker-0: the object already exists; update it, or delete it before "
+            "adding it again " + SKIPPED
         ],
     ),
     "and so does its update": (
         [add(0, pytorch()), add(5, OWN), update(9, pytorch(2))],
         [("a-worker-0", 0, None, 5), ("a-worker-0", 5, 55, None), ("a-worker-1", 9, 109, None)],
         [
-            "t.jsonl:4: Pod/default/a-worker-0: exists already (this one replaces it)",
-            "t.jsonl:5: Pod/default/a-worker-0: is the trace's own (it is not updated)",
+            "t.jsonl:4: Pod/default/a-worker-0: an object of this name exists already (this one replaces it)",
+            "t.jsonl:5: Pod/default/a-worker-0: the object is the trace's own: the trace added it directly, and this "
+            "workload did not create it (it is not updated)",
         ],
     ),
     "an operator's pod may be named after its job is gone": (
@@ -82,7 +86,10 @@ CASES = {
     "an update of an operator's job that does not exist is skipped": (
         [update(0, pytorch())],
         [],
-        [f"t.jsonl:3: PyTorchJob/default/a: does not exist; check its name, or add it before this update {SKIPPED}"],
+        [
+            "t.jsonl:3: PyTorchJob/default/a: the object does not exist; check its name, or add it before this "
+            f"update {SKIPPED}"
+        ],
     ),
     "an update of an operator's job reaches the pods that it created": (
         [add(0, pytorch()), update(5, pytorch(2))],
@@ -127,7 +134,10 @@ CASES = {
     "a missing pod of a changed workload is skipped": (
         [add(0, job()), update(5, job()), delete(9, "Pod", "a-7-7")],
         [("a-00000", 0, 100, None)],
-        [f"t.jsonl:5: Pod/default/a-7-7: does not exist; check its name, or add it before this deletion {SKIPPED}"],
+        [
+            "t.jsonl:5: Pod/default/a-7-7: the object does not exist; check its name, or add it before this deletion "
+            f"{SKIPPED}"
+        ],
     ),
     "a time limit that is no duration is ignored in a template too": (
         [
@@ -180,27 +190,37 @@ def test_a_line_about_the_pod_of_a_daemon_set_whose_node_is_gone_is_skipped(tmp_
     ((name,),) = columns(play(tmp_path, daemons).pods, "pod")
     replay = play(tmp_path, daemons, delete(5, "Node", "n1"), delete(9, "Pod", name))
     assert replay.warnings == [
-        f"t.jsonl:5: Pod/default/{name}: does not exist; check its name, or add it before this deletion {SKIPPED}"
+        f"t.jsonl:5: Pod/default/{name}: the object does not exist; check its name, or add it before this deletion "
+        f"{SKIPPED}"
     ]
 
 
 @pytest.mark.parametrize(
     ("events", "problem"),
     [
-        ([add(0, pod("a-0")), add(5, service())], "4: .*Pod/default/a-0.*: already exists"),
-        ([add(0, service()), add(5, service())], "4: StatefulSet/default/a: add: already exists"),
+        ([add(0, pod("a-0")), add(5, service())], "4: .*Pod/default/a-0.*: the object already exists"),
+        ([add(0, service()), add(5, service())], "4: StatefulSet/default/a: add: the object already exists"),
         ([add(0, volcano_job()), update(5, volcano_job(replicas=-1))], "4: .*replicas"),
         (
             [add(0, job(parallelism=0)), update(5, job() | {"metadata": {"name": "b"}})],
-            "4: Job/default/b: update: does not",
+            "4: Job/default/b: update: the object does not",
         ),
-        ([add(0, job()), add(5, pod("a-00000"))], "4: Pod/default/a-00000: already exists"),
-        ([add(0, pytorch()), *[delete(5, "Pod", "a-worker-0")] * 2], "5: Pod/default/a-worker-0: does not exist"),
-        ([add(0, pytorch()), add(5, OWN), add(9, OWN)], "5: Pod/default/a-worker-0: already exists"),
-        ([add(0, pytorch()), delete(1, "Pod", "a-worker-0"), add(5, OWN), add(9, OWN)], "6: .*: already exists"),
-        ([add(0, job()), update(1, job()), delete(5, "Pod", "ab-0")], "5: Pod/default/ab-0: does not exist"),
-        ([add(0, job()), update(1, job()), update(5, group("b", 1))], "5: PodGroup/default/b: does not"),
-        ([add(0, job()), update(1, job()), delete(5, "ResourceQuota", "a")], "5: ResourceQuota/default/a: does not"),
+        ([add(0, job()), add(5, pod("a-00000"))], "4: Pod/default/a-00000: the object already exists"),
+        (
+            [add(0, pytorch()), *[delete(5, "Pod", "a-worker-0")] * 2],
+            "5: Pod/default/a-worker-0: the object does not exist",
+        ),
+        ([add(0, pytorch()), add(5, OWN), add(9, OWN)], "5: Pod/default/a-worker-0: the object already exists"),
+        (
+            [add(0, pytorch()), delete(1, "Pod", "a-worker-0"), add(5, OWN), add(9, OWN)],
+            "6: .*: the object already exists",
+        ),
+        ([add(0, job()), update(1, job()), delete(5, "Pod", "ab-0")], "5: Pod/default/ab-0: the object does not exist"),
+        ([add(0, job()), update(1, job()), update(5, group("b", 1))], "5: PodGroup/default/b: the object does not"),
+        (
+            [add(0, job()), update(1, job()), delete(5, "ResourceQuota", "a")],
+            "5: ResourceQuota/default/a: the object does not",
+        ),
         ([add(0, marked(pod("a"), annotations={DURATION: "long"}))], "3: Pod/default/a: .*duration"),
         (
             [add(0, pod("a")), update(1, marked(pod("a"), annotations={DURATION: "long"}))],

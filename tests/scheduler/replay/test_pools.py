@@ -182,7 +182,10 @@ def test_a_trace_with_its_own_pool_says_that_it_keeps_its_times(tmp_path):
     (tmp_path / "t.jsonl").write_text(f'{{"gangsched_trace": 1}}\n{json.dumps({"t": 0, "add": pool()})}\n')
     notes = []
     replay_trace(tmp_path / "t.jsonl", boot=1, on_note=notes.append)
-    assert "warning: --boot has no effect without --pool; a trace's own Pool keeps its times" in notes
+    assert (
+        "warning: --boot has no effect without --pool; a trace's own Pool keeps its times, which its manifest sets"
+        in notes
+    )
 
 
 @pytest.mark.parametrize(

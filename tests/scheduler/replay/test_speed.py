@@ -175,7 +175,10 @@ def test_a_bad_speed_is_an_error(text):
     [
         ("model,speed\nH100,fast\n", r"speeds.csv:2: speed: found text \"fast\""),
         ("model,speed\nH100,\n", "speeds.csv:2: speed"),
-        ("model,speed\nH100,2\nh100,3\n", "speeds.csv:3: an earlier row"),
+        (
+            "model,speed\nH100,2\nh100,3\n",
+            "speeds.csv:3: this row of the table of speeds is a duplicate: an earlier row",
+        ),
         ("model,factor\nH100,2\n", "the columns model and speed"),
         ("model,speed\n", "lists no speeds"),
         ("model,speed,app\nH100,2,bert\n", "the jobs have no column app"),
@@ -269,7 +272,10 @@ def test_a_recording_without_node_names_is_doubted_only_if_the_clusters_own_node
         (
             [MIXED[0] | {"speed": 2, "price": 3}],
             {"price": "A100=3"},
-            ["note: the nodes' column speed is only a label; to use it, give --speed MODEL=FACTOR"],
+            [
+                "note: the nodes' column speed is only a label; to use it, give --speed MODEL=FACTOR, because the "
+                "replay takes no speeds or prices from node labels"
+            ],
         ),
     ],
 )

@@ -148,7 +148,7 @@ def test_a_job_that_is_added_again_before_its_last_completion_warns(replay, time
 
 
 def test_a_missing_queue_of_kueue_is_no_unknown_kind(replay):
-    with pytest.raises(GangschedError, match="LocalQueue/default/lba: does not exist"):
+    with pytest.raises(GangschedError, match="LocalQueue/default/lba: the object does not exist"):
         replay(*((0, "add", each) for each in queues(4)), (1, "delete", named("LocalQueue", "lba")), policy="kueue")
 
 
@@ -167,9 +167,9 @@ def test_a_workload_reads_the_classes_of_the_trace(replay):
 @pytest.mark.parametrize(
     "event, message",
     [
-        ((5, "update", job("other")), r":3: Job/default/other: update: does not exist"),
+        ((5, "update", job("other")), r":3: Job/default/other: update: the object does not exist"),
         ((5, "update", job(gpus=2)), r":3: Job/default/train: update: its pod template cannot change"),
-        ((5, "delete", named("Job", "other")), r":3: Job/default/other: does not exist"),
+        ((5, "delete", named("Job", "other")), r":3: Job/default/other: the object does not exist"),
         ((5, "add", job("other", parallelism=-1)), r":3: Job/other: add.spec.parallelism"),
     ],
 )

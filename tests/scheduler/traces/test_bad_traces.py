@@ -96,9 +96,15 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
         "Pod/b: add.spce: found an unknown field",
     ),
     "a bad quantity": (add(2, pod("b", cpu="many")), "resources.requests.cpu: found"),
-    "an addition of what exists": (add(2, pod("a")), "Pod/default/a: already exists; update it"),
-    "an update of what does not exist": (update(2, pod("b")), "Pod/default/b: does not exist; check its name"),
-    "a deletion of what does not exist": (delete(2, "Pod", "b"), "Pod/default/b: does not exist; check its name"),
+    "an addition of what exists": (add(2, pod("a")), "Pod/default/a: the object already exists; update it"),
+    "an update of what does not exist": (
+        update(2, pod("b")),
+        "Pod/default/b: the object does not exist; check its name",
+    ),
+    "a deletion of what does not exist": (
+        delete(2, "Pod", "b"),
+        "Pod/default/b: the object does not exist; check its name",
+    ),
     "a deletion of an unknown kind": (delete(2, "Pdo", "a"), 'delete.kind: found text "Pdo", but expected Pod, Node, '),
     "a deletion that is text": (line(t=2, delete="a"), 'delete: found text "a"'),
     "a deletion without a kind": (line(t=2, delete={"name": "a"}), "`delete.kind` is missing"),

@@ -71,7 +71,7 @@ BAD_ROWS = {
     "a cluster of GPUs": ("9,2,9999999,a", "num_gpus: found"),
     "digits of another script": ("9,2,٣,a", "num_gpus: found"),
     "a control character": ("9,2,3,a\0b", r'vc: found text "a\x00b"'),
-    "a quote left open": ('9,2,3,"a', "a quote is left open; close it"),
+    "a quote left open": ('9,2,3,"a', "the row cannot be read, because a quote is left open; close it"),
 }
 
 

@@ -54,7 +54,7 @@ def test_a_count_must_agree_with_its_range(saved):
 def test_what_a_node_table_lacks_or_has_in_vain_is_named(saved, capsys):
     nodes_in(saved("NODELIST|GRES|WEIGHT\ng1|gpu:4|1\n"))
     told = capsys.readouterr().out
-    assert "warning: without a CPUS column" in told
+    assert "warning: the sinfo output is incomplete: without a CPUS column" in told
     assert "not read: WEIGHT" in told
     assert "cpu (a node gets 96), memory (a node gets 768Gi)" in told
 
@@ -104,7 +104,7 @@ def test_a_faithful_replay_has_no_warning(policy):
 def test_compare_and_sweep_keep_the_warnings(saved):
     trace = saved("submit,duration,gpus,gpu_type\n0,10,1,a100\n", "jobs.csv")
     compared = compare(trace, "1x8gpu", policies=["fifo", "easy"], seed=1).warnings
-    assert [text.split()[:3] for text in compared] == [["drawing", "jobs", "with"], ["the", "jobs'", "GPU"]]
+    assert [text.split()[:3] for text in compared] == [["resampling", "by", "drawing"], ["the", "jobs'", "GPU"]]
     assert sweep(trace, "1x8gpu", policies="fifo", seeds=2, processes=1).warnings == compared
 
 

@@ -187,9 +187,9 @@ def _with_uid_of(known: ClusterObject, new: ClusterObject) -> ClusterObject:
 
 
 def exists(identity: Identity) -> InputError:
-    return at(identity, invalid("already exists; update it, or delete it before adding it again"))
+    return at(identity, invalid("the object already exists; update it, or delete it before adding it again"))
 
 
 def missing(event: TraceEvent) -> InputError:
     verb = "deletion" if event.verb == "delete" else "update"
-    return at(event.identity, invalid(f"does not exist; check its name, or add it before this {verb}"))
+    return at(event.identity, invalid(f"the object does not exist; check its name, or add it before this {verb}"))

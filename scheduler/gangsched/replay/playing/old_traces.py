@@ -72,7 +72,9 @@ class OldTraceClient(Client):
         """
         self._optional.remove(event.identity)
         if (made := self.known.get(event.identity)) is not None:
-            self._complaints.warn(event.line, at(event.identity, invalid("exists already")), "this one replaces it")
+            self._complaints.warn(
+                event.line, at(event.identity, invalid("an object of this name exists already")), "this one replaces it"
+            )
             self._api.remove(made)
 
     def _change(self, event: TraceEvent) -> None:
@@ -96,10 +98,10 @@ class OldTraceClient(Client):
         return is_owned and any(self._was_changed.get((identity.namespace, stem)) for stem in stems)
 
     def _update_pod(self, event: TraceEvent, current: Pod, new: Pod) -> None:
-        """Update a pod, but keep the pod in its workload's PodGroup if the update names no group.
+        """Update a pod, but keep the pod in its workload's PodGroup if the updated manifest names no group.
 
-        This applies only to PodGroups that gangsched 0.1.0 did not create, because a trace written for that release
-        cannot name them. Keeping the group causes a warning.
+        This applies only to workloads for which gangsched 0.1.0 created no PodGroup, because a trace written for that
+        release could not name the group. The method warns when it keeps the group.
         """
         if not new.group_name and Identity("PodGroup", new.namespace, current.group_name) in self._optional:
             moved = at(event.identity, found("another group", "the same as before"))
@@ -120,7 +122,7 @@ class OldTraceClient(Client):
             self._skip(event, missing(event))
             return 0
         if event.verb == "add" and self._has_completions_left(key):
-            running = at(event.identity, invalid("is added again before it has ended"))
+            running = at(event.identity, invalid("the workload is added again before it has ended"))
             self._complaints.warn(event.line, running, "the pods of both runs count as completions of the new one")
         self._has_read_objects = False
         try:
@@ -173,16 +175,35 @@ class OldTraceClient(Client):
             self._skip(event, exists(identity))
             return False
         elif event.verb == "add" and self._was_spared(identity, content):
-            kept = at(identity, invalid("has outlived its workload, because a later line names it"))
+            kept = at(
+                identity,
+                invalid(
+                    "an earlier object of this name has outlived its workload, because a later line names it in the "
+                    "trace"
+                ),
+            )
             self._complaints.warn(event.line, kept, "this one replaces it")
             self._api.remove(self.known[identity])
         elif is_optional and identity not in self._optional and not getattr(self.known[identity], "workload", None):
-            self._complaints.warn(event.line, at(identity, invalid("is the trace's own")), "it is not updated")
+            self._complaints.warn(
+                event.line,
+                at(
+                    identity,
+                    invalid(
+                        "the object is the trace's own: the trace added it directly, and this workload did not "
+                        "create it"
+                    ),
+                ),
+                "it is not updated",
+            )
             return False
         return super()._takes(event, content, obj)
 
     def _was_spared(self, identity: Identity, content: Raw) -> bool:
-        """Return whether the object is left over from a deleted workload named like the manifest ``content``."""
+        """Return whether this pod or group is left over from a deleted workload that the trace now adds again.
+
+        ``content`` is the manifest of the workload that is being added.
+        """
         key = key_of_manifest(content)
         return key not in self._api.workloads.applied and key in owner_keys(self.known[identity])
 
@@ -239,6 +260,9 @@ class OldTraceClient(Client):
         workload = self._api.workloads.applied.get(key_of_manifest(manifest.content))
         if workload is None or not any(Identity.of(obj) in manifest.spared for obj in workload.objects):
             return False
-        named = at(event.identity, invalid("a later line names one of its pods or groups"))
+        named = at(
+            event.identity,
+            invalid("the workload is changed or deleted here, but a later line names one of its pods or groups"),
+        )
         self._complaints.warn(event.line, named, "its earlier pods stay until they end or the trace deletes them")
         return True

@@ -79,13 +79,13 @@ def _limits_of_policy(records: Records, table: TableTrace, config: SchedulerConf
         else:
             scope, part = "partitions, unlike Slurm", "partition"
         yield (
-            f"easy and strict-fifo protect only one first job across all {scope}; use --policy conservative, or replay "
-            f"each {part} alone"
+            f"the policies easy and strict-fifo protect only one first job across all {scope}; use --policy "
+            f"conservative, or replay each {part} alone"
         )
     if names.CONSERVATIVE_BACKFILL in plugins and names.ARRIVAL_SORT not in plugins:
         yield (
-            "conservative reserves nodes as jobs arrive, so the queue order only decides which reservation moves "
-            "earlier first; under --policy easy it decides which job starts next"
+            "the policy conservative reserves nodes as jobs arrive, so the queue order only decides which "
+            "reservation moves earlier first; under --policy easy it decides which job starts next"
         )
     if names.DECAYED_USAGE in plugins and len({job.queue for job in records.jobs}) == 1:
         yield (

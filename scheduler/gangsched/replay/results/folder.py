@@ -85,7 +85,7 @@ class RunFolder:
         try:
             yield
         except OSError as problem:
-            raise invalid(f"cannot write to {self._name}: {problem.strerror or problem}", "--out") from None
+            raise invalid(f"the replay cannot write to {self._name}: {problem.strerror or problem}", "--out") from None
 
 
 def write_csv(stream: TextIO, header: Sequence[str], rows: Iterable[Mapping[str, Any]]) -> None:

@@ -16,11 +16,11 @@ from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 
 
 def shown_queue(pod: Pod | None, of_scheduler: str) -> str | None:
-    """Return the name of the LocalQueue under which the replay's results list the pod's job, or None.
+    """Return the pod's LocalQueue if the replay's results should list the pod's job under that name, or else None.
 
-    ``of_scheduler`` is the queue that the scheduler used for the job. The result is None if that is a queue other than
-    the default queue, or if the pod names no LocalQueue. Falling back on the LocalQueue lets a comparison list the same
-    queues for every scheduling policy, including policies that do not run Kueue.
+    The LocalQueue is used only if the scheduler put the job in the default queue; ``of_scheduler`` is the queue that
+    the scheduler used. A comparison can then list the same queues for every scheduling policy, including policies that
+    do not run Kueue.
     """
     return pod.annotations.get(SHOWN_QUEUE) if pod is not None and of_scheduler in ("", DEFAULT_QUEUE) else None
 
@@ -40,8 +40,8 @@ def pods_by_job(ledger: Ledger) -> dict[str, list[PodRecord]]:
 def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: Reasons, end: int) -> JobRecord:
     """Return one result record for a job, built from the records of the job's pods in ``runs``.
 
-    The job counts as started when all its initial pods have started, as with Kueue's PodsReady condition. ``like`` is
-    the result record of the job's first pod, and supplies the fields that are not computed here.
+    The job counts as started when all its initial pods have started, as with Kueue's PodsReady condition. The fields
+    that are not computed from ``runs`` are copied from ``like``, which is the result record of the job's first pod.
     """
     pods = [each for each in runs if not each.restarts]
     first = [each for each in pods if STARTS_JOB in each.pod.annotations] or pods

@@ -28,10 +28,22 @@ def read(workload: Mapping[str, Any], text: str, complaints: Complaints) -> tupl
     """
     jobs, profiles = workload.get("jobs"), workload.get("profiles")
     if not jobs or not isinstance(jobs, list) or not isinstance(profiles, dict):
-        raise complaints.at(1, invalid("this JSON is not a Batsim workload with jobs and profiles; give it both"))
+        raise complaints.at(
+            1,
+            invalid(
+                'this JSON is not a Batsim workload with jobs and profiles; give it both a list "jobs" and an object '
+                '"profiles"'
+            ),
+        )
     size = workload.get("nb_res")
     if size is not None and not (isinstance(size, Decimal | int) and 0 < size < 10**9 and size % 1 == 0):
-        raise complaints.at(1, invalid("nb_res must be a whole number from 1; correct it, or remove it"))
+        raise complaints.at(
+            1,
+            invalid(
+                "the Batsim workload's number of machines in nb_res must be a whole number from 1; correct it, or "
+                "remove it"
+            ),
+        )
     table = json_records.table(_jobs(jobs, json_records.lines_of("subtime", text), profiles, complaints), complaints)
     return table, f"1xcpu={int(size)},pods={int(size)}" if size else None
 
@@ -44,7 +56,7 @@ def _jobs(
         line = next(lines, 0) if isinstance(job, dict) and "subtime" in job else 0
         try:
             if not isinstance(job, dict) or not job.keys() >= {"subtime", "res", "profile"}:
-                raise invalid("a job must be an object with subtime, res and profile")
+                raise invalid("in a Batsim workload, a job must be an object with subtime, res and profile")
             delay, limit = _delay(str(job["profile"]), profiles, known), job.get("walltime", -1)
             if limit != -1:  # Batsim stops a job at its walltime
                 delay = min(delay, _number(limit, "walltime"))
@@ -69,7 +81,8 @@ def _delay(name: str, profiles: Mapping[str, Any], known: dict[str, Decimal | in
         else:
             raise invalid(
                 f'the type of the profile "{name}" is {describe(profile.get("type"))}; use delay or DelayProfile, '
-                "because the run time of other profiles depends on a platform"
+                "because the run time of other profiles depends on a platform model, which gangsched does not "
+                "simulate"
             )
     return known[name]
 
@@ -77,5 +90,5 @@ def _delay(name: str, profiles: Mapping[str, Any], known: dict[str, Decimal | in
 def _number(value: object, key: str) -> Decimal | int:
     if not isinstance(value, Decimal | int) or not 0 <= value < 10**18:
         shown = value if isinstance(value, Decimal) else describe(value)
-        raise invalid(f"{key} must be a number that is not negative, but is {shown}")
+        raise invalid(f"the field {key} must be a number that is not negative, but is {shown}")
     return value

@@ -66,7 +66,10 @@ class Extras:
             and _matters(name, (job.extra[at] for job in jobs))
         ]
         if relevant:
-            yield as_warning(f"these columns can change when jobs start, but are not modelled: {', '.join(relevant)}")
+            yield as_warning(
+                "on a real cluster, these columns can change when jobs start, but are not modelled: "
+                f"{', '.join(relevant)}"
+            )
 
 
 def _interned(*cells: str) -> tuple[str, ...]:

@@ -46,8 +46,13 @@ def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:
             if re.match(pattern, text.strip()):
                 raise complaints.at(number, invalid(f"this looks like {advice}"))
     if head and re.match(_SACCT_ROW, head[0][1].strip()):
-        fix = f"add a first line with its field names, or export it again without -n (--noheader): {_SACCT}"
-        raise complaints.at(head[0][0], invalid(f"this looks like sacct output without a header; {fix}"))
+        raise complaints.at(
+            head[0][0],
+            invalid(
+                "this looks like sacct output without a header; add a first line with its field names, or export it "
+                f"again without -n (--noheader): {_SACCT}"
+            ),
+        )
 
 
 def name_json(document: Mapping[str, Any]) -> str:

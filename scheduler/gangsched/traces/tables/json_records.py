@@ -124,5 +124,7 @@ def list_items(lines: Iterator[Line], complaints: Complaints) -> Items:
         except InputError as problem:
             raise complaints.at(line, problem) from None
         except (ValueError, RecursionError) as problem:
-            raise complaints.at(line, invalid(f"found broken or cut JSON ({problem})")) from None
+            raise complaints.at(
+                line, invalid(f"found broken or cut JSON ({problem}); correct the file, or export it again")
+            ) from None
         yield line, item

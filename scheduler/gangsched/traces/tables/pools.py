@@ -106,12 +106,12 @@ class Pools:
         if len(partitions) > 1 and not self._partitions:
             yield as_warning(
                 "the jobs' partitions are ignored, because no node has a partition (add a column partition to "
-                "--nodes, or %P to sinfo)"
+                "--nodes, or %P to sinfo's output format)"
             )
         if self._partitions and not partitions:
             yield as_warning(
-                "the nodes' partitions are ignored, because no job names one (if a column does, add --columns "
-                "partition=NAME)"
+                "the nodes' partitions are ignored, because no job names one (if a column of the job table holds the "
+                "partition, add --columns partition=NAME)"
             )
         for model in models:
             if (labels := self._labels_of(model)) != [model]:
@@ -125,8 +125,8 @@ class Pools:
                     ("GPU model", size.gpu_models),
                 )
                 stranded[" and ".join(f"{what} {'|'.join(names)}" for what, names in asked if names)] += count
-        for what, count in stranded.most_common(10):
-            yield as_warning(f"{counted(count, 'job')} can never start, because no node has {what}")
+        for partition_or_model, count in stranded.most_common(10):
+            yield as_warning(f"{counted(count, 'job')} can never start, because no node has {partition_or_model}")
 
     def _pool(self, models: tuple[str, ...], partitions: tuple[str, ...], queue: str) -> Pool:
         values = tuple(sorted({label for model in models for label in self._labels_of(model)}))

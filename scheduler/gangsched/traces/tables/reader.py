@@ -341,14 +341,19 @@ class JobReader:
         for field in ("duration", "time_limit"):
             column = self._columns.get(field)
             if column is not None and column.unit is None and cells[field].isdigit():
-                fix = f"--columns {field}={column.name}:{unit}"
+                columns_option = f"--columns {field}={column.name}:{unit}"
                 if self._table.is_json:
-                    allowed = f"{fix} or {field}={column.name}:s to say which"
+                    allowed = f"{columns_option} or {field}={column.name}:s to say which"
                     raise self._complaints.at(
                         line, found(f"numbers that may be {unit} or seconds", allowed, column.name)
                     )
                 self._complaints.tell(
-                    indented(as_warning(f"{column.name} is read as seconds, but times are in {unit} ({fix})"))
+                    indented(
+                        as_warning(
+                            f"the column {column.name} is read as seconds, but the submit times are in {unit}; if "
+                            f"both have the same unit, add {columns_option}"
+                        )
+                    )
                 )
 
     # --- what was read, for the user ----------------------------------------------------------------------------------
@@ -388,7 +393,10 @@ class JobReader:
     def _notes_on_requests(self, jobs: list[Job]) -> Iterator[Note | str]:
         columns = self._columns
         if self._not_modelled:
-            yield as_warning(f"these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}")
+            yield as_warning(
+                "the jobs ask for further resources, and these requests are not modelled: "
+                f"{', '.join(sorted(self._not_modelled)[:10])}"
+            )
         if "pods" in columns and not self._layout.columns:
             if self._counts_nodes:
                 yield (
@@ -432,7 +440,10 @@ class JobReader:
         # In Helios and Acme, the column queue is a waiting time. With some columns dropped they are plain tables.
         if "gpunum" in self._names and "queue" in self._columns and self._columns["queue"].name == "queue":
             if all(name.replace(".", "", 1).isdigit() for name in self._queues.values() if name):
-                yield as_warning("the queue names are numbers; if they are waiting times, add --columns queue=")
+                yield as_warning(
+                    "the queue names are numbers; if they are waiting times, add --columns queue= (with no value) so "
+                    "that the column queue is ignored"
+                )
         spellings: dict[str, str] = {}
         for name in self._queues.values():
             if (other := spellings.setdefault(normal(name), name)) != name:
@@ -450,13 +461,15 @@ class JobReader:
             )
         for name, count in self._unusable.items():
             yield as_warning(
-                f"the replay ignores {counted(count, 'cell')} of {name}, because the value is not a time at or "
-                "after the job's submission"
+                f"the replay ignores {counted(count, 'cell')} of {name}, because the value is not a time at or after "
+                "the job's submission"
             )
         if "time_limit" in self._columns:
             if count := sum(job.time_limit == UNLIMITED for job in jobs):
                 yield counted(
-                    count, "[job has|jobs have] no time limit of [its|their] own, so backfill plans with 365 days"
+                    count,
+                    "[job has|jobs have] no time limit of [its|their] own, so backfill plans with 365 days as the "
+                    "limit",
                 )
             if count := sum(job.time_limit is None for job in jobs):
                 yield counted(

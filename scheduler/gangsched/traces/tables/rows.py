@@ -167,7 +167,9 @@ def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> I
             if len(text) > csv.field_size_limit():
                 break
         if cells is None:
-            complaints.add(number, invalid("a quote is left open; close it or remove it"))
+            complaints.add(
+                number, invalid("the row cannot be read, because a quote is left open; close it or remove it")
+            )
             ahead.extendleft(reversed(taken))
         else:
             yield number, cells
@@ -197,8 +199,14 @@ def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints
         elif row is not None:
             yield number, row
         else:
-            fix = "run sacct without these fields or with --json, or skip such rows with --lenient"
-            complaints.add(number, invalid(f"found too many columns, as after a | in one of {', '.join(texts)}; {fix}"))
+            complaints.add(
+                number,
+                invalid(
+                    "found too many columns, probably because the separator | also appears in one of "
+                    f"{', '.join(texts)}; run sacct without these fields or with --json, or skip such rows with "
+                    "--lenient"
+                ),
+            )
 
 
 def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) -> Iterator[Row]:

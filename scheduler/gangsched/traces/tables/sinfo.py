@@ -69,9 +69,16 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
     if "gres" not in names:
         complaints.tell(f"{complaints.name}: without a GRES column the nodes have no GPUs ({COMMAND} lists them)")
     if may_be_cut and "availfe" in names:  # sinfo -l prints six digits of memory; its header has AVAIL_FE
-        complaints.tell(as_warning(f"sinfo -l cuts MEMORY to six digits, so 1 TB reads as 100 GB; run {COMMAND}"))
+        complaints.tell(
+            as_warning(f"sinfo -l cuts MEMORY to six digits, so 1 TB reads as 100 GB; run {COMMAND} instead")
+        )
     if not has_cpus:
-        complaints.tell(as_warning(f"without a CPUS column the nodes get a default number of CPUs; run {COMMAND}"))
+        complaints.tell(
+            as_warning(
+                "the sinfo output is incomplete: without a CPUS column the nodes get a default number of CPUs; run "
+                f"{COMMAND}"
+            )
+        )
     if unread := dict.fromkeys(column for column in table.header if column and normal(column) not in _READ):
         complaints.tell(f"{complaints.name}: these columns are not read: {', '.join(unread)}")
     return Table(table.line, header, iter(rows), table.separator)
@@ -90,7 +97,9 @@ def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
         amounts["cpu"] = str(prod(_numbers(":".join(row[name] for name in _TOPOLOGY), ":")))
     elif "cpusaiot" in row:
         if hosts > 1:
-            raise invalid(f"the column CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
+            raise invalid(
+                f"the column CPUS(A/I/O/T) sums up several nodes, so the CPUs of each node are unknown; run {COMMAND}"
+            )
         amounts["cpu"] = str(_numbers(row["cpusaiot"], "/")[-1])
     if "memory" in row:
         # Slurm reports 1 MiB if a site does not schedule memory. Use 1 PiB instead, so that memory never limits a job.
@@ -103,7 +112,7 @@ def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
 def _numbers(text: str, separator: str) -> list[int]:
     parts = text.split(separator)
     if len(text) > 40 or not all(map(str.isdecimal, parts)):
-        raise invalid(f"cannot read the CPUs from {describe(text)}; run {COMMAND}")
+        raise invalid(f"gangsched cannot read the CPUs from {describe(text)}; run {COMMAND}")
     return list(map(int, parts))
 
 
@@ -114,7 +123,9 @@ def gpus_by_type(gres: str) -> Counter[str]:
         if match := _GPUS.fullmatch(item.strip()):
             gpus[match[1] or ""] += int(match[2])
         elif item.partition(":")[0].strip() == "gpu":
-            raise invalid(f"{describe(gres)} has no number of GPUs, and may be cut short; run {COMMAND}", "GRES")
+            raise invalid(
+                f"the GRES {describe(gres)} has no number of GPUs, and may be cut short; run {COMMAND}", "GRES"
+            )
     if "=" in gres and len(gpus) > 1:  # a TRES list has the GPUs in total, and again by type
         gpus[""] = max(0, 2 * gpus[""] - gpus.total())
     return gpus
@@ -136,6 +147,10 @@ def _expand(ranges: str, most: int) -> list[str]:
         match = _RANGE.fullmatch(item)
         span = range(int(match[1]), int(match[2] or match[1]) + 1) if match else range(0)
         if match is None or not 0 < len(span) <= most - len(numbers):
-            raise invalid(f"{describe(item)} is not a range of at most {most:,} nodes, such as 01-16", "NODELIST")
+            raise invalid(
+                f"the node list is invalid, because {describe(item)} is not a range of at most {most:,} nodes, such "
+                "as 01-16",
+                "NODELIST",
+            )
         numbers += [str(number).zfill(len(match[1])) for number in span]
     return numbers

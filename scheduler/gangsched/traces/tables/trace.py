@@ -205,13 +205,16 @@ class TableTrace:
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
         if self.has_roles and self.gangs == "tree" and self.scheduler != VOLCANO and not self._has_tree_gate:
             yield as_warning(
-                f"jobs with roles are not scheduled as trees of gangs, because the feature gate {_TREES} is off"
+                "jobs with roles are not scheduled as trees of gangs (a PodGroup for each role, below a "
+                f"CompositePodGroup), because the feature gate {_TREES} is off"
             )
         if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
             yield "with --pod-per-gpu, the replay ignores the number of nodes that a job with GPUs asks for"
         if self._may_hide_gpus(sizes):
-            cause = "sacct lists GPUs in AllocTRES, and only if AccountingStorageTRES has gres/gpu"
-            yield as_warning(f"the nodes have GPUs, but no job asks for any; {cause}")
+            yield as_warning(
+                "the nodes have GPUs, but no job asks for any; sacct lists GPUs in AllocTRES, and only if "
+                "AccountingStorageTRES has gres/gpu"
+            )
         yield from self.pools.notes(sizes)
         if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
             yield as_warning(
@@ -234,12 +237,19 @@ class TableTrace:
                 limit = self.pools.time_limit(job.size)
                 job.time_limit, unknown = limit or UNLIMITED, unknown + (limit is None)
         if unknown:
-            what = counted(
+            jobs_with_unknown_limit = counted(
                 unknown,
                 "[job has|jobs have] the time limit Partition_Limit, whose value is unknown, so backfill plans "
                 "with 365 days",
             )
-            self._complaints.tell(indented(as_warning(f"{what} (add %P and %l to sinfo)")))
+            self._complaints.tell(
+                indented(
+                    as_warning(
+                        f"{jobs_with_unknown_limit} (add %P and %l to sinfo's output format, so that --nodes gives "
+                        "each partition's time limit)"
+                    )
+                )
+            )
 
     def _lacks_nodes(self, size: Size) -> bool:
         if not size.distinct_nodes or (size.gpus and self._pod_per_gpu):

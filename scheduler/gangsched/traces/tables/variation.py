@@ -18,7 +18,9 @@ from gangsched.traces.times import DAY
 from gangsched_framework.errors import whole
 
 LEAST_LOAD, MOST_LOAD = 0.01, 1000
-LONGER_WAITS = "drawing jobs with replacement lengthens waits; use --resample weeks to keep the trace's load"
+LONGER_WAITS = (
+    "resampling by drawing jobs with replacement lengthens waits; use --resample weeks to keep the trace's load"
+)
 
 Resample = Literal["jobs", "weeks", "days", "none", "chance"]
 PERIODS = {"weeks": 7 * DAY, "days": DAY}
@@ -115,8 +117,11 @@ class Variation:
         """Shuffle the whole weeks or days. What comes after them stays where it is."""
         first, period, count = times[0], PERIODS[self.resample], self.whole_periods(times)
         if times[-1] - first < 2 * period:
-            shorter = "days" if times[-1] - first >= 2 * DAY else "jobs"
-            raise invalid(f"the trace has fewer than two whole {self.resample} to shuffle; use --resample {shorter}")
+            days_or_jobs = "days" if times[-1] - first >= 2 * DAY else "jobs"
+            raise invalid(
+                f"resampling reorders whole {self.resample}, but the trace has fewer than two whole {self.resample} "
+                f"to shuffle; use --resample {days_or_jobs}"
+            )
         places = sorted(range(count), key=lambda _: draw())
         moves = [*((place - own) * period for own, place in enumerate(places)), 0]
         return [time + moves[min(count, (time - first) // period)] for time in times]
