@@ -13,7 +13,7 @@ from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Remedy
 from gangsched.why.remedies.commands import REMOVALS, commands_of, needs_administrator
 from gangsched.why.remedies.effort import OutOfWork
-from gangsched.why.remedies.proof import Prover, settled
+from gangsched.why.remedies.proof import RAISES_OF_KUEUE, Prover, settled
 from gangsched.why.remedies.submitting import frozen_minimum, manifest_edits, resubmission
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
@@ -33,7 +33,7 @@ _FAR_MORE = 4
 def search_remedies(
     cluster: Cluster, finding: Finding, prover: Prover, part: EntityKey | None
 ) -> tuple[list[Remedy], list[str]]:
-    """Return the remedies, and detail lines on the cause that appears after a change that is not enough.
+    """Return the remedies, and detail lines on the changes that were tried but are not offered.
 
     For each kind of remedy that suits the cause, the first candidate that works is kept.
     """
@@ -49,7 +49,15 @@ def search_remedies(
         pair, lines = _find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
         remedies = [*pair, *remedies]
     remedies = [_for_user(prover, remedy) for remedy in remedies]
-    return sorted(remedies, key=_rank), lines
+    return sorted(remedies, key=_rank), [*lines, *_withheld_quota(prover, remedies)]
+
+
+def _withheld_quota(prover: Prover, remedies: Sequence[Remedy]) -> list[str]:
+    """Return a line that explains why no remedy raises a quota, if the nodes could not serve the higher quota."""
+    offered = {part.kind for remedy in remedies for part in remedy.parts}
+    if not offered.isdisjoint((*prover.withheld, *RAISES_OF_KUEUE)):
+        return []
+    return [f"A higher quota is not offered, because {excess}." for excess in prover.withheld.values()][:1]
 
 
 def after_preemption(remedies: Iterable[Remedy]) -> tuple[Remedy, ...]:

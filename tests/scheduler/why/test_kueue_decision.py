@@ -12,6 +12,7 @@ from tests.scheduler.why.manifests import dumped, loaded
 from tests.scheduler.why.test_kueue_waits import PENDING, answer, condition, held, holding, member, workload
 
 CLASSES = [priority_class(value) for value in (1, 2, 3)]
+FAIR = configuration(fairSharing={"preemptionStrategies": ["LessThanOrEqualToFinalShare", "LessThanInitialShare"]})
 
 
 def policies(reclaim="Never", within="Never", **borrowing):
@@ -116,26 +117,45 @@ def test_the_patch_of_a_policy_tests_the_old_value_which_a_cluster_has_defaulted
 
 def test_fair_sharing_is_named_if_the_shares_protect_a_borrower():
     queues = [*member("x", 0, **policies("Any")), *member("y", 0), *member("z", 6)]
-    fair = configuration(fairSharing={"preemptionStrategies": ["LessThanOrEqualToFinalShare", "LessThanInitialShare"]})
-    _, found = asked(queues, [job("old", "y", gpus=3)], new(), fair)
+    _, found = asked(queues, [job("old", "y", gpus=3)], new(), FAIR)
     assert "it cannot preempt job/default/old, because fair sharing does not allow it" in found.preemption
 
 
-def test_a_job_that_must_borrow_one_resource_cannot_reclaim_another_and_is_offered_that_quota():
-    def with_cpus(queues, cpus):
-        quota = {"name": "a", "resources": [{"name": "cpu", "nominalQuota": cpus}]}
-        (group,) = queues[0]["spec"]["resourceGroups"]
-        group["coveredResources"].append("cpu")
-        group["flavors"][0]["resources"] += quota["resources"]
-        return queues
+def with_cpus(queues, *cpus):
+    """The queues, with a quota of CPUs in each flavor."""
+    (group,) = queues[0]["spec"]["resourceGroups"]
+    group["coveredResources"].append("cpu")
+    for quotas, count in zip(group["flavors"], cpus, strict=True):
+        quotas["resources"].append({"name": "cpu", "nominalQuota": count})
+    return queues
 
-    waiting = new(2)
-    waiting["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"]["cpu"] = 4
+
+def needing_cpus(manifest):
+    manifest["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"]["cpu"] = 4
+    return manifest
+
+
+def test_a_job_that_must_borrow_one_resource_cannot_reclaim_another_and_is_offered_that_quota():
+    waiting = needing_cpus(new(2))
     queues = [*with_cpus(member("x", 4, **policies("Any")), 1), *with_cpus(member("y", 4), 64)]
     _, found = asked(queues, old("y"), waiting)
     assert found.summary.endswith("borrowed by job/default/old, and it may not reclaim that while it must borrow cpu.")
     assert found.preemption.endswith("because it must borrow cpu in flavor a, and borrowWithinCohort is Never.")
     assert any("nominalQuota of ClusterQueue x to cpu=4" in each.text for each in found.remedies)
+
+
+@pytest.mark.parametrize(("setting", "is_passed_over"), [("TryNextFlavor", True), ("MayStopSearch", False)])
+def test_a_flavor_that_would_admit_the_job_is_named_if_kueue_settles_on_another(setting, is_passed_over):
+    """Kueue judges each resource alone, so it prefers reclaiming in flavor a, which the borrowed CPUs then forbid."""
+    spec = {**policies("Any", "LowerPriority"), "flavorFungibility": {"whenCanPreempt": setting}}
+    queues = [*with_cpus(member("x", {"a": 4, "b": 4}, **spec), 1, 4), *with_cpus(member("y", 0), 64)]
+    engine = cluster(*CLASSES, flavor("b"), node("m", 4, "b"), *queues)
+    after(engine, job("loan", "y", gpus=4, priority=3))
+    after(engine, job("low", "x", gpus=4, priority=1))
+    engine.apply(needing_cpus(new(2)))
+    found = engine.why("j")
+    assert any(line.startswith("Flavor b could admit it, but") for line in found.details) == is_passed_over
+    assert found.state == ("waiting" if is_passed_over else "running")
 
 
 def test_only_the_jobs_in_the_lent_flavor_are_called_borrowers():
@@ -187,6 +207,14 @@ def test_a_dumped_job_that_kueue_would_admit_has_its_flavor_and_victims_and_the_
     line = "By the quotas in the input, Kueue could admit it now, in flavor a, by preempting job/default/old."
     assert engine.why("j").details[0] == line
     assert engine.api_server.kueue.members.workloads["Job/default/old"].admitted_by == "y"
+
+
+@pytest.mark.parametrize("message", ["", "insufficient unused quota. Pending the preemption of 1 workload(s)"])
+def test_a_job_that_kueue_admits_by_preempting_is_offered_no_quota_and_told_if_that_has_begun(message):
+    waiting = held(condition("QuotaReserved", "False", message))
+    found = loaded(node(), flavor(), *lent(4, **policies("Any")), holding("old", 8, "y"), *waiting).why("j")
+    assert found.remedies == ()
+    assert ("Kueue has begun that preemption" in found.details[0]) == bool(message)
 
 
 def test_a_dumped_job_is_not_promised_the_quota_that_a_job_ahead_of_it_would_take():
@@ -266,6 +294,15 @@ RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
 def test_a_job_that_kueue_preempted_is_told_what_would_have_prevented_it(queues, to, prevention):
     engine, _ = asked(queues, old(to), new())
     assert engine.why("old").happened.prevention == prevention
+
+
+def test_a_job_that_fair_sharing_preempted_is_advised_a_weight_which_does_protect_it():
+    def victim(weight):
+        borrower = member("y", 0, fairSharing={"weight": weight})
+        return asked([*member("x", 0, **policies("Any")), *borrower, *member("z", 8)], old("y"), new(), FAIR)[0]
+
+    assert "a higher fairSharing.weight" in victim(1).why("old").happened.prevention[1]
+    assert after(victim(3)) == {"old": 1}
 
 
 @pytest.mark.parametrize(

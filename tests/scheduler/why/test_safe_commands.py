@@ -8,7 +8,7 @@ from attrs import evolve
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.commands import for_cluster
 from gangsched.why.remedies.edits import guarded
-from gangsched.why.remedies.quota_checks import exceeds_nodes
+from gangsched.why.remedies.quota_checks import excess_over_nodes
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.elastic_quota import capacity_scheduling
 from gangsched_framework.objects import Queue
@@ -275,7 +275,9 @@ def pool(most):
 )
 def test_a_quota_is_raised_only_if_the_nodes_can_serve_all_quotas_of_its_flavor(others, is_offered):
     engine = kueue.cluster(*others, kueue.queue("x", 2), kueue.job("j", "x", 4), gpus=8)
-    assert ("raise-nominal-quota" in kinds(engine.why("j"))) == is_offered
+    answer = engine.why("j")
+    assert ("raise-nominal-quota" in kinds(answer)) == is_offered
+    assert any(line.startswith("A higher quota is not offered") for line in answer.details) != is_offered
 
 
 @pytest.mark.parametrize(("gpus", "others"), [(8, ["add-nodes"]), (12, [])])
@@ -292,7 +294,12 @@ def test_a_quota_is_not_doubled_in_order_to_wait_for_the_job_that_holds_it():
     engine = kueue.cluster(kueue.queue("x", 8), kueue.job("old", "x", 8, seconds=60), gpus=8)
     engine.run_ready()
     engine.apply(kueue.job("j", "x", 8))
-    assert kinds(engine.why("j")) == ["wait-for-jobs"]
+    answer = engine.why("j")
+    assert kinds(answer) == ["wait-for-jobs"]
+    assert answer.details[-1] == (
+        "A higher quota is not offered, because the queues could then use 16 GPUs,"
+        " but the nodes with pool=a can supply only 8."
+    )
 
 
 def test_a_pod_that_kueue_has_not_admitted_is_not_patched():
@@ -315,7 +322,7 @@ def test_cluster_autoscaler_supplies_nodes_up_to_its_maximum(most, is_offered):
 def test_a_queue_of_volcano_gets_no_capability_above_the_nodes(gpus, is_offered):
     change = Change(patch=((Queue("a", capability={GPU: 16 * UNIT}), {"spec": {"capability": {GPU: "16"}}}),))
     engine = loaded(node("n", gpus), queue("a", capability={GPU: 4}))
-    assert exceeds_nodes(engine, engine, change) != is_offered
+    assert bool(excess_over_nodes(engine, engine, change)) != is_offered
 
 
 @pytest.mark.parametrize(("gpus", "is_offered"), [(8, False), (10, True)])
@@ -331,4 +338,4 @@ def test_the_minimums_of_elastic_quotas_stay_within_the_nodes(gpus, is_offered):
     raised = evolve(own, manifest={**own.manifest, "spec": {**own.spec, "min": {"cpu": 8, GPU: 6}}})
     change, after = Change(patch=((raised, {"spec": {"min": {GPU: "6"}}}),)), engine.fork()
     change.apply(after)
-    assert exceeds_nodes(engine, after, change) != is_offered
+    assert bool(excess_over_nodes(engine, after, change)) != is_offered

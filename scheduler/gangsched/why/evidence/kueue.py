@@ -40,6 +40,8 @@ _EXPLAINING = {
 """The (type, status) of the conditions that say why a Workload waits."""
 _BLOCKED = "waiting for all admitted workloads to be in PodsReady condition"
 """What Kueue's scheduler writes under blockAdmission."""
+_PREEMPTING = "Pending the preemption of"
+"""What Kueue's scheduler writes once it has evicted other Workloads for this one."""
 
 
 class Queued:
@@ -137,7 +139,7 @@ class Queued:
         """Why the quota tree does not admit the job."""
         if self._kueue is None or self.simulated is None or self._lacks_queue():
             return None
-        if self._admitted_in_fork is not None:
+        if self.needs_no_change:
             return None
         from gangsched.why.evidence.kueue_quota import Waits  # most inputs have no Kueue
 
@@ -165,8 +167,9 @@ class Queued:
         return None if after is None else (_RETRIED[cluster], after)
 
     @property
-    def _admitted_in_fork(self) -> tuple[Kueue, Workload] | None:
-        return self._retried if self._retried and self._retried[1].admitted_by else None
+    def needs_no_change(self) -> bool:
+        """Whether the job waits in a dump although Kueue's next cycles admit it, perhaps by preempting other jobs."""
+        return bool(self._retried and self._retried[1].admitted_by)
 
     @property
     def unplaced(self) -> Unplaced | None:
@@ -254,7 +257,11 @@ class Queued:
         if self.wait is not None:
             return kueue_decision.unused_lines(kueue, workload, queue, self.wait.shortages)
         if self._retried is not None:
-            return [kueue_decision.retry_text(kueue, *self._retried)]
+            text = kueue_decision.retry_text(kueue, *self._retried)
+            message = text_at(_condition(self.workload, "QuotaReserved", "False"), "message")
+            if self.needs_no_change and _PREEMPTING in message:
+                text += " Kueue has begun that preemption, and admits the job once the preempted jobs have stopped."
+            return [text]
         is_admitted_here = workload.admitted_by and not workload.is_dumped
         return [f"Kueue admits it {kueue_decision.admission_text(kueue, workload)}."] if is_admitted_here else []
 

@@ -61,7 +61,8 @@ def unused_lines(kueue: Kueue, workload: Workload, queue: Queue, lacks: Sequence
     lines += (f"Flavor {name} has free quota, but {why}." for name, why in list(ruled_out.items())[:_MOST_FLAVORS])
     for each in lacks:
         if each.is_passed_over:
-            lines.append(f"Flavor {each.flavor} could admit it, but by flavorFungibility Kueue settles on another.")
+            search = "Kueue's search (flavorFungibility) settles on another flavor, in which the job is not admitted"
+            lines.append(f"Flavor {each.flavor} could admit it, but {search}.")
     return lines
 
 

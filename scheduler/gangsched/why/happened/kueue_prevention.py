@@ -60,7 +60,8 @@ def _within_cohort(kueue: Kueue | None, theirs: Queue | None, preemptor: Workloa
     sentences = []
     is_fair = "Fair Sharing" in reason if reason else bool(kueue and kueue.config.fair_strategies)
     if is_fair:
-        sentences.append("A higher fairSharing.weight lowers the share by which Kueue chooses among such queues.")
+        weight = "a higher fairSharing.weight of a ClusterQueue or Cohort lowers its share"
+        sentences.append(f"Kueue preempts first where the borrowed share is highest, and {weight}.")
     if theirs and preemptor:
         borrows = "while borrowing" in reason if reason else not is_fair and theirs.borrows(preemptor.usage)
         sentences += _by_policy(theirs, preemptor, borrows=borrows)

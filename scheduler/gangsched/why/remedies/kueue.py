@@ -206,6 +206,8 @@ def _smallest(
     workload, queue = queued.simulated, queued.cluster_queue()
     if kueue is None or workload is None or queue is None or workload not in kueue.queues.line_of:
         return None
+    if queued.needs_no_change:  # any edit makes Kueue try again, so a trial would credit the raise with the start
+        return None
     table = cluster.engine.decoder.context.facts.get(KUEUE_OBJECTS, {})
     if f"ClusterQueue/default/{queue.name}" not in table:  # the queues share by weight, so there is nothing to edit
         return None

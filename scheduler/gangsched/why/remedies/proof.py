@@ -23,7 +23,7 @@ from gangsched.why.remedies.arrival import (
 )
 from gangsched.why.remedies.effort import Effort, OutOfWork
 from gangsched.why.remedies.endings import End, end_together, in_stages, orders_of_ends, without_ends
-from gangsched.why.remedies.quota_checks import edits_root_queue, exceeds_nodes
+from gangsched.why.remedies.quota_checks import edits_root_queue, excess_over_nodes
 from gangsched.why.remedies.rewriting import as_written
 from gangsched.why.remedies.sizes import Demand, demand_up_to, first_true, first_true_near
 from gangsched.why.state.cluster import Cluster
@@ -31,6 +31,7 @@ from gangsched.why.state.jobs import Goal
 from gangsched.why.state.nodes import requests_of
 from gangsched_framework.objects import Node, Pod
 
+RAISES_OF_KUEUE = ("raise-nominal-quota", "raise-borrowing-limit")
 _SCANNED = 16
 _STAGES, _STAGES_IF_SMALL = 3, 12
 """In how many steps the jobs end that a remedy waits for."""
@@ -74,7 +75,7 @@ class _Trial:
 
     ``starts`` is true if the job starts. ``usable`` also requires that no system pod is evicted, that a lowered
     minimum leaves no role without a pod, and that the nodes can serve a raised quota. ``progress`` is the job's number
-    of (bound pods, existing pods).
+    of (bound pods, existing pods). ``excess`` says how far a raised quota exceeds the nodes, or is ''.
     """
 
     remedy: Remedy | None = None
@@ -82,6 +83,7 @@ class _Trial:
     usable: bool = False
     progress: tuple[int, int] = (0, 0)
     demand: Demand | None = None
+    excess: str = ""
 
 
 class Prover:
@@ -111,6 +113,8 @@ class Prover:
         self._bound_anyway = [given.pods[key] for key in after_run.bindings if key not in self.engine.bindings]
         self._has_rivals = any(not pod.node_name and key not in own for key, pod in given.pods.items())
         self._failures: dict[str, _Trial] = {}
+        self.withheld: dict[str, str] = {}
+        """For each kind of remedy that would raise a quota above the nodes' capacity, a clause that says how far."""
 
     def after(self, first: Remedy, after_run: Simulator, goal: Goal) -> Prover:
         """The prover for the step that follows ``first`` in a pair. Both provers share one effort."""
@@ -205,6 +209,8 @@ class Prover:
         return self._with_job_last(change) or self._settled(self._start, change)
 
     def _result(self, trial: _Trial) -> Remedy | None:
+        if trial.remedy is not None and trial.excess and not trial.remedy.steps:
+            self.withheld.setdefault(trial.remedy.kind, trial.excess)
         if trial.remedy is not None and not trial.starts:
             closest = self._failures.setdefault(trial.remedy.kind, trial)
             if trial.progress > closest.progress:
@@ -228,7 +234,9 @@ class Prover:
         others = self._other_orders(remedy, was_job_last=job_last is not None)
         if not (self._starts(fork, change) and all(self._starts(each, change) for each in others)):
             pods = [now for pod in self.goal.job.pods if (now := fork.core.pod(pod.key)) is not None]
-            return _Trial(remedy, progress=(sum(bool(pod.node_name) for pod in pods), len(pods)))
+            # Kueue admits a job whether or not the nodes have capacity, so full nodes make such a trial fail.
+            excess = self._excess(fork, change) if remedy.kind in RAISES_OF_KUEUE else ""
+            return _Trial(remedy, progress=(sum(bool(pod.node_name) for pod in pods), len(pods)), excess=excess)
         shrinks = any(step.kind == "lower-minimum" for step in remedy.parts)
         victims = self._victims(fork)
         evicted = list(filter(None, map(self.given.pods.get, victims)))
@@ -245,8 +253,11 @@ class Prover:
             displaces=self._displaced(fork),
         )
         usable = not harms_cluster and (not shrinks or self._every_role_runs(fork))
-        usable = usable and not exceeds_nodes(self._first._after_run, fork, self._earlier.then(change))
-        return _Trial(remedy, starts=True, usable=usable, demand=demand_up_to(self.goal, start or self._start, fork))
+        excess, demand = self._excess(fork, change), demand_up_to(self.goal, start or self._start, fork)
+        return _Trial(remedy, starts=True, usable=usable and not excess, demand=demand, excess=excess)
+
+    def _excess(self, fork: Simulator, change: Change) -> str:
+        return excess_over_nodes(self._first._after_run, fork, self._earlier.then(change))
 
     def _other_orders(self, remedy: Remedy, *, was_job_last: bool) -> Iterator[Simulator]:
         """Forks that have run with the remedy in the other orders of events in which it must start the job."""

@@ -13,7 +13,7 @@ from gangsched.why.model import Change, Simulator
 from gangsched.why.remedies.kueue_objects import KueueObject
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.elastic_quota import capacity_scheduling
-from gangsched.why.wording import per_unit
+from gangsched.why.wording import amount, number, per_unit
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.quantity import UNIT
@@ -34,22 +34,29 @@ def edits_root_queue(change: Change) -> bool:
     return any(not _PROTECTED_IN_ROOT.isdisjoint(patch.get("spec", ())) for patch in roots)
 
 
-def exceeds_nodes(before: Simulator, after: Simulator, change: Change) -> bool:
-    """Return whether the change raises a queue's quota above the capacity of the nodes in the cluster ``after``.
+def excess_over_nodes(before: Simulator, after: Simulator, change: Change) -> str:
+    """Return a clause that says how far the change raises a quota above the nodes' capacity, or '' if it does not.
 
-    Such a quota is harmful, because Kueue would admit jobs although the nodes are full. Kueue preempts only when quota
-    is short, so Kueue would also stop preempting to free capacity for those jobs.
+    The nodes are those of the cluster ``after``. Such a quota is harmful, because Kueue would admit jobs although the
+    nodes are full. Kueue preempts only when quota is short, so Kueue would also stop preempting to free capacity for
+    those jobs.
     """
     if not any(isinstance(obj, Queue | KueueObject | CustomObject) for obj, _ in change.patch):
-        return False
+        return ""
     old, new = Cluster(before), Cluster(after)
     promises = (
         *_promised_by_volcano(old, change),
         *_promised_by_kueue(before, after, change),
         *_guaranteed(new, change),
     )
-    # No node lists a resource that Kueue derives from others, or that stands for a class of DRA devices.
-    return any(_supply(new, {}, name) and _supply(new, labels, name) < amount for labels, name, amount in promises)
+    for labels, name, promised in promises:
+        # No node lists a resource that Kueue derives from others, or that stands for a class of DRA devices.
+        if _supply(new, {}, name) and (supply := _supply(new, labels, name)) < promised:
+            selector = ",".join(f"{key}={value}" for key, value in labels.items())
+            nodes = f"the nodes with {selector}" if selector else "the nodes"
+            supplied = f"{nodes} can supply only {number(name, supply)}"
+            return f"the queues could then use {amount(name, promised)}, but {supplied}"
+    return ""
 
 
 _Promise = tuple[Mapping[str, str], str, int]
@@ -89,7 +96,7 @@ def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> I
         return
     flavors, old, new = kueue.catalog.flavors, _holders(was), _holders(kueue)
     edited = {(type(obj).__name__, obj.name) for obj, _ in change.patch}
-    for name in edited & old.keys() & new.keys():
+    for name in sorted(edited & old.keys() & new.keys()):
         for key, quota in new[name].quotas.items():
             if key[0] not in flavors or quota == old[name].quotas[key]:
                 continue
@@ -116,17 +123,17 @@ def _supply(cluster: Cluster, labels: Mapping[str, str], resource: str) -> float
     manages any matching node, because Karpenter's limits are not modelled.
     """
 
-    def amount(node: Node) -> int:
+    def offered(node: Node) -> int:
         return node.allocatable.get(resource) if labels.items() <= node.labels.items() else 0
 
-    nodes = [node for node in cluster.view.nodes.values() if amount(node)]
+    nodes = [node for node in cluster.view.nodes.values() if offered(node)]
     if any(POOL_LABEL in node.labels for node in nodes):  # Karpenter's limits are not modelled
         return float("inf")
     groups = NodeGroups(cluster)
     models = {group: node for node in nodes if (group := groups.of_node(node))}
-    total = sum(amount(node) for node in nodes if not (node.unschedulable or is_down(node)))
-    total += sum(max(group.max - group.target + group.coming, 0) * amount(node) for group, node in models.items())
+    total = sum(offered(node) for node in nodes if not (node.unschedulable or is_down(node)))
+    total += sum(max(group.max - group.target + group.coming, 0) * offered(node) for group, node in models.items())
     for pool in cluster.view.pools.values():
         members = sum(pool.template.labels.items() <= node.labels.items() for node in cluster.view.nodes.values())
-        total += max(pool.max - members, 0) * amount(pool.template)
+        total += max(pool.max - members, 0) * offered(pool.template)
     return total
