@@ -7,7 +7,9 @@ from typing import NamedTuple
 
 from attrs import evolve
 
+from gangsched.host.lookup import name_of_client_object
 from gangsched.host.names import VCJOB, Name, means, means_other_job
+from gangsched.host.targets import Target
 from gangsched.manifests.dumps.facts import dig, keys_of, text_at, workload_key
 from gangsched.manifests.workloads.keys import JOB
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless
@@ -17,13 +19,14 @@ from gangsched.why.answers.completion import completed, with_prevention
 from gangsched.why.answers.walked import open_steps, with_steps
 from gangsched.why.causes.kueue import owners_of_workload
 from gangsched.why.causes.members import shortfall
+from gangsched.why.causes.not_started import stuck_pods
 from gangsched.why.evidence.labelled_gangs import fellows
 from gangsched.why.happened.recent import failed_keys, is_recent
 from gangsched.why.model import Answer, OpenStep, Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import POD
+from gangsched_framework.objects import POD, Group, Pod
 
 _OnCause = Callable[[Answer], object]
 
@@ -89,16 +92,26 @@ def _with_released_name(case: Case, answer: Answer) -> Answer:
 
 
 def why(
-    engine: Simulator, text: str | None, namespace: str | None, on_cause: _OnCause | None = None
+    engine: Simulator, target: Target | None, namespace: str | None, on_cause: _OnCause | None = None
 ) -> Answer | list[Answer]:
-    """``on_cause`` hears why a named job waits before the search for its remedies begins."""
+    """Return the answer for the job that ``target`` means, or without a target, an answer for each waiting job.
+
+    ``on_cause`` is called with a first answer, which has the cause, before the slow search for remedies begins.
+    """
     engine.core.require_closed("why")
-    if not isinstance(text, str | None):
-        raise GangschedError(f'why: expected a name such as "podgroup/train", not a {type(text).__name__}')
     given = Cluster(engine)
-    if text is None:
+    if target is None:
         return _every_job(Question(given, namespace=namespace))
-    return _one_job(given, given.kinds.spelt_out(text), namespace, on_cause)
+    return _one_job(given, given.kinds.spelt_out(_name_of(target)), namespace, on_cause)
+
+
+def _name_of(target: Target) -> str:
+    if isinstance(target, Pod | Group):
+        return str(Name(type(target).__name__.lower(), target.namespace, target.name))
+    name = name_of_client_object(target) or target
+    if not isinstance(name, str):
+        raise GangschedError(f'why: expected a name such as "podgroup/train", not a {type(name).__name__}')
+    return name
 
 
 def _one_job(given: Cluster, text: str, namespace: str | None, on_cause: _OnCause | None) -> Answer:
@@ -222,13 +235,13 @@ def recent_failures(engine: Simulator, namespace: str | None) -> list[Answer]:
 
 
 def _stuck_jobs(question: Question) -> Iterator[Case]:
-    """The jobs that wait for a scheduler, or that another step blocks."""
+    """The jobs that wait for a scheduler, whose pods do not start, or that another step blocks."""
     given = question.given
     is_blocked: dict[str, bool] = {}  # by workload, so that one with many gangs is walked once
     for name, job in sorted(given.jobs.by_name.items()):
         if question.namespace in (None, name.split("/")[1]):
             case, waits = Case.of_job(question, job), given.jobs.waits(job) and not question.has_ended(job)
-            if waits or _has_lost_member(given, job):
+            if waits or _has_lost_member(given, job) or (given.facts.is_dump and stuck_pods(given, job.pods)):
                 yield case
             elif job.pods:
                 if (key := workload_key(job.pods[0]) or name) not in is_blocked:

@@ -391,7 +391,8 @@ class OpenStep:
     of the input. Both are None if the input does not date the step.
 
     ``state`` is ``waiting`` for a step that may take any time, such as a wait for quota. Any other step is
-    ``under way`` at first, ``blocked`` after 5 minutes or with a fault, and ``stuck`` after an hour.
+    ``under way`` at first, ``blocked`` after 5 minutes or with a fault, and ``stuck`` after an hour. The stop of a job
+    stays ``under way`` while its pods are within their grace period.
     """
 
     subject: str

@@ -219,3 +219,41 @@ def test_gangs_that_one_object_blocks_share_a_line_of_the_list():
         job.others.append(dumped(pod_group(each["metadata"]["name"], 1)))
     job.add_job("third", conditions=[condition("Failed", "")])
     assert [each.steps[0].subject for each in job.engine().why()] == ["job/third"]
+
+
+def evicted_job(clock, *, grace_ends=None):
+    """A job that Kueue evicted at ``clock``. With ``grace_ends``, it is suspended and its pods are being deleted."""
+    job = WholeJob("Job")
+    job.queued["status"]["conditions"].append(condition("Evicted", "Preempted", clock=clock))
+    if grace_ends:
+        job.top["spec"]["suspend"] = True
+        for each in job.pods:
+            each["metadata"]["deletionTimestamp"] = at(grace_ends)
+    return job
+
+
+@pytest.mark.parametrize(
+    ("clock", "grace_ends", "state"),
+    [
+        ("11:59:48", None, "under way"),
+        ("11:59:48", "12:00:18", "under way"),
+        ("11:40:00", "12:10:00", "under way"),
+        ("11:40:00", None, "blocked"),
+        ("11:40:00", "11:40:30", "blocked"),
+    ],
+)
+def test_an_eviction_by_kueue_is_under_way_until_it_is_overdue(clock, grace_ends, state):
+    job = evicted_job(clock, grace_ends=grace_ends)
+    engine = job.engine()
+    answer = engine.why(job.name)
+    assert {each.state for each in answer.steps} == {state}
+    assert (answer.cause, len(engine.why())) == ((None, 0) if state == "under way" else ("stalled", 1))
+    assert ("reports Evicted=True" in answer.text(300), "Nothing waits" in answer.text(300)) == (True, False)
+
+
+def test_a_job_that_was_just_suspended_or_marked_for_eviction_is_not_stalled():
+    suspended, marked = WholeJob("Job"), WholeJob("Job")
+    suspended.top["spec"]["suspend"], suspended.queued = True, dumped(pod("other", 0, nodeName="n"), phase="Running")
+    suspended.top["status"]["conditions"] = [condition("Suspended", "", clock="11:59:48")]
+    marked.pods[0]["status"]["conditions"].append(condition("DisruptionTarget", "", clock="11:59:48"))
+    assert [state for job in (suspended, marked) for _, state, _ in steps(job)] == ["under way"] * 2

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.scheduler.why.loss_records import condition
+from tests.scheduler.why.loss_records import at, condition
 from tests.scheduler.why.manifests import dumped
 from tests.scheduler.why.readings import pod_group
 from tests.scheduler.why.test_similar_names import beside
@@ -55,6 +55,49 @@ def test_a_pod_that_is_not_initialized_waits_for_its_init_containers():
     job.pods[0]["status"] |= {"phase": "Pending", "containerStatuses": []}
     job.pods[0]["status"]["conditions"][1] = condition("Initialized", "", status="False")
     assert steps(job) == [("pod/j-worker-0", "stuck", "its init containers and the kubelet of n")]
+
+
+RUNS = {"state": {"running": {"startedAt": at("06:01:00")}}}
+
+
+def initializing(job, status=RUNS, *, index=0, **spec):
+    pod = job.pods[index]
+    pod["spec"]["initContainers"] = [{"name": "fetch", "image": "app", **spec}]
+    waits = {"name": "main", "state": {"waiting": {"reason": "PodInitializing"}}}
+    statuses = {"initContainerStatuses": [{"name": "fetch", **status}], "containerStatuses": [waits]}
+    pod["status"] |= {"phase": "Pending", **statuses}
+    pod["status"]["conditions"][1] = condition("Initialized", "", status="False")
+    return job
+
+
+@pytest.mark.parametrize("is_filtered", [False, True])
+def test_an_init_container_that_has_run_for_hours_is_named_and_not_called_stuck(is_filtered):
+    job = initializing(WholeJob("Job"))
+    engine = job.engine(is_filtered=is_filtered)
+    answer, (listed,) = engine.why(job.name), engine.why()
+    assert (answer.state, answer.cause) == ("partly running", "not-started")
+    assert "pod j-worker-0 is still running its init container fetch, which may be healthy" in answer.summary
+    assert [(each.state, each.since) for each in answer.steps] == [("waiting", at("06:01:00"))]
+    assert "stuck" not in answer.text() + listed.brief
+
+
+@pytest.mark.parametrize(
+    ("status", "spec"),
+    [
+        (RUNS | {"restartCount": 9}, {}),
+        (RUNS, {"restartPolicy": "Always"}),
+        ({"state": {"waiting": {"reason": "PodInitializing"}}}, {}),
+    ],
+    ids=["it has crashed before", "it is a sidecar", "it has not started"],
+)
+def test_any_other_init_container_is_stuck_after_hours(status, spec):
+    assert [state for _, state, _ in steps(initializing(WholeJob("Job"), status, **spec))] == ["stuck"]
+
+
+def test_a_pod_that_cannot_start_is_named_before_one_that_runs_its_init_container():
+    job = initializing(initializing(WholeJob("Job")), {"state": {"waiting": {"reason": "ErrImagePull"}}}, index=1)
+    summary = job.engine().why(job.name).summary
+    assert summary == "the kubelet has not started 1 pod on n, and the cluster reports ErrImagePull."
 
 
 def test_a_child_of_another_job_is_not_walked_for_having_the_expected_name():

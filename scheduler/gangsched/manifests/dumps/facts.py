@@ -18,6 +18,7 @@ Tables = dict[str, dict[str, str]]
 OF_DUMPED = "-of-dumped"
 """Ends the uid of a dumped pod's replacement."""
 
+_OF_ONE_OBJECT = ("caveats", "conditions", "signs", "refused", "failures", "stopped pods", "owners", "initializing")
 _VERSION = re.compile(r"v?1\.([0-9]{1,3})\b")
 _MAPPINGS = (dict, Mapping)
 """``dict`` comes first, because the check for an abstract class costs several times more."""
@@ -85,8 +86,7 @@ class Facts:
 
     def forget(self, key: str) -> None:
         """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
-        own = key.partition("/")[0]
-        for table in ("caveats", "conditions", "signs", "refused", "failures", "stopped pods", "owners", own):
+        for table in (*_OF_ONE_OBJECT, key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
 
     # --- manifests, in one table for each kind ----------------------------------------------------------------------
@@ -230,6 +230,18 @@ class Facts:
 
     def signs(self, key: str) -> list[str]:
         return list(json.loads(self._get("signs", key) or "[]"))
+
+    def note_running_init(self, key: str, container: str, started: str) -> None:
+        """Keep the init container that a pod is running, and when it started. An empty ``container`` means none."""
+        if container:
+            self._set("initializing", key, f"{container}\n{started}")
+        else:
+            self._tables.get("initializing", {}).pop(key, None)
+
+    def running_init(self, key: str) -> tuple[str, str]:
+        """Return the name and the start time of the init container that a pod is running, or two empty strings."""
+        container, _, started = self._get("initializing", key).partition("\n")
+        return container, started
 
     def note_owners(self, key: str, owners: Collection[str]) -> None:
         self._set("owners", key, " ".join(owners))

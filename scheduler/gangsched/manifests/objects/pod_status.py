@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig, items_at
+from gangsched.manifests.dumps.facts import Facts, dig, items_at, key_of_manifest, text_at
 from gangsched.manifests.dumps.losses import note_pod
 from gangsched.manifests.dumps.observations import note_pod_signs
 from gangsched.manifests.reading.amounts import amounts_of
@@ -34,6 +34,8 @@ def read_status(
         if context.from_server and context.manifest is not None and context.manifest.get("kind") == "Pod":
             note_pod_signs(context, context.manifest)
             note_pod(context.facts, context.manifest, raw)
+            if raw.get("phase") == "Pending":
+                _note_running_init(Facts(context.facts), context.manifest)
         start = raw.get("startTime")
         started = context.engine_time(start) if start else None
         if started is None and current is not None:
@@ -50,6 +52,21 @@ def read_status(
         )
     except InputError as error:
         raise error.under("status") from None
+
+
+def _note_running_init(facts: Facts, pod: Raw) -> None:
+    """Note the init container that a Pending pod is running, unless an init container has restarted or cannot start.
+
+    A sidecar does not count, because it runs for the pod's whole life.
+    """
+    statuses = items_at(pod, "status", "initContainerStatuses")
+    sidecars = [each.get("name") for each in items_at(pod, "spec", "initContainers") if each.get("restartPolicy")]
+    running = [each for each in statuses if dig(each, "state", "running") and each.get("name") not in sidecars]
+    reasons = {text_at(each, "state", "waiting", "reason") for each in statuses}
+    has_fault = any(each.get("restartCount") for each in statuses) or not reasons <= {"", "PodInitializing"}
+    status = running[0] if running and not has_fault else None
+    started = text_at(status, "state", "running", "startedAt")
+    facts.note_running_init(key_of_manifest(pod), text_at(status, "name"), started)
 
 
 def _exit_code(raw: Raw) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from itertools import islice
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from gangsched.host.owners import owner_chain
 from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
@@ -16,7 +16,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
-from gangsched.why.causes.not_started import PATIENCE, bound_at, stuck_pods
+from gangsched.why.causes.not_started import PATIENCE, bound_at, running_init, stuck_pods
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Trace, Traces
@@ -27,11 +27,21 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.values import UNSET
 
-Urgency = Literal["wait", "due", "fault"]
-"""A wait, as for quota, may take any time. A step that is due takes minutes at most. A fault blocks the job at once."""
+Urgency = Literal["wait", "in time", "due", "fault"]
+"""How long a step may take. A wait, as for quota, may take any time. A step that is in time has a deadline of its own,
+which has not passed. A step that is due takes minutes at most. A fault blocks the job at once."""
 _STUCK = 3600 * SECOND
 _LONGEST_BACKOFF = 1000 * SECOND
 """A controller that fails retries within this time, so an older Warning event is about something that has passed."""
+
+
+class _Lack(NamedTuple):
+    """What a Workload of Kueue waits for: its state in words, who must act next, since when, and how urgently."""
+
+    text: str
+    turn: str
+    since: str
+    urgency: Urgency
 
 
 class Walk:
@@ -98,7 +108,9 @@ class Walk:
     def _step(self, key: str, text: str, turn: str, since: int | None, urgency: Urgency) -> OpenStep:
         waited = None if (elapsed := age(self._given, since)) is None else max(elapsed, 0)
         state: Literal["waiting", "under way", "blocked", "stuck"] = "waiting"
-        if urgency != "wait":
+        if urgency == "in time":
+            state = "under way"
+        elif urgency != "wait":
             is_late = urgency == "fault" or (waited or 0) >= PATIENCE
             state = "stuck" if (waited or 0) >= _STUCK else "blocked" if is_late else "under way"
         return OpenStep(_short(key), text, turn, state, written(since), waited and waited // SECOND)
@@ -127,54 +139,60 @@ class Walk:
         times += (each.last_transition_time for pod in self._existing for each in pod.status.conditions)
         return max(filter(None, (*map(parsed, texts), *map(self._time, times))), default=None)
 
+    def _urgency_of_stop(self, since: int | None) -> Urgency:
+        """Return how urgent it is that the job's pods stop, which they were told to do at ``since``.
+
+        Pods may use their whole grace period, which is long for a job that saves a checkpoint. If the input does not
+        say when the stop began, a pod that still runs is a fault.
+        """
+        pods = self._existing
+        if pods and all(pod.deleting and not self._given.is_stuck_terminating(pod) for pod in pods):
+            return "in time"
+        return "fault" if since is None and self._runs else "due"
+
     # --- the workloads ------------------------------------------------------------------------------------------------
 
     def _admission(self) -> Iterator[OpenStep]:
         for key, workload in self._family.queued.items():
             runs = self._runs and (key in self._with_pods or key.startswith("Pod/"))
-            if found := self._lack_of_admission(workload, runs=runs):
-                text, turn, time, urgency = found
-                since = parsed(time or text_at(workload, "metadata", "creationTimestamp"))
-                yield self._step(_key_of_queued(workload), text, turn, since, urgency)
+            if lack := self._lack_of_admission(workload, runs=runs):
+                since = parsed(lack.since or text_at(workload, "metadata", "creationTimestamp"))
+                yield self._step(_key_of_queued(workload), lack.text, lack.turn, since, lack.urgency)
 
-    def _lack_of_admission(self, workload: Raw, *, runs: bool) -> tuple[str, str, str, Urgency] | None:
-        """Describe the admission step that a Kueue Workload waits for, or return None if no step is outstanding.
+    def _lack_of_admission(self, workload: Raw, *, runs: bool) -> _Lack | None:
+        """Return the admission step that a Kueue Workload waits for, or None if no step is outstanding.
 
-        The result is a tuple of four strings: a description of the Workload's state, who must act next, the timestamp
-        at which the wait began, and the urgency ("wait", "due" or "fault"). ``runs`` is True if the job's pods are
-        running.
+        ``runs`` is True if the job's pods are running.
         """
         holds = _true_conditions(workload)
-        times = {
-            text_at(each, "type"): text_at(each, "lastTransitionTime")
-            for each in items_at(workload, "status", "conditions")
-        }
         if "Finished" in holds:
             text = "is Finished, so Kueue counts no quota for the pods that still run"
-            return (text, "the job's controller", times["Finished"], "due") if runs else None
+            return _Lack(text, "the job's controller", _changed_at(workload, "Finished"), "due") if runs else None
         if "Evicted" in holds and (runs or "QuotaReserved" in holds):
             text = f"reports {quoted(holds['Evicted'])}, but Kueue has not finished stopping the job"
-            return text, "Kueue and the job's controller", times["Evicted"], "fault" if runs else "due"
+            since = _changed_at(workload, "Evicted")
+            return _Lack(text, "Kueue and the job's controller", since, self._urgency_of_stop(parsed(since)))
         if "Admitted" in holds:
-            if (lack := "WaitingForReplacementPods") not in holds:
+            if (condition := "WaitingForReplacementPods") not in holds:
                 return None
             text = "is admitted and holds its quota, but waits for replacement pods, which Kueue does not create"
-            return text, "whoever created its pods", times[lack], "fault"
+            return _Lack(text, "whoever created its pods", _changed_at(workload, condition), "fault")
         if "QuotaReserved" in holds:
-            checks = [each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready"]
-            names = listed(text_at(each, "name") for each in checks)
-            turn = f"the controller of the admission check {names}" if names else "Kueue"
-            is_at_work = not runs and any(each.get("message") for each in checks)  # new nodes may take days to come
-            return "has its quota, but is not admitted", turn, times["QuotaReserved"], "wait" if is_at_work else "due"
-        since = times.get("QuotaReserved", "")
+            return _lack_of_checks(workload, runs=runs)
+        return self._lack_of_quota(workload, runs=runs)
+
+    def _lack_of_quota(self, workload: Raw, *, runs: bool) -> _Lack | None:
+        """Return what a Workload without quota waits for. None if its pods run and Kueue has written no status."""
+        since = _changed_at(workload, "QuotaReserved")
         if runs:
-            return ("is not admitted, so the pods that run use no quota", "Kueue", since, "fault") if times else None
+            text = "is not admitted, so the pods that run use no quota"
+            return _Lack(text, "Kueue", since, "fault") if items_at(workload, "status", "conditions") else None
         if dig(workload, "spec", "active") is False:
-            return "is deactivated", "its owner", times.get("Evicted", since), "wait"
-        if "Requeued" not in holds and (due := text_at(workload, "status", "requeueState", "requeueAt")):
-            if (age(self._given, parsed(due)) or 0) > 0:
-                return "is not queued again, although its backoff has ended", "Kueue", due, "due"
-        return "has no quota", "Kueue", since, "wait"
+            return _Lack("is deactivated", "its owner", _changed_at(workload, "Evicted") or since, "wait")
+        backoff_end = text_at(workload, "status", "requeueState", "requeueAt")
+        if "Requeued" not in _true_conditions(workload) and (age(self._given, parsed(backoff_end)) or 0) > 0:
+            return _Lack("is not queued again, although its backoff has ended", "Kueue", backoff_end, "due")
+        return _Lack("has no quota", "Kueue", since, "wait")
 
     def _suspension(self) -> Iterator[OpenStep]:
         """Yield an outstanding step, with who must act next, for each suspended workload of the job.
@@ -195,7 +213,9 @@ class Walk:
                 text = f"is suspended (suspend: true), although its owner {_short(owner)} is not"
                 yield self._step(key, text, "Kueue" if queued else "whoever suspended it", since, "fault")
             elif self._runs:
-                yield self._step(key, "is suspended, but still has pods", _controller(key), since, "fault")
+                since = since or parsed(dig(holds, "Evicted", "lastTransitionTime"))
+                urgency = self._urgency_of_stop(since)
+                yield self._step(key, "is suspended, but still has pods", _controller(key), since, urgency)
             elif not queued and dig(manifest, "metadata", "labels", KUEUE_QUEUE):
                 yield self._step(key, "is suspended, and the input holds no Workload of it", "Kueue", since, "wait")
             elif not queued:
@@ -339,7 +359,12 @@ class Walk:
             return self._step(key, text, kubelet, self._unready_since(pod), "fault")
         if (evicted := pod.condition("DisruptionTarget")) and evicted.status == "True":
             text, since = f"is marked for eviction ({evicted.reason})", self._time(evicted.last_transition_time)
-            return self._step(key, text, "whoever evicts it", since, "fault")
+            return self._step(key, text, "whoever evicts it", since, "due" if since else "fault")
+        container, started = running_init(self._given, pod)
+        if container:  # it may be a download of hours, so no time makes it overdue
+            return self._step(
+                key, "has not started", f"its running init container {container}", parsed(started), "wait"
+            )
         if (is_late := stuck_pods(self._given, [pod])) or is_starting(pod):
             is_in_init = (initialized := pod.condition("Initialized")) and initialized.status == "False"
             turn = f"its init containers and {kubelet}" if is_in_init else kubelet
@@ -370,6 +395,22 @@ class Walk:
             text = "is being deleted, and its grace period has passed" if is_late else "is being deleted"
             since = self._time(pod.deletion_timestamp) if is_late else None
             yield self._step(key, text, turn, since, "fault" if is_late else "due")
+
+
+def _lack_of_checks(workload: Raw, *, runs: bool) -> _Lack:
+    """Return what a Workload waits for that has its quota but is not admitted: usually an admission check."""
+    checks = [each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready"]
+    names = listed(text_at(each, "name") for each in checks)
+    turn = f"the controller of the admission check {names}" if names else "Kueue"
+    is_at_work = not runs and any(each.get("message") for each in checks)  # new nodes may take days to come
+    since = _changed_at(workload, "QuotaReserved")
+    return _Lack("has its quota, but is not admitted", turn, since, "wait" if is_at_work else "due")
+
+
+def _changed_at(manifest: Raw, condition: str) -> str:
+    """Return the ``lastTransitionTime`` of the object's condition of this type, or ''."""
+    of_type = (each for each in items_at(manifest, "status", "conditions") if each.get("type") == condition)
+    return text_at(next(of_type, None), "lastTransitionTime")
 
 
 def _short(key: str) -> str:

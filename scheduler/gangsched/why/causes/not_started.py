@@ -38,9 +38,12 @@ def _is_long_ago(given: Cluster, time: int) -> bool:
 
 def stuck_in_kubelet(given: Cluster, pods: Sequence[Pod]) -> Finding | None:
     """The finding for a job whose pods are all bound but do not all start."""
-    stuck = stuck_pods(given, pods)
-    if not stuck:
+    late = stuck_pods(given, pods)
+    if not late:
         return None
+    stuck = [pod for pod in late if not running_init(given, pod)[0]]
+    if not stuck:
+        return _initializing(given, late)
     nodes = listed(sorted({pod.node_name for pod in stuck}))
     what = f"the kubelet has not started {counted(len(stuck), 'pod')} on {nodes}"
     reason = next(filter(None, (fault_of(given, pod) for pod in stuck)), "")
@@ -48,6 +51,21 @@ def stuck_in_kubelet(given: Cluster, pods: Sequence[Pod]) -> Finding | None:
         f"{what}, and the cluster reports {reason}." if reason else f"the scheduler has done its part, but {what}."
     )
     return Finding("not-started", summary)
+
+
+def running_init(given: Cluster, pod: Pod) -> tuple[str, str]:
+    """Return the name and the start time of the init container that the pod is running, or two empty strings."""
+    return given.facts.running_init(f"Pod/{pod.key}") if pod.status.phase == "Pending" else ("", "")
+
+
+def _initializing(given: Cluster, pods: Sequence[Pod]) -> Finding:
+    """Return the finding for pods that run an init container. A dump cannot tell whether that container hangs."""
+    pod, container = pods[0], running_init(given, pods[0])[0]
+    summary = f"pod {pod.name} is still running its init container {container}, which may be healthy."
+    details = ["Only that container's log shows whether it makes progress, as a download does, or hangs."]
+    if others := len(pods) - 1:
+        details.append(f"An init container also runs in {counted(others, 'other pod')} of the job.")
+    return Finding("not-started", summary, details)
 
 
 def is_unhandled(given: Cluster, manifest: Raw) -> bool:
