@@ -668,10 +668,10 @@ class Engine:
         return fork
 
     @overload
-    def why(self, name: str, *, namespace: str | None = None) -> Answer: ...
+    def why(self, name: Target, *, namespace: str | None = None) -> Answer: ...
     @overload
     def why(self, name: None = None, *, namespace: str | None = None) -> list[Answer]: ...
-    def why(self, name: str | None = None, *, namespace: str | None = None) -> Answer | list[Answer]:
+    def why(self, name: Target | None = None, *, namespace: str | None = None) -> Answer | list[Answer]:
         """Explain why a pod, group or workload would still wait after ``Engine.run``, and what would start it.
 
         The engine is not changed.
@@ -685,7 +685,7 @@ class Engine:
 
     def whatif(
         self,
-        *,
+        *positional: Never,
         add: Source | Iterable[Source] | None = None,
         add_nodes: int | Source | Iterable[int | Source] | None = None,
         delete: Source | Iterable[Source] | None = None,
@@ -706,6 +706,8 @@ class Engine:
         from gangsched.whatif.keywords import refuse_unknown, trial_of, whatif
         from gangsched.whatif.other_config import under_config
 
+        if positional:
+            raise GangschedError("whatif takes only keywords; say what to try, as in whatif(add=pod)")
         refuse_unknown(unknown)
         changes = {"add": add, "add_nodes": add_nodes, "delete": delete, "drain": drain}
         has_config = with_config is not None

@@ -140,3 +140,19 @@ def test_a_class_of_an_older_client_is_read():
 def test_the_engine_does_not_import_the_client():
     program = "import sys, gangsched; gangsched.Engine().apply([]); sys.exit('kubernetes' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
+
+
+def test_why_takes_an_object_in_place_of_its_name(k8s):
+    job, pod = new_job(k8s, "train"), new_pod(k8s, "train")
+    engine = running(new_node(k8s, "n"), job, pod)
+    targets = job, pod, engine.core.pod("default/train")
+    assert [engine.why(each).job for each in targets] == ["job/default/train", *["pod/default/train"] * 2]
+    with pytest.raises(GangschedError, match="job/absent is not known"):
+        engine.why(new_job(k8s, "absent"))
+    with pytest.raises(GangschedError, match="expected a name"):
+        engine.why(3)
+
+
+def test_whatif_asks_for_the_keyword_of_a_positional_argument(k8s):
+    with pytest.raises(GangschedError, match=r"whatif takes only keywords.*whatif\(add=pod\)"):
+        Engine().whatif(new_pod(k8s, "p"))
