@@ -19,7 +19,11 @@ class ContainerPort:
 
 @frozen
 class Container:
-    """``requests`` and ``limits`` map resource names to nano-units. ``restart_policy`` "Always" marks a sidecar."""
+    """A container of a pod.
+
+    ``requests`` and ``limits`` map resource names to amounts in nano-units. A ``restart_policy`` of "Always" marks a
+    sidecar.
+    """
 
     name: str
     image: str = ""

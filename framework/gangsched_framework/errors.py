@@ -136,7 +136,7 @@ def path_text(path: Iterable[str | int]) -> str:
 
 
 def did_you_mean(word: str, known: Iterable[str]) -> str:
-    """``; did you mean "…"?`` with the nearest known word, or '' when none is near."""
+    """Return the hint ``; did you mean "…"?`` with the most similar known word, or '' if no word is similar."""
     candidates = list(known)
     # Try a match that ignores case first: difflib does not find a short word in the wrong case.
     near = [candidate for candidate in candidates if candidate.lower() == word.lower()]

@@ -30,7 +30,7 @@ DYNAMIC_SORT = ("tenant_key", "job_key")
 
 
 class Job(Sortable, Protocol):
-    """A waiting root entity: a plain pod, or a tree."""
+    """A waiting job: either a pod without a group, or a hierarchy of pod groups."""
 
     @property
     def key(self) -> EntityKey: ...
@@ -42,7 +42,7 @@ class Job(Sortable, Protocol):
 
 @runtime_checkable
 class TenantSortPlugin(Plugin, Protocol):
-    """Order of tenants (Volcano's QueueOrder).
+    """A plugin that orders the tenants, like Volcano's QueueOrder callback.
 
     The queue calls it before a pop, for each tenant that is new or in ``Accounts.moved``. The account is empty if the
     tenant has no counted pods and no Queue object. All of a plugin's keys must have the same length and types.
@@ -53,7 +53,7 @@ class TenantSortPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class JobSortPlugin(Plugin, Protocol):
-    """Order of jobs inside a tenant (Volcano's JobOrder).
+    """A plugin that orders the jobs of one tenant, like Volcano's JobOrder callback.
 
     The queue calls it before a pop, for each waiting job that is new or in ``Accounts.moved``. All of a plugin's keys
     must have the same length and types.
@@ -90,7 +90,9 @@ class BranchingSortPlugin(TenantSortPlugin, Protocol):
 
 @runtime_checkable
 class TenantLimitPlugin(Plugin, Protocol):
-    """Volcano's Overused and Allocatable. Each method returns a reason for the user, or ``''`` to allow the job.
+    """A plugin that limits what a tenant may use, like Volcano's Overused and Allocatable callbacks.
+
+    Each method returns a reason for the user, or ``''`` to allow the job.
 
     The queue calls them before it pops a job, with the request of the job's next pod. One plugin's refusal holds the
     job back. The queue asks again only after ``Accounts.moved`` has named the tenant with ``grew=True``.
@@ -147,7 +149,10 @@ class FairOrder:
         return self.accounts.tenants.get(tenant) or TenantAccount(tenant)
 
     def tenant_key(self, tenant: str, in_branch: bool = False) -> Key:
-        """The plugins' keys, then the Queue's age and name. ``in_branch`` gives the key for sorting within a branch."""
+        """Return the tenant's sort key, which holds each plugin's key, then the Queue's creation time and name.
+
+        With ``in_branch``, the key is the one for sorting within a branch of the queue hierarchy.
+        """
         account = self.accounts.tenants.get(tenant) or TenantAccount(tenant)
         key: Key = ()
         for part in self._keys_in_branch if in_branch else self._tenant_keys:
@@ -160,12 +165,15 @@ class FairOrder:
         return self._branching is not None
 
     def branch(self, tenant: str) -> Branch:
-        """The tenant's branch."""
+        """Return the branch of the queue hierarchy to which the tenant belongs."""
         assert self._branching is not None
         return self._branching.branch(self.account(tenant))
 
     def job_key(self, entity: Job) -> Key:
-        """The plugins' keys, then the job's age. The queue breaks ties by the job's name."""
+        """Return the job's sort key, which holds each plugin's key and then the job's creation time.
+
+        The scheduling queue breaks ties by the job's name.
+        """
         key: Key = ()
         for job_key in self._job_keys:
             key += job_key(entity)
@@ -200,7 +208,7 @@ class FairOrder:
 
 
 def queue_refusal(tenant: str, queue: Queue | None) -> str:
-    """The reason for a Queue that is missing or not open, and ``''`` for any other."""
+    """Return why the Queue takes no jobs if it is missing or not open. Otherwise return ``''``."""
     if queue is None and is_namespace_queue(tenant):
         return f"queue {tenant} is a NamespaceQueue, which is not modelled"
     if queue is None:

@@ -149,7 +149,10 @@ class Framework:
         return self._pre_enqueue
 
     def run_pre_enqueue(self, pod: Pod, first: str = "") -> Status | None:
-        """The first rejection, with its plugin's name; None if the pod passes. The plugin ``first`` runs first."""
+        """Run the PreEnqueue plugins, beginning with the plugin named ``first``.
+
+        Returns the first rejection, which names its plugin, or None if the pod passes.
+        """
         return run_queueing.run_pre_enqueue(run_queueing.questions_of(self._pre_enqueue), pod, first)
 
     # --- one pod --------------------------------------------------------------------------------------------------
@@ -173,7 +176,7 @@ class Framework:
         return clear
 
     def run_filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """First refusal of the Filter plugins on a node, as the snapshot shows it."""
+        """Run the Filter plugins for the pod on one node. Return the first rejection, or None if the node passes."""
         return run_pod.run_filter(self.filter_plugins, state, pod, node)
 
     def run_filter_with_nominated_pods(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
@@ -260,7 +263,7 @@ class Framework:
         return run_binding.run_permit(self._permit, state, pod, node_name)
 
     def run_bind(self, state: CycleState, pod: Pod, node_name: str) -> Status | None:
-        """PreBind, then the first Bind plugin that takes the pod."""
+        """Run the PreBind plugins, and then the Bind plugins until one of them takes the pod."""
         return run_binding.run_pre_bind(self._pre_bind, state, pod, node_name) or run_binding.run_bind(
             self._bind, state, pod, node_name
         )
@@ -282,7 +285,10 @@ class Framework:
     def run_generate_placements(
         self, state: PodGroupCycleState, group: PodGroupInfo, parent: Placement
     ) -> tuple[tuple[Placement, ...], Status | None]:
-        """The first generator decides; without one, the parent's placement is the only candidate."""
+        """Return the candidate placements for the group, and a status that is None unless the plugin failed or refused.
+
+        Only the first PlacementGenerate plugin runs. Without one, the parent's placement is the only candidate.
+        """
         if not self._generate:
             return (parent,), None
         placements, status = self._generate[0].generate_placements(state, group, parent)

@@ -66,7 +66,7 @@ NO_PLUGINS: frozenset[str] = frozenset()
 
 @define(eq=False)
 class QueueingParams:
-    """What the queue remembers of a pod or of an entity. Times in engine nanoseconds.
+    """What the scheduling queue remembers about a waiting pod or group. Times are engine time in nanoseconds.
 
     A record is created for every new pod, so the constructors are written by hand: attrs' are twice as slow.
     """

@@ -38,7 +38,10 @@ class Requirement:
 
 @frozen
 class LabelSelector:
-    """``matchLabels`` and ``matchExpressions``, all ANDed. Empty = everything; an absent selector is ``None``."""
+    """A label selector, whose ``matchLabels`` and ``matchExpressions`` must all hold.
+
+    An empty selector matches everything. An absent selector is represented by ``None``.
+    """
 
     match_labels: tuple[tuple[str, str], ...] = ()
     match_expressions: tuple[Requirement, ...] = ()
@@ -66,7 +69,7 @@ class NodeSelectorTerm:
 
 @frozen
 class PreferredNodeTerm:
-    """A node selector term and what it is worth, 1…100."""
+    """A preferred node affinity term, with its weight from 1 to 100."""
 
     weight: int
     term: NodeSelectorTerm
@@ -74,7 +77,7 @@ class PreferredNodeTerm:
 
 @frozen
 class NodeAffinity:
-    """``required`` is None when absent; an empty tuple of terms matches nothing."""
+    """A pod's node affinity. ``required`` is None if it is absent. An empty tuple of terms matches no node."""
 
     required: tuple[NodeSelectorTerm, ...] | None = None
     preferred: tuple[PreferredNodeTerm, ...] = ()
@@ -82,7 +85,11 @@ class NodeAffinity:
 
 @frozen
 class PodAffinityTerm:
-    """``namespaces`` is the list as written; ``namespace_selector`` None = absent, empty = every namespace."""
+    """One term of a pod's affinity or anti-affinity to other pods.
+
+    ``namespaces`` is the list as the manifest gives it. ``namespace_selector`` is None if it is absent, and an empty
+    one selects every namespace.
+    """
 
     topology_key: str
     label_selector: LabelSelector | None = None
@@ -92,7 +99,7 @@ class PodAffinityTerm:
 
 @frozen
 class WeightedPodAffinityTerm:
-    """A pod affinity term and what it is worth, 1…100."""
+    """A preferred pod affinity term, with its weight from 1 to 100."""
 
     weight: int
     term: PodAffinityTerm

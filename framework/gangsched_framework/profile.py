@@ -31,7 +31,10 @@ POINTS: dict[str, tuple[str, ...]] = {
 
 @frozen
 class PluginRef:
-    """A plugin at one point; ``weight`` matters for score and placementScore only (>= 1)."""
+    """Names a plugin that is enabled at one extension point.
+
+    ``weight`` is at least 1, and matters only at the points score and placementScore.
+    """
 
     name: str
     weight: int = 1

@@ -31,7 +31,10 @@ def gpu_request(pod: Pod) -> tuple[int, int]:
 
 
 class GPUSharing:
-    """Filter, Score, Reserve and PostBind. A subclass may override ``score``, ``choose_gpu`` and ``sign_pod``.
+    """A plugin that places pods which request a fraction of a GPU.
+
+    It implements Filter, Score, Reserve and PostBind. A subclass may override ``score``, ``choose_gpu`` and
+    ``sign_pod``.
 
     The plugin records only which pods share a device. What is free is derived from the pods on the node, so it is also
     right while preemption removes victims or counts nominated pods.
@@ -54,7 +57,7 @@ class GPUSharing:
         return gpu_request(pod)
 
     def free(self, node: NodeInfo) -> Free:
-        """What each GPU of the node has left."""
+        """Return the unused part of each of the node's GPUs, in thousandths of a GPU."""
         contents = (node.node, *node.pods.values())
         cached = self._free.get(node.name)
         if cached is None or cached[0] != contents or self._handle.oracle:
@@ -79,7 +82,7 @@ class GPUSharing:
         return MAX_NODE_SCORE * (WHOLE_GPU - left) // WHOLE_GPU
 
     def choose_gpu(self, pod: Pod, node: NodeInfo, free: Free) -> int:
-        """The index in ``free`` of the GPU for a pod's part: the fullest that fits.
+        """Return the index in ``free`` of the GPU that the pod should use, which is the fullest GPU that it fits on.
 
         The pod is already assumed: ``node`` counts its requests, but ``free`` does not.
         """

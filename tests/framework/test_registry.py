@@ -159,8 +159,14 @@ class Nameless:
 
 NAMELESS = {
     "no name": (Nameless, 'plugin "X": its class has no name; add name = "X" to it'),
-    "another name": (Bare, 'plugin "X" calls itself "Bare"'),
-    "a name that is no text": (type("Numbered", (Bare,), {"name": 5}), 'plugin "X" calls itself "5"'),
+    "another name": (
+        Bare,
+        'plugin "X" calls itself "Bare"; its name attribute must equal the name under which it is registered',
+    ),
+    "a name that is no text": (
+        type("Numbered", (Bare,), {"name": 5}),
+        'plugin "X" calls itself "5"; its name attribute must equal the name under which it is registered',
+    ),
 }
 
 

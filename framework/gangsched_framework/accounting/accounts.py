@@ -28,7 +28,7 @@ from gangsched_framework.state.snapshot import Step
 
 
 class Accounts:
-    """The accounts of one core.
+    """Tracks the resources that each queue (tenant) and each job of one scheduler holds and requests.
 
     ``tenants`` holds every Queue, and every queue name that a pod uses. A Queue named ``default`` always exists, with
     weight 1 unless the cluster defines it. ``jobs`` holds the jobs that have pods.
@@ -102,11 +102,14 @@ class Accounts:
         return self._jobs
 
     def tenant_name(self, pod: Pod) -> str | None:
-        """The queue that the pod's root group names, or else the one that the pod names. None for an orphan."""
+        """Return the name of the queue that the pod's root group names, or else of the queue that the pod names.
+
+        Returns None if the pod's root group is not known yet, and the pod names no queue either.
+        """
         return self._owner(pod)[1]
 
     def vector(self, pod: Pod) -> Vector:
-        """The pod's request, with 1 for the resource ``pods``."""
+        """Return the pod's resource requests as a vector, in which the resource ``pods`` is 1."""
         found = self._vectors.get(pod.spec)
         if found is None:
             if len(self._vectors) > 100_000:
@@ -131,7 +134,7 @@ class Accounts:
         return True if pod_key in self._placed else False if pod_key in self._waiting else None
 
     def take_moved(self) -> Moved | None:
-        """The tenants and jobs whose keys may have changed since the last call; None if there are none."""
+        """Return the tenants and jobs whose sort keys may have changed since the last call, or else None."""
         if self._changed:
             self._update_totals()
         moved = self.moved
@@ -158,7 +161,7 @@ class Accounts:
             self._notify_requested(batch.job)
 
     def see(self, pod: Pod, placed: bool, *, regrouped: bool = False) -> None:
-        """Add or update a pod. ``placed`` is True if it is assigned or assumed.
+        """Add a pod to the totals, or update it. ``placed`` is True if the pod is bound to a node or assumed on one.
 
         ``regrouped`` is True if a group above it has changed, so that it may have another root or tenant.
         """

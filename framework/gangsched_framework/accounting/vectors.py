@@ -52,7 +52,7 @@ def above(left: Vector, right: Vector) -> Vector:
 
 
 def plus(left: Vector, right: Vector) -> Vector:
-    """The sum of every resource."""
+    """Add two resource vectors, resource by resource."""
     if len(left) == len(right):
         return (*map(add, left, right),)  # a fifth faster than tuple(…)
     if not left:
@@ -61,7 +61,7 @@ def plus(left: Vector, right: Vector) -> Vector:
 
 
 def minus(left: Vector, right: Vector) -> Vector:
-    """The difference of every resource, which may be negative."""
+    """Subtract the second resource vector from the first. An amount of the result may be negative."""
     if len(left) == len(right):
         return (*map(sub, left, right),)
     if not right:

@@ -125,7 +125,10 @@ class DeviceConstraint:
 
 @frozen
 class DeviceClaim:
-    """``spec.devices``. Each item of ``requests`` lists its alternatives, the preferred one first."""
+    """The ``spec.devices`` of a ResourceClaim.
+
+    Each item of ``requests`` lists alternatives, the preferred one first.
+    """
 
     requests: tuple[tuple[DeviceRequest, ...], ...] = ()
     constraints: tuple[DeviceConstraint, ...] = ()
@@ -142,7 +145,7 @@ class AllocatedDevice:
 
 @frozen
 class Allocation:
-    """``status.allocation``."""
+    """The ``status.allocation`` of a ResourceClaim: the allocated devices, and the nodes that can use them."""
 
     devices: tuple[AllocatedDevice, ...] = ()
     node_selector: NodeSelector | None = None

@@ -95,7 +95,11 @@ class CSIDriver(Stored):
 
 @frozen(kw_only=True)
 class CSIStorageCapacity(Stored):
-    """``largest`` is ``maximumVolumeSize``, else the capacity. Without ``node_topology`` no node has access."""
+    """A CSIStorageCapacity, which says how much storage of one class a set of nodes can get.
+
+    ``largest`` is ``maximumVolumeSize``, or the capacity if that is not set. Without ``node_topology``, no node has
+    access to the storage.
+    """
 
     namespace: str = "default"
     storage_class: str = ""

@@ -48,7 +48,10 @@ class NodeClasses:
         return self._by("unschedulable", attrgetter("unschedulable"))
 
     def by_labels(self, keys: tuple[str, ...]) -> NodeClass:
-        """Nodes with equal values of these labels (absent counts as a value of its own)."""
+        """Divide the nodes into classes with equal values of these labels.
+
+        A missing label counts as a value of its own.
+        """
         if len(keys) == 1:
             key = keys[0]
             return self._by(keys, lambda node: node.labels.get(key))

@@ -107,12 +107,12 @@ class NodeTable:
     # --- sums over pods -----------------------------------------------------------------------------------------
 
     def counted(self) -> NodeRows:
-        """The rows, with their sums up to date."""
+        """Return the table's rows, after bringing each row's sums of pod requests up to date."""
         return self._rows.counted()
 
     @property
     def sums(self) -> NodeRows:
-        """The rows; their sums may lag behind a bulk add."""
+        """The table's rows. Their sums of pod requests may not yet include the pods that ``add_pods`` has added."""
         return self._rows
 
     @property
@@ -373,7 +373,9 @@ class NodeTable:
     # --- many pods at once, for the snapshot ------------------------------------------------------------------------
 
     def add_pods(self, pods: Sequence[Pod], rows: Sequence[int]) -> bool:
-        """``add_pod`` of each pod on its row. The pods have equal specs and priorities, and no status amounts.
+        """Add many pods at once, each to the node in the corresponding item of ``rows``.
+
+        The pods must have equal specs and priorities, and their status must report no resource amounts.
 
         Returns False and does nothing if they must be added one by one: they have affinity terms or host ports, or a
         sum could overflow.
@@ -393,7 +395,7 @@ class NodeTable:
         return True
 
     def shift_pods(self, vacancy: Vacancy, sign: int) -> None:
-        """Remove all pods of a vacancy (-1), or put them back exactly as they were (1)."""
+        """Remove the pods of ``vacancy`` if ``sign`` is -1, or put them back exactly as they were if it is 1."""
         self._rows.swap(vacancy, sign)
         for priority, count in vacancy.priorities.items():
             self.priorities[priority] += sign * count

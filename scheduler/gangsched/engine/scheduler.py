@@ -212,7 +212,7 @@ class Scheduler:
         self.queue.activate(pods)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
-        """The core's copy of the object with the identity of ``obj``."""
+        """Return the scheduler's own copy of the object that has the same kind and name as ``obj``, or None."""
         return self._events.known(obj)
 
     def pod(self, key: str) -> Pod | None:
@@ -281,7 +281,7 @@ class Scheduler:
         self.clock.time = time
 
     def flush(self) -> None:
-        """Fire the timers of Permit, and move expired backoffs to activeQ.
+        """Apply the expired Permit timeouts, and move the pods and groups whose backoff has ended to activeQ.
 
         Every 30 seconds, also requeue what has been unschedulable too long.
         """
@@ -382,7 +382,9 @@ class Scheduler:
     # --- questions ----------------------------------------------------------------------------------------------------
 
     def rehearse(self, key: EntityKey) -> tuple[TraceStep, ...]:
-        """The steps that a cycle of the waiting entity would take now. Empty if the entity is gated or unknown.
+        """Return the steps that a scheduling cycle would now take for the waiting pod or group ``key``.
+
+        The result is empty if that pod or group is gated or unknown.
 
         Nothing changes. Raises GangschedError while a cycle is open.
         """
@@ -395,7 +397,10 @@ class Scheduler:
         return rehearse(cycle, self.tracer, self._handle, self.algorithm)
 
     def evaluate(self, key: EntityKey) -> Evaluation:
-        """The algorithm's result for a waiting entity of the kube cycle, without preemption. Nothing changes."""
+        """Return where kube-scheduler's algorithm would place the waiting pod or group ``key``, without preemption.
+
+        This is a dry run, which changes nothing.
+        """
         self.require_closed("evaluate")
         self._handle.rehearsal = True
         try:
@@ -411,7 +416,7 @@ class Scheduler:
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
-        """The state that later decisions depend on (``gangsched_framework.saved_state``).
+        """Return the state on which later decisions depend, in the format of ``gangsched_framework.saved_state``.
 
         Raises while a cycle is open.
         """
@@ -476,11 +481,16 @@ class Scheduler:
         return self.retries.has_retry_to_run()
 
     def next_skipped(self, earliest: int) -> int | None:
-        """When the next skipped retry would have run, at or after ``earliest``. This assumes that nothing changes."""
+        """Return the engine time at which the next skipped retry would have run, at or after ``earliest``.
+
+        The answer assumes that the cluster does not change. It is None if there is no such retry.
+        """
         return self.retries.next_skipped(earliest)
 
     def skip_below_minimum(self) -> None:
-        """With ``idle``, also skip the retries of a gang of identical pods until enough fit for its minimum.
+        """Also skip the retries of a gang of identical pods, until enough of its pods fit to reach its minimum.
+
+        This has an effect only with the setting ``idle``.
 
         Decisions stay the same. The skipped retries may fail at different pods; ``SkippedRetries`` shows the last one.
         """
@@ -500,12 +510,20 @@ class Scheduler:
     take_made_up = take_skipped  # its name in 0.1.0
 
     def settle(self) -> tuple[Decision, ...]:
-        """Return the conditions that skipped retries would have written, for groups whose skipping has ended."""
+        """Return the decisions that write the conditions which skipped retries would have written.
+
+        A retry is skipped when the engine knows that it would fail again. Only the groups whose retries are no longer
+        being skipped are covered.
+        """
         self.retries.settle()
         return self._context.outbox.take()
 
     def before_update(self, obj: ClusterObject) -> tuple[Decision, ...]:
-        """Call this before you update or delete a pod or group. Returns the conditions of its skipped retries."""
+        """Prepare for an update or deletion of a pod or group. Call this before you deliver the change.
+
+        Returns the decisions that write the conditions of the object's skipped retries. A retry is skipped when the
+        engine knows that it would fail again.
+        """
         return self.retries.before_update(self.known(obj))
 
 

@@ -163,7 +163,10 @@ def test_a_pod_waits_for_the_deletion_that_makes_room():
         ("churn, mode: recreate, templatePaths: [tiny]", "needs a number"),
         ("churn, mode: create, templatePaths: [named]", "named: .* use generateName"),
         ("churn, mode: create, templatePaths: [tiny], intervalMilliseconds: -1", "intervalMilliseconds: found -1"),
-        ("churn, mode: create, templatePaths: [tiny]}\n  - {opcode: sleep, duration: 999h", ":4: churn would act"),
+        (
+            "churn, mode: create, templatePaths: [tiny]}\n  - {opcode: sleep, duration: 999h",
+            ":4: the opcode churn would act",
+        ),
         ("deletePods, deletePodsPerSecond: -1", "deletePodsPerSecond: found -1"),
     ],
 )

@@ -170,19 +170,31 @@ def _submitted(core: Scheduler) -> Cycle:
 MISUSES: dict[str, tuple[Callable[[Scheduler], object], str]] = {
     "decide twice": (
         lambda core: _decided(core).decide(),
-        "decide: the cycle of pod/default/p is decided; call decide() only when it is popped",
+        (
+            "decide: the cycle of pod/default/p is decided; "
+            "call decide() only when it is popped, because a cycle's steps run in a fixed order"
+        ),
     ),
     "submit what is not decided": (
         lambda core: _popped(core).submit(),
-        "submit: the cycle of pod/default/p is popped; call submit() only when it is decided",
+        (
+            "submit: the cycle of pod/default/p is popped; "
+            "call submit() only when it is decided, because a cycle's steps run in a fixed order"
+        ),
     ),
     "submit twice": (
         lambda core: _submitted(core).submit(),
-        "submit: the cycle of pod/default/p is submitted; call submit() only when it is decided",
+        (
+            "submit: the cycle of pod/default/p is submitted; "
+            "call submit() only when it is decided, because a cycle's steps run in a fixed order"
+        ),
     ),
     "decide what is submitted": (
         lambda core: _submitted(core).decide(),
-        "decide: the cycle of pod/default/p is submitted; call decide() only when it is popped",
+        (
+            "decide: the cycle of pod/default/p is submitted; "
+            "call decide() only when it is popped, because a cycle's steps run in a fixed order"
+        ),
     ),
     "pop while a cycle is popped": (
         lambda core: (_popped(core), core.pop()),
@@ -237,7 +249,8 @@ def test_what_breaks_off_a_cycle_of_a_host_ends_the_core(monkeypatch: pytest.Mon
     with pytest.raises(RuntimeError):
         cycle.decide()
     with pytest.raises(
-        GangschedError, match=r"submit: the cycle of pod/default/p is broken off; call submit.. only when it is decided"
+        GangschedError,
+        match=r"submit: the cycle of pod/default/p is broken off; call submit.. only when it is decided",
     ):
         cycle.submit()
     with pytest.raises(GangschedError, match=r"this engine failed earlier \(RuntimeError: a bug\); create a new one"):

@@ -319,7 +319,13 @@ class HalfSaved(Controller):
 @pytest.mark.parametrize(
     ("plugins", "said"),
     [
-        ([Once, HoldsAll], 'controller "once" is given twice; set another name in one of them'),
+        (
+            [Once, HoldsAll],
+            (
+                'controller "once" is given twice; '
+                "set another name in one of them, because controllers must have different names"
+            ),
+        ),
         ([Broken], 'controller "Broken": its constructor raised ValueError: no\\nway'),
         ([HalfSaved], 'controller "HalfSaved": define both export_state and restore_state, or neither'),
     ],

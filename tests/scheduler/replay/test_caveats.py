@@ -82,7 +82,8 @@ CASES = {
         volcano(enablePredicate=True),
         [
             NO_TOPOLOGY + "network-topology-aware",
-            "job default/job-000001: its hard networkTopology does nothing, as the plugin network-topology-aware is "
+            "job default/job-000001: the job's hard networkTopology does nothing, as the plugin "
+            "network-topology-aware is "
             "not enabled; add it to Volcano's configuration",
         ],
     ),

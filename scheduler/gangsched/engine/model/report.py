@@ -19,7 +19,7 @@ SESSION = EntityKey("session//volcano")
 
 @value
 class Refused:
-    """The verdict of a pod that got no node. ``status.message`` says why, and ``plugins`` names who rejected it.
+    """The result for a pod that got no node. ``status.message`` says why, and ``plugins`` names who rejected it.
 
     ``nominated`` is the node that this attempt nominated, not one kept from an earlier attempt. If the code of
     ``status`` is Wait, the pod waits at Permit for ``plugins``, and a later report gives its final verdict.
@@ -37,7 +37,10 @@ PodVerdict = Bind | Refused
 
 @value
 class GroupVerdict:
-    """A group's final status. ``waiting_on_preemption`` is True if victims are being evicted for its tree."""
+    """The result of a scheduling attempt for one group.
+
+    ``waiting_on_preemption`` is True if victims are being evicted for the hierarchy that the group belongs to.
+    """
 
     status: Status
     waiting_on_preemption: bool = False
