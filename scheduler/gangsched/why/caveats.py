@@ -23,7 +23,15 @@ from gangsched.why.input_notes import coscheduling_preemption, namespace_queues,
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
-from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, EntityKey, Group, Pod
+from gangsched_framework.objects import (
+    DEFAULT_QUEUE,
+    DEFAULT_SCHEDULER,
+    QUEUE_NAME,
+    EntityKey,
+    Group,
+    Pod,
+    ResourceQuota,
+)
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
 _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
@@ -259,7 +267,7 @@ class Caveats:
             roles, field = self._context.kinds.of_key(key).late_roles(self._facts.manifest(key))
             if roles:
                 kind, _, name = key.split("/", 2)
-                yield f"{real_kind(kind)}/{name}: {field}: is not modelled, so it has no effect here"
+                yield f"{real_kind(kind)}/{name}: {field} is not modelled, so it has no effect here"
 
     def _is_held(self, pod: Pod) -> bool:
         return workload_key(pod) in self._context.holds.suspended or bool(pod.scheduling_gates)
@@ -275,15 +283,8 @@ class Caveats:
             if name.startswith("deviceclass.resource.kubernetes.io/"):
                 yield f"{name}: devices that are requested as an extended resource are not modelled"
         for quota in () if has_server_uid(pod) else self._view.resource_quotas.values():
-            if quota.namespace == pod.namespace:
-                kinds = (*(pod.workload or ())[:1], *["PodGroup"] * bool(pod.group_name or not pod.workload))
-                counts = tuple(f"count/{kind.lower()}s" for kind in kinds)
-                claims = ("storage", "claims", "devices") if _has_unjudged_claims(pod) else ()
-                names = [name for name in quota.hard if name.startswith(counts) or name.endswith(claims)]
-                if pod.spec.has_affinity:
-                    names += [scope.key for scope in quota.scopes if scope.key == "CrossNamespacePodAffinity"]
-                if names:
-                    yield f"ResourceQuota/{quota.name}: {', '.join(names)}: is not modelled"
+            if quota.namespace == pod.namespace and (names := _unjudged_limits(quota, pod)):
+                yield f"ResourceQuota/{quota.name}: {', '.join(names)}: is not modelled"
 
     def _of_volcano(self, pods: Sequence[Pod], marks: list[str]) -> Iterator[str]:
         config = self._view.volcano_config
@@ -332,6 +333,17 @@ def _not_dumped(resources: str) -> str:
 def _skipped_text(workloads: Iterable[SkippedWorkload]) -> list[str]:
     names = listed(f"{each.kind}/{each.name}" for each in workloads)
     return [f"the pods of {names} are skipped, and take no resources"] if names else []
+
+
+def _unjudged_limits(quota: ResourceQuota, pod: Pod) -> list[str]:
+    """Return the names of the quota's limits and scopes that apply to the pod or its job, but are not modelled."""
+    kinds = (*(pod.workload or ())[:1], *["PodGroup"] * bool(pod.group_name or not pod.workload))
+    counts = tuple(f"count/{kind.lower()}s" for kind in kinds)
+    claims = ("storage", "claims", "devices") if _has_unjudged_claims(pod) else ()
+    names = [name for name in quota.hard if name.startswith(counts) or name.endswith(claims)]
+    if pod.spec.has_affinity:
+        names += [scope.key for scope in quota.scopes if scope.key == "CrossNamespacePodAffinity"]
+    return names
 
 
 def _has_unjudged_claims(pod: Pod) -> bool:

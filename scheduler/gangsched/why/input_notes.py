@@ -145,14 +145,23 @@ def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> 
 def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Warnings about the fields of groups that their scheduler does not read."""
     yield from namespace_queues(objects)
+    yield from _unheeded_by_profiles(engine, objects)
+    if VOLCANO not in Inspector(engine.core).profiles:
+        yield from _unheeded_by_sessions(objects)
+
+
+def _unheeded_by_profiles(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
+    """Yield a warning about the first group with Volcano's topology fields whose pods go to a kube profile."""
     wishing = {obj.key for obj in objects if isinstance(obj, PodGroup) and (obj.network_topology or obj.sub_groups)}
     for pod in objects if wishing else ():
         if isinstance(pod, Pod) and pod.group_key in wishing and pod.scheduler_name in Inspector(engine.core).profiles:
             fields = "networkTopology and subgroups are not honoured"
             yield f"PodGroup/{pod.group_name}: {fields} by the kube profile {pod.scheduler_name}"
             break
-    if VOLCANO in Inspector(engine.core).profiles:
-        return
+
+
+def _unheeded_by_sessions(objects: Sequence[ClusterObject]) -> Iterator[str]:
+    """Yield warnings about the groups with Kubernetes' own gang fields whose pods go to Volcano."""
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     groups = [obj for obj in objects if isinstance(obj, PodGroup) and obj.key in served]
     for field, what in (("parent_name", "parent group"), ("topology_key", "topology constraint")):

@@ -62,18 +62,29 @@ def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[tuple[Command
     """
     change = remedy.change
     removals = [step.change for step in remedy.parts if step.kind in (*REMOVALS, "lower-replicas")]
-    scaled = [edit for removal in removals for edit in removal.workloads]  # `_delete` has their commands
-    edits = merged_edits([edit for edit in change.workloads if edit not in scaled])
     deletions = [_delete(given, removal.delete) for removal in removals]
     if any(isinstance(obj, Pool) for obj in change.put) or not all(commands for commands, _ in deletions):
-        return (), [clause for _, clause in deletions if clause]
-    steps: list[_Step] = [(_create(obj), "") for obj in change.add]
+        return (), _clauses_of(deletions)
     names_new_nodes = any(isinstance(obj, HyperNode) for obj in change.put)
+    steps: list[_Step] = [(_create(obj), "") for obj in change.add]
     steps += [*deletions, (_patches(given, change), "fill in the real names of the new nodes" * names_new_nodes)]
-    steps += (step for edit in edits if not needs_new_workload(given, edit) for step in _edit_workload(given, edit))
+    steps += _workload_steps(given, job, remedy, removals)
+    return tuple(command for commands, _ in steps for command in commands), _clauses_of(steps)
+
+
+def _clauses_of(steps: Iterable[_Step]) -> list[str]:
+    return [clause for _, clause in steps if clause]
+
+
+def _workload_steps(given: Cluster, job: Job, remedy: Remedy, removals: Sequence[Change]) -> Iterator[_Step]:
+    """Yield the commands that edit workloads in place, or else the command that makes the job's controller retry."""
+    scaled = [edit for removal in removals for edit in removal.workloads]  # `_delete` has their commands
+    edits = merged_edits([edit for edit in remedy.change.workloads if edit not in scaled])
+    for edit in edits:
+        if not needs_new_workload(given, edit):
+            yield from _edit_workload(given, edit)
     if not edits and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
-        steps += _retry_now(given, job)
-    return tuple(command for commands, _ in steps for command in commands), [clause for _, clause in steps if clause]
+        yield from _retry_now(given, job)
 
 
 def for_cluster(remedy: Remedy, kubeconfig: str | None, context: str | None) -> Remedy:
@@ -136,20 +147,29 @@ def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> _Step:
     for obj in (each for each in objects if isinstance(each, Pod | Group)):
         key = edited_key(obj)
         manifest = given.manifest(key) if key in emptied else None
-        if key and (kind := given.kinds.of_key(key)).kueue_quota == "pod by pod" and is_queued(given, obj):
-            _, namespace, name = key.split("/", 2)
-            now = dig(manifest, "spec", "replicas")
-            counts = (*([] if now is None else [f"--current-replicas={now}"]), f"--replicas={staying[key]}")
-            commands.append(("kubectl", "scale", *_target(kind.kind, kind.group, namespace, name), *counts))
+        if key and given.kinds.of_key(key).kueue_quota == "pod by pod" and is_queued(given, obj):
+            commands.append(_scale(given, key, staying[key]))
         elif manifest is not None and not staying[key]:
             commands.append(("kubectl", "delete", *_target_of_manifest(manifest)))
             deleted += keys_of(obj)
         elif key and isinstance(obj, Pod):
-            return [], taken_along(given, [key for each in objects if isinstance(each, Pod) for key in keys_of(each)])
+            return [], taken_along(given, _keys_of_pods(objects))
         elif entry_of_1_35(given, obj) is None:
             commands.append(("kubectl", "delete", *_target_of(obj)))
             deleted.append(keys_of(obj)[0])
     return list(dict.fromkeys(commands)), taken_along(given, deleted)
+
+
+def _keys_of_pods(objects: Sequence[ClusterObject]) -> list[str]:
+    return [key for obj in objects if isinstance(obj, Pod) for key in keys_of(obj)]
+
+
+def _scale(given: Cluster, key: str, replicas: int) -> Command:
+    """Return the command that scales the workload ``key``, provided that it still has its replicas of the input."""
+    kind, (_, namespace, name) = given.kinds.of_key(key), key.split("/", 2)
+    now = dig(given.manifest(key), "spec", "replicas")
+    counts = (*([] if now is None else [f"--current-replicas={now}"]), f"--replicas={replicas}")
+    return "kubectl", "scale", *_target(kind.kind, kind.group, namespace, name), *counts
 
 
 def _retry_now(given: Cluster, job: Job) -> Iterator[_Step]:

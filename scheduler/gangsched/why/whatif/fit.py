@@ -74,73 +74,98 @@ def fit(engine: Simulator, workload: Sequence[Source]) -> Fit:
 
     The engine must have run already. Raises GangschedError.
     """
-    if STDIN in workload:
-        raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
-    built = [each for each in workload if isinstance(each, Pod | Group)]
-    decoder, texts = engine.decoder, [] if len(built) == len(workload) else texts_of("--fit", workload)
-    path = (texts and texts[0].name) or "the workload"
-    if texts:
-        read_files([], first=texts, decoder=decoder)  # reports errors with their lines
-    rules = _caveats(engine, texts) if texts else Caveats(engine).of([obj for obj in built if isinstance(obj, Pod)])
-    manifests = list(_manifests(texts))
+    copies = _Copies(engine, workload)
+    caveats, pods = copies.caveats(), copies.pods_of_one()
+    most = max(1, MAX_PODS // len(pods))
+    refusal_of = cache(lambda count: copies.refusal(engine, range(count)))
+    too_many = first_true(lambda count: refusal_of(count) is not None, _guess(engine, pods) + 1, most)
+    if too_many is None or (refusal := refusal_of(too_many)) is None:
+        return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.", caveats)
+    # Elastic copies that arrive together may each get some of their pods. For a clear message, add the last copy after
+    # the others are placed.
+    with_others, _ = copies.added_to(engine, range(too_many - 1))
+    cause, summary = copies.refusal(with_others, range(too_many - 1, too_many)) or refusal
+    return Fit(too_many - 1, len(pods), cause, summary, caveats)
 
-    def read(number: int, decoder: Decoder) -> tuple[ClusterObject, ...]:
-        if not texts:
-            return _renamed_objects(built, number)
-        text = json.dumps({"apiVersion": "v1", "kind": "List", "items": _renamed(manifests, number)}, default=str)
-        return read_files([STDIN], decoder=decoder, stdin=io.StringIO(text), now=engine.now).objects
 
-    copy = cache(lambda number: read(number, decoder))
+def _guess(engine: Simulator, pods: list[Pod]) -> int:
+    """Estimate how many copies fit, from the free resources that each shape of pod finds on the nodes."""
+    nodes = Nodes(engine.core)
+    return min(int(nodes.slots(each[0])[nodes.allowed(each[0])].sum()) // len(each) for each in shapes_of(pods))
 
-    def with_copies(start: Simulator, numbers: range) -> tuple[Simulator, list[ClusterObject]]:
-        """A fork that has run with these copies, and their objects."""
-        if start.api_server.kueue is None:
-            objects = [obj for number in numbers for obj in copy(number)]
-            return settled(start, Change(add=tuple(objects))), objects
-        fork = start.fork()
-        with fork.api_server.applying(resubmit=True) as batch:  # Kueue reads each job's manifest, which a request keeps
-            objects = [obj for number in numbers for obj in read(number, fork.decoder)]
+
+class _Copies:
+    """Makes numbered copies of a workload, and tries them on forks of an engine.
+
+    The workload is given either as files and manifests, or as pods and groups that were built in Python.
+    """
+
+    def __init__(self, engine: Simulator, workload: Sequence[Source]) -> None:
+        if STDIN in workload:
+            raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
+        self._engine = engine
+        self._built = [each for each in workload if isinstance(each, Pod | Group)]
+        self._texts = [] if len(self._built) == len(workload) else texts_of("--fit", workload)
+        if self._texts:
+            read_files([], first=self._texts, decoder=engine.decoder)  # reports errors with their lines
+        self._manifests = list(_manifests(self._texts))
+        self._copy = cache(lambda number: self._read(number, engine.decoder))
+
+    def caveats(self) -> tuple[str, ...]:
+        """Return the rules that affect the workload's pods and are not modelled.
+
+        The rules of a file are recorded only when the file is applied, so it is applied to a fork.
+        """
+        if not self._texts:
+            return Caveats(self._engine).of(_pods_in(self._built))
+        fork = self._engine.fork()
+        with fork.api_server.applying(resubmit=True) as batch:
+            objects = read_files([], first=self._texts, decoder=fork.decoder, now=fork.now).objects
             batch.add(objects, replace=True)
-        return settled(fork), objects
+        return Caveats(fork).of(_pods_in(objects))
 
-    @cache
-    def obstacle(count: int) -> tuple[str | None, str] | None:
-        return refusal(engine, range(count))
+    def pods_of_one(self) -> list[Pod]:
+        """Return the pods of one copy. Raises GangschedError if there are none, or if one of them is not pending."""
+        pods = _pods_in(self._copy(0))
+        if not pods or any(pod.node_name or pod.terminal or pod.deleting for pod in pods):
+            path = (self._texts and self._texts[0].name) or "the workload"
+            fix = "remove their nodeName and status" if pods else "give a pod, or a workload that is not suspended"
+            raise GangschedError(f"--fit: {path} must describe pending pods only; {fix}")
+        return pods
 
-    def refusal(start: Simulator, numbers: range) -> tuple[str | None, str] | None:
-        fork, objects = with_copies(start, numbers)
-        if victims := fork.evicted.keys() - engine.evicted.keys():
+    def refusal(self, start: Simulator, numbers: range) -> tuple[str | None, str] | None:
+        """Return the cause and the summary of why these copies do not all fit into ``start``, or None if they do."""
+        fork, objects = self.added_to(start, numbers)
+        if victims := fork.evicted.keys() - self._engine.evicted.keys():
             return "capacity", f"it would evict {counted(len(victims), 'pod')}."
-        waiting = next((obj for obj in objects if isinstance(obj, Pod) and obj.key not in fork.bindings), None)
+        waiting = next((pod for pod in _pods_in(objects) if pod.key not in fork.bindings), None)
         if waiting is None:
             return None
         cluster = Cluster(fork)
         finding = diagnose(cluster, cluster.jobs.goal(cluster.jobs.of_pod(waiting)))
         return finding.cause, finding.summary
 
-    pods = [obj for obj in copy(0) if isinstance(obj, Pod)]
-    if not pods or any(pod.node_name or pod.terminal or pod.deleting for pod in pods):
-        fix = "remove their nodeName and status" if pods else "give a pod, or a workload that is not suspended"
-        raise GangschedError(f"--fit: {path} must describe pending pods only; {fix}")
-    nodes, most = Nodes(engine.core), max(1, MAX_PODS // len(pods))
-    guess = min(int(nodes.slots(each[0])[nodes.allowed(each[0])].sum()) // len(each) for each in shapes_of(pods))
-    too_many = first_true(lambda count: obstacle(count) is not None, guess + 1, most)
-    if too_many is None or (found := obstacle(too_many)) is None:
-        return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.", rules)
-    # Elastic copies that arrive together may each get some of their pods. For a clear message, add the last copy after
-    # the others are placed.
-    with_others, _ = with_copies(engine, range(too_many - 1))
-    found = refusal(with_others, range(too_many - 1, too_many)) or found
-    return Fit(too_many - 1, len(pods), *found, rules)
+    def added_to(self, start: Simulator, numbers: range) -> tuple[Simulator, list[ClusterObject]]:
+        """Return a fork of ``start`` that has run with these copies, and the objects of the copies."""
+        if start.api_server.kueue is None:
+            objects = [obj for number in numbers for obj in self._copy(number)]
+            return settled(start, Change(add=tuple(objects))), objects
+        fork = start.fork()
+        with fork.api_server.applying(resubmit=True) as batch:  # Kueue reads each job's manifest, which a request keeps
+            objects = [obj for number in numbers for obj in self._read(number, fork.decoder)]
+            batch.add(objects, replace=True)
+        return settled(fork), objects
+
+    def _read(self, number: int, decoder: Decoder) -> tuple[ClusterObject, ...]:
+        if not self._texts:
+            return _renamed_objects(self._built, number)
+        copy = {"apiVersion": "v1", "kind": "List", "items": _renamed(self._manifests, number)}
+        text = io.StringIO(json.dumps(copy, default=str))
+        return read_files([STDIN], decoder=decoder, stdin=text, now=self._engine.now).objects
 
 
-def _caveats(engine: Simulator, texts: Sequence[Text]) -> tuple[str, ...]:
-    """The caveats of the file's pods. They are recorded only when a file is applied, so it is applied to a fork."""
-    fork = engine.fork()
-    with fork.api_server.applying(resubmit=True) as batch:
-        objects = read_files([], first=texts, decoder=fork.decoder, now=fork.now).objects
-        batch.add(objects, replace=True)
-    return Caveats(fork).of([obj for obj in objects if isinstance(obj, Pod)])
+def _pods_in(objects: Sequence[ClusterObject]) -> list[Pod]:
+    return [obj for obj in objects if isinstance(obj, Pod)]
 
 
 def _manifests(texts: Sequence[Text]) -> Iterator[Mapping[str, Any]]:
