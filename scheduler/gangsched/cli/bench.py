@@ -95,26 +95,10 @@ def bench(
     Example:
       gangsched bench GangScheduling/100Nodes_50x4
     """
-    if len(files) > 1:
-        raise click.UsageError("-f takes one file")
-    if files and (nodes is not None or oracle):
-        raise click.UsageError("--nodes and --oracle apply to the built-in cases, not to -f")
-    if by_plugin and output == "dataitems":
-        raise click.UsageError("the output format -o dataitems has no place for the times of --by-plugin; use -o json")
-    patterns = names or ["*"]
-    cases: Sequence[AnyCase | FileCase] = find_in_file(files[0], patterns) if files else find(patterns, nodes)
-    if plugins:
-        warn(Engine(plugins=plugins).warnings)
-        cases = [evolve(case, plugins=plugins) for case in cases if isinstance(case, Case | FileCase)]
-        if not cases:
-            raise click.UsageError(
-                "--plugin applies to scheduling cases, not to queue operations; name at least one scheduling case"
-            )
-    if only_list and output != "table":
-        print_document([{"case": case.name, "about": case.about} for case in cases], "json")
-        return
+    _check_flags(files, nodes, output, oracle=oracle, by_plugin=by_plugin)
+    cases = _selected_cases(names, files, nodes, plugins)
     if only_list:
-        click.echo(columns([("CASE", "ABOUT"), *((case.name, case.about) for case in cases)]))
+        _print_cases(cases, output)
         return
     work = ORACLE_WORK * (_MORE_ORACLE if oracle else 1)
     measured = [figures for case in cases if (figures := _measured(case, rounds, limit, work, by_plugin))]
@@ -125,6 +109,39 @@ def bench(
     for name in differing:
         click.echo(f"{name}: the fast paths and the plain algorithm place pods differently", err=True)
     context.exit(2 if len(measured) < len(cases) else 1 if differing else 0)
+
+
+def _check_flags(files: Sequence[str], nodes: int | None, output: str, *, oracle: bool, by_plugin: bool) -> None:
+    """Raise UsageError if the flags cannot be used together."""
+    if len(files) > 1:
+        raise click.UsageError("-f takes one file")
+    if files and (nodes is not None or oracle):
+        raise click.UsageError("--nodes and --oracle apply to the built-in cases, not to -f")
+    if by_plugin and output == "dataitems":
+        raise click.UsageError("the output format -o dataitems has no place for the times of --by-plugin; use -o json")
+
+
+def _selected_cases(
+    names: tuple[str, ...], files: Sequence[str], nodes: int | None, plugins: tuple[str, ...]
+) -> Sequence[AnyCase | FileCase]:
+    """Return the cases that match ``names``. With plugins, return only the scheduling cases, set up to use them."""
+    patterns = names or ["*"]
+    cases: Sequence[AnyCase | FileCase] = find_in_file(files[0], patterns) if files else find(patterns, nodes)
+    if plugins:
+        warn(Engine(plugins=plugins).warnings)
+        cases = [evolve(case, plugins=plugins) for case in cases if isinstance(case, Case | FileCase)]
+        if not cases:
+            raise click.UsageError(
+                "--plugin applies to scheduling cases, not to queue operations; name at least one scheduling case"
+            )
+    return cases
+
+
+def _print_cases(cases: Sequence[AnyCase | FileCase], output: str) -> None:
+    if output == "table":
+        click.echo(columns([("CASE", "ABOUT"), *((case.name, case.about) for case in cases)]))
+    else:
+        print_document([{"case": case.name, "about": case.about} for case in cases], "json")
 
 
 def _print_figures(measured: list[Figures], limit: float, output: str) -> None:

@@ -102,12 +102,7 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
         yield f"The factors in the goals refer to the first setting, {names.of(first)}."
     if best is None:
         yield f"No {what} meets {goals}."
-        if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
-            closest = min(replayed, key=_distance)
-            yield f"The closest is {names.of(closest.candidate)} ({_why_missed(closest, choice)})."
-            if all(verdict["met"] or may_be_noise(verdict) for verdict in closest.verdicts) and closest.met_in:
-                count = f"{closest.met_in:,} of {len(closest.candidate.resamples):,}"
-                yield f"That miss may be noise, because it meets {goals} in {count} resamples."
+        yield from _closest_miss(rivals, goals, choice, names)
         yield from _broken_queues(rivals, names)
         return
     if choice.cost_metric == "cost_per_day":
@@ -119,6 +114,16 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
     yield from _broken_queues(rivals, names)
     yield from _doubts(best, rivals, choice, names)
     yield from _in_resamples(best, rivals, choice, names)
+
+
+def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: Names) -> Iterator[str]:
+    """Yield sentences that name the setting that came closest to the goals, and say if its miss may be noise."""
+    if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
+        closest = min(replayed, key=_distance)
+        yield f"The closest is {names.of(closest.candidate)} ({_why_missed(closest, choice)})."
+        if all(verdict["met"] or may_be_noise(verdict) for verdict in closest.verdicts) and closest.met_in:
+            count = f"{closest.met_in:,} of {len(closest.candidate.resamples):,}"
+            yield f"That miss may be noise, because it meets {goals} in {count} resamples."
 
 
 def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:

@@ -86,28 +86,39 @@ def parse_policy(given: object) -> Options:
     for part in [text] if os.path.isfile(text) else text.split("+"):
         name, equals, value = part.partition("=")
         if equals and name in VARIED and not os.path.isfile(part):
-            option = name.replace("-", "_")
-            _require_file(option, value)
-            if (
-                ROWS[option].takes in ("several", "by model") and value and options.get(option)
-            ):  # as its flag does when repeated
-                options[option] = [*listed(options[option]), value]
-            else:
-                options[option] = value or DEFAULTS[option]
+            _set_option(options, name.replace("-", "_"), value)
         elif ASSIGNMENT.fullmatch(part) and not os.path.isfile(part):
             options.setdefault("plugin_args", []).append(part)
         elif part in POLICIES or part in RETRIES:
-            kind = "policy" if part in POLICIES else "retry"
-            if options.setdefault(kind, part) != part:
-                raise found(f"{options[kind]} and {part}", "one of them; repeat --policy to compare them", "--policy")
+            _set_once(options, "policy" if part in POLICIES else "retry", part)
         elif os.path.isfile(part) and not part.endswith(".py"):
             options.setdefault("config", []).append(part)
-        elif ":" in part or part in (registry := plugin_registry()) or part in registry.installed_controllers:
+        elif _names_plugin(part):
             options.setdefault("plugins", []).append(part)
         else:
             allowed = f"{', '.join(POLICIES)}, a configuration file, FILE.py:CLASS or an option such as gangs=none"
             raise found(describe(part), allowed, "--policy", hint=closest(part, POLICIES))
     return options
+
+
+def _set_option(options: Options, option: str, value: str) -> None:
+    """Set an option of a policy. If its flag can be repeated, a further value is added to the earlier ones."""
+    _require_file(option, value)
+    if ROWS[option].takes in ("several", "by model") and value and options.get(option):
+        options[option] = [*listed(options[option]), value]
+    else:
+        options[option] = value or DEFAULTS[option]
+
+
+def _set_once(options: Options, option: str, value: str) -> None:
+    """Set a policy's preset or retry mode. Raises InputError if the policy already has a different one."""
+    if options.setdefault(option, value) != value:
+        raise found(f"{options[option]} and {value}", "one of them; repeat --policy to compare them", "--policy")
+
+
+def _names_plugin(text: str) -> bool:
+    """Return whether the text has the form ``FILE.py:CLASS``, or is the name of a known plugin or controller."""
+    return ":" in text or text in (registry := plugin_registry()) or text in registry.installed_controllers
 
 
 def _require_file(option: str, value: str) -> None:

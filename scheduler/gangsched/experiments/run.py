@@ -266,6 +266,21 @@ def _number(column: str, text: str) -> float:
 def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
     """The rows of ``Replay.jobs``. Folders of 0.1.0 have no job, gpus or duration, and no namespace in ``group``."""
     has_restarts = len(pods) > summary["pods"]["submitted"] or "preemption" in summary
+    parts = _jobs_with_pods(groups, pods, has_restarts=has_restarts)
+    queued, lost = (own_column(name, groups[0] if groups else ()) for name in ("queued", LOST))
+    has_losses = bool(pods) and LOST in pods[0]  # folders of 0.5.0 and earlier have only the total
+    times = _times_in_line(parts, summary["end_seconds"])
+    return [
+        _job(row, own) | {queued: time, lost: _lost_seconds(row, own) if has_losses else None}
+        for (row, own), time in zip(parts, times, strict=True)
+    ]
+
+
+def _jobs_with_pods(groups: list[Row], pods: list[Row], *, has_restarts: bool) -> list[tuple[Row, list[Row]]]:
+    """Return each job's row together with the rows of its pods, and write the job's key into those pod rows.
+
+    A job is a group, or a pod outside any group together with its restarts.
+    """
     members: dict[str, list[Row]] = {group["group"]: [] for group in groups}
     alone: list[list[Row]] = []
     latest: dict[str, list[Row]] = {}
@@ -287,13 +302,7 @@ def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
         ends = {name: runs[-1][name] for name in ("finished", "deleted")}
         first = {name: cell for name, cell in runs[0].items() if name != LOST}
         parts.append(({**first, "pods": 1, "placed": first["bound"], **ends}, runs))
-    queued, lost = (own_column(name, groups[0] if groups else ()) for name in ("queued", LOST))
-    has_losses = bool(pods) and LOST in pods[0]  # folders of 0.5.0 and earlier have only the total
-    times = _times_in_line(parts, summary["end_seconds"])
-    return [
-        _job(row, own) | {queued: time, lost: _lost_seconds(row, own) if has_losses else None}
-        for (row, own), time in zip(parts, times, strict=True)
-    ]
+    return parts
 
 
 def _lost_seconds(row: Row, pods: list[Row]) -> float:

@@ -94,22 +94,14 @@ def sweep(
     runs = every[: len(points)]
 
     store = _Cache(cache)
-    results = {run.key: result for run in every if (result := store.read(run)) is not None}
+    results = _cached_results(every, store)
     reused = sum(run.key in results for run in runs)
     options.note(f"runs: {len(runs):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
-    if len(every) > len(runs):
-        purpose = "the goals" if goals else "the confidence intervals of the effects"
-        options.note(
-            f"the sweep adds {counted(len(every) - len(runs), 'replay')} of the unchanged trace, for {purpose}"
-        )
+    _note_added_replays(options, len(every) - len(runs), has_goals=bool(goals))
     early_warnings = [*store.warnings(runs), *([] if goals else _queue_warnings(runs))]
     for warning in early_warnings:
         options.note(warning)
-    log = NoteLog(options.note)
-    for result in results.values():
-        log.add_lines(result["notes"])
-    missing = list({run.key: run for run in every if run.key not in results}.values())  # equal runs are replayed once
-    results |= _collect(_replay_all(missing, blobs, processes, scheduler, options.note), len(missing), store, log)
+    results |= _replay_uncached(every, results, blobs, store, processes, scheduler, options.note)
 
     rows = [run.labels | results[run.key]["row"] for run in every]
     notes = (Note.from_line(line) for run in runs for line in results[run.key]["notes"])
@@ -117,10 +109,7 @@ def sweep(
     quota = list(_waits_for_quota(ended))
     for text in quota:
         options.note(as_warning(text))
-    hashes = (
-        (row["policy"], (row["trace"], row["nodes"], row["load"], row["seed"]), row["decisions_hash"]) for row in rows
-    )
-    idle = list(map(as_warning, idle_arguments(hashes)))
+    idle = _idle_argument_warnings(rows)
     for warning in idle:
         options.note(warning)
     return Sweep(
@@ -132,6 +121,45 @@ def sweep(
         other_runs=rows[len(runs) :] if goals else (),
         not_judged=_not_judged(ended, has_goals=bool(goals)),
     )
+
+
+def _cached_results(runs: Sequence[_Run], store: _Cache) -> dict[str, Row]:
+    return {run.key: result for run in runs if (result := store.read(run)) is not None}
+
+
+def _note_added_replays(options: ReplayOptions, count: int, *, has_goals: bool) -> None:
+    """Tell the user why the sweep replays the unchanged trace ``count`` more times, if it does."""
+    if count > 0:
+        purpose = "the goals" if has_goals else "the confidence intervals of the effects"
+        options.note(f"the sweep adds {counted(count, 'replay')} of the unchanged trace, for {purpose}")
+
+
+def _replay_uncached(
+    runs: Sequence[_Run],
+    cached: Mapping[str, Row],
+    blobs: dict[str, bytes],
+    store: _Cache,
+    processes: int,
+    scheduler: str | None,
+    note: Callable[[Note | str], None],
+) -> dict[str, Row]:
+    """Replay the runs that are not in ``cached``, and return their results by key.
+
+    The notes of the cached runs are shown first, so that the user sees the same warnings with and without a cache.
+    """
+    log = NoteLog(note)
+    for result in cached.values():
+        log.add_lines(result["notes"])
+    missing = list({run.key: run for run in runs if run.key not in cached}.values())  # equal runs are replayed once
+    return _collect(_replay_all(missing, blobs, processes, scheduler, note), len(missing), store, log)
+
+
+def _idle_argument_warnings(rows: Sequence[Row]) -> list[Note]:
+    """Return warnings about the plugin arguments whose different values all led to the same scheduling decisions."""
+    hashes = (
+        (row["policy"], (row["trace"], row["nodes"], row["load"], row["seed"]), row["decisions_hash"]) for row in rows
+    )
+    return list(map(as_warning, idle_arguments(hashes)))
 
 
 def _collect(
