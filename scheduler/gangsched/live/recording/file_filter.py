@@ -145,21 +145,33 @@ def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
 
     ``name`` and ``value`` are the field's name and value. ``holder`` is the mapping that contains the field.
     """
-    is_resource = "/" in name and is_number(value)
-    if value is None or isinstance(value, int | float) or is_resource or _LABELS.search(name) or _has_pods(value):
+    if _is_always_kept(name, value):
         return False
     if name in COMMANDS or _RUNS_OR_PRINTS.search(name) or name == "managedFields":
         return True
     if name in _CONTENT and holder.get("kind") in ("Secret", "ConfigMap"):
         return True
-    # In a pair such as {name: DB_PASSWORD, value: …}, the name says what the value is.
-    key = str(holder.get("name") or holder.get("key") or "") if name == "value" else name
-    is_key_of_pair = name == "key" and not holder.keys().isdisjoint(("value", "values", "operator", "effect"))
-    if is_named_as_secret(key, value) and not is_key_of_pair:
+    if _is_labelled_as_secret(name, value, holder):
         return True
     if name in _MESSAGES or (_NAMES.search(name) and "://" not in str(value)):
         return False
     return _has_free_text(value)
+
+
+def _is_always_kept(name: str, value: Any) -> bool:
+    """Return whether a field is null, a number, a resource quantity or a set of labels, or contains a pod spec."""
+    is_resource = "/" in name and is_number(value)
+    return bool(
+        value is None or isinstance(value, int | float) or is_resource or _LABELS.search(name) or _has_pods(value)
+    )
+
+
+def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
+    """Return whether a field's name, or the name that stands beside it in ``holder``, suggests a secret."""
+    # In a pair such as {name: DB_PASSWORD, value: …}, the name says what the value is.
+    key = str(holder.get("name") or holder.get("key") or "") if name == "value" else name
+    is_key_of_pair = name == "key" and not holder.keys().isdisjoint(("value", "values", "operator", "effect"))
+    return is_named_as_secret(key, value) and not is_key_of_pair
 
 
 def _has_free_text(value: Any) -> bool:

@@ -7,7 +7,7 @@ dump's pods are read before its date is known.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from gangsched.manifests.dumps.facts import Tables, dig, items_at, key_of_manifest, text_at
@@ -88,11 +88,7 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
     """
     containers = (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ()))
     meta = pod["metadata"]
-    has_stopped = status.get("phase") == "Failed" or "deletionTimestamp" in meta
-    is_running = status.get("phase") == "Running"
-    for each in containers:
-        has_stopped = has_stopped or bool(each.get("restartCount") or (is_running and each.get("state")))
-    if not has_stopped:
+    if not _has_stopped(meta, status, containers):
         if _PODS in tables:
             tables[_PODS].pop(f"Pod/{meta.get('namespace') or 'default'}/{meta.get('name')}", None)
         return
@@ -117,6 +113,14 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
         ],
     }
     tables.setdefault(_PODS, {})[key_of_manifest(pod)] = json.dumps(record, default=str, skipkeys=True)
+
+
+def _has_stopped(meta: Raw, status: Raw, containers: Iterable[Raw]) -> bool:
+    """Return whether a pod has failed or is being deleted, or one of its containers has restarted or is down."""
+    if status.get("phase") == "Failed" or "deletionTimestamp" in meta:
+        return True
+    is_running = status.get("phase") == "Running"
+    return any(each.get("restartCount") or (is_running and each.get("state")) for each in containers)
 
 
 def _protections(meta: Raw) -> dict[str, str]:

@@ -43,6 +43,18 @@ _METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "
 def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
     """Record the facts in a manifest of any kind but Pod. ``workload`` is true if its kind is expanded to pods."""
     facts, key = Facts(context.facts), key_of_manifest(manifest)
+    kind = text_at(manifest, "kind")
+    _note_by_kind(context, facts, key, manifest, workload=workload)
+    if kind == "PodGroup":
+        _note_succeeded(facts, key, manifest)
+    if workload:
+        _note_order(context, key, manifest)
+    elif kind not in _OF_CONTROLLERS:
+        _note_owners(facts, key, manifest)
+
+
+def _note_by_kind(context: Context, facts: Facts, key: str, manifest: Raw, *, workload: bool) -> None:
+    """Record the part of a manifest that ``why`` reads for its kind, such as an Event's message or a Job's status."""
     api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
     if kind == "Event" and api in _EVENT_APIS:
         _event(context, manifest)
@@ -60,17 +72,19 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         suspended = ", and it is suspended" if dig(manifest, "spec", "suspend") else ""
         facts.note_ended(key, f"The input holds no active Job of it{suspended}.")
     elif is_from_server(manifest) and (workload or kind.endswith("PodGroup")):
-        facts.note_dump()
-        _condition(facts, key, manifest)
-        if workload and not (context.kinds.of_key(key).is_revision and dig(manifest, "metadata", "ownerReferences")):
-            facts.keep(_trimmed(manifest))
-            losses.note_workload(context.facts, key, manifest)
-    if kind == "PodGroup":
-        _note_succeeded(facts, key, manifest)
-    if workload:
-        _note_order(context, key, manifest)
-    elif kind not in _OF_CONTROLLERS:
-        _note_owners(facts, key, manifest)
+        _note_dumped_status(context, facts, key, manifest, workload=workload)
+
+
+def _note_dumped_status(context: Context, facts: Facts, key: str, manifest: Raw, *, workload: bool) -> None:
+    """Record the conditions of a workload or a PodGroup that comes from an API server.
+
+    A workload's manifest and failures are kept too, unless it is only a revision of its owner, as a ReplicaSet is.
+    """
+    facts.note_dump()
+    _condition(facts, key, manifest)
+    if workload and not (context.kinds.of_key(key).is_revision and dig(manifest, "metadata", "ownerReferences")):
+        facts.keep(_trimmed(manifest))
+        losses.note_workload(context.facts, key, manifest)
 
 
 def _note_owners(facts: Facts, key: str, manifest: Raw) -> None:

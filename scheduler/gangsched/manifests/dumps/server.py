@@ -97,29 +97,39 @@ def trimmed_pod(manifest: Raw) -> Raw:
     workload from sharing one spec.
     """
     try:
-        spec, status = {**manifest["spec"]}, _without(manifest.get("status") or {}, _STATUS)
-        for name in ("containers", "initContainers"):
-            if spec.get(name):
-                spec[name] = [_without(container, _CONTAINER) for container in spec[name]]
-        if spec.get("volumes"):
-            spec["volumes"] = [volume for volume in spec["volumes"] if _UNREAD_VOLUMES.isdisjoint(volume)]
-        is_pending = status.get("phase") == "Pending"  # then its status says why it has not started
-        kept = (*_CONTAINER_STATUS, "state") if is_pending else _CONTAINER_STATUS
-        has_ended = status.get("phase") in ("Succeeded", "Failed")  # a replay of a dump reads when it ended
-        for name in ("containerStatuses", "initContainerStatuses"):
-            if status.get(name):
-                status[name] = [
-                    (ending_of_container(each) if has_ended or each.get("restartCount") or _is_down(each, name) else {})
-                    | {key: each.get(key) for key in kept}
-                    for each in status[name]
-                ]
-        if status.get("conditions") and not is_pending:
-            status["conditions"] = [
-                each for each in status["conditions"] if each.get("type") not in _STARTUP_CONDITIONS
-            ]
+        spec, status = _trimmed_spec(manifest["spec"]), _trimmed_status(manifest.get("status") or {})
     except (AttributeError, KeyError, TypeError):
         return manifest  # the shape check will report the error
     return {**manifest, "metadata": _without(manifest["metadata"], ("managedFields",)), "spec": spec, "status": status}
+
+
+def _trimmed_spec(whole: Raw) -> dict[str, Any]:
+    """Return a copy of a pod's spec without the container fields and the volumes that no scheduler reads."""
+    spec = {**whole}
+    for name in ("containers", "initContainers"):
+        if spec.get(name):
+            spec[name] = [_without(container, _CONTAINER) for container in spec[name]]
+    if spec.get("volumes"):
+        spec["volumes"] = [volume for volume in spec["volumes"] if _UNREAD_VOLUMES.isdisjoint(volume)]
+    return spec
+
+
+def _trimmed_status(whole: Raw) -> dict[str, Any]:
+    """Return a copy of a pod's status that has details only where the pod or a container is not running normally."""
+    status = _without(whole, _STATUS)
+    is_pending = status.get("phase") == "Pending"  # then its status says why it has not started
+    kept = (*_CONTAINER_STATUS, "state") if is_pending else _CONTAINER_STATUS
+    has_ended = status.get("phase") in ("Succeeded", "Failed")  # a replay of a dump reads when it ended
+    for name in ("containerStatuses", "initContainerStatuses"):
+        if status.get(name):
+            status[name] = [
+                (ending_of_container(each) if has_ended or each.get("restartCount") or _is_down(each, name) else {})
+                | {key: each.get(key) for key in kept}
+                for each in status[name]
+            ]
+    if status.get("conditions") and not is_pending:
+        status["conditions"] = [each for each in status["conditions"] if each.get("type") not in _STARTUP_CONDITIONS]
+    return status
 
 
 def _is_down(container: Raw, field: str) -> bool:

@@ -135,13 +135,15 @@ class Links:
         """Fill in the derived values of ``objects``, in place."""
         if not (self._owners or self._budgets or self._expected or self._dumped or self._has_coscheduling):
             return objects
-        pods: defaultdict[str, dict[str, Pod]] = defaultdict(dict)
-        priorities: dict[object, int] = {}
-        for obj in objects:
-            if isinstance(obj, Pod):
-                pods[obj.namespace][obj.name] = obj
-                if obj.group_name:
-                    priorities[obj.group_key] = max(obj.priority, priorities.get(obj.group_key, obj.priority))
+        self._fill_in_from_related(objects)
+        untraced = self._untraced_pods(objects) if self._dumped or self._expected else {}
+        objects += self._uncreated(objects, untraced) if self._dumped else ()
+        self._name_workloads_without_pods(untraced)
+        return objects
+
+    def _fill_in_from_related(self, objects: list[ClusterObject]) -> None:
+        """Set each object's top-level workload, each coscheduling group's priority and each PDB's status, in place."""
+        pods, priorities = _pods_and_group_priorities(objects)
         for index, obj in enumerate(objects):
             if isinstance(obj, (Pod, PodGroup, CompositePodGroup)) and obj.workload:
                 top = self._top_owner(obj.namespace, obj.workload, pods[obj.namespace])
@@ -153,10 +155,6 @@ class Links:
                 objects[index] = evolve(obj, priority=priority_with_pods(obj, priorities[obj.key]))
             elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
                 objects[index] = self._with_disruptions_allowed(obj, pods[obj.namespace].values())
-        untraced = self._untraced_pods(objects) if self._dumped or self._expected else {}
-        objects += self._uncreated(objects, untraced) if self._dumped else ()
-        self._name_workloads_without_pods(untraced)
-        return objects
 
     def _untraced_pods(self, objects: Iterable[ClusterObject]) -> dict[str, list[str]]:
         """Return, by namespace, the names of the pods whose highest owner the dump lacks.
@@ -336,3 +334,17 @@ def _is_healthy(pod: Pod) -> bool:
         return False
     ready = pod.condition("Ready")
     return ready.status == "True" if ready else not pod.status.conditions
+
+
+def _pods_and_group_priorities(
+    objects: Iterable[ClusterObject],
+) -> tuple[defaultdict[str, dict[str, Pod]], dict[object, int]]:
+    """Return the pods by namespace and name, and the highest priority among each group's pods by the group's key."""
+    pods: defaultdict[str, dict[str, Pod]] = defaultdict(dict)
+    priorities: dict[object, int] = {}
+    for obj in objects:
+        if isinstance(obj, Pod):
+            pods[obj.namespace][obj.name] = obj
+            if obj.group_name:
+                priorities[obj.group_key] = max(obj.priority, priorities.get(obj.group_key, obj.priority))
+    return pods, priorities
