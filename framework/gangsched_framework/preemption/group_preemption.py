@@ -10,7 +10,7 @@ from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
-from gangsched_framework.preemption.disruption import compile_budgets
+from gangsched_framework.preemption.disruption import Budgets, compile_budgets
 from gangsched_framework.preemption.guard import NOT_CACHED, VictimRules
 from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits, PotentialVictims, UnitByUnit
@@ -186,12 +186,7 @@ class GroupPreemption:
     def _reprieve(self, potential: PotentialVictims, preemptors: Sequence[PreemptorPod]) -> list[Unit] | Status:
         """Add back every unit that leaves room for the preemptor's pods. Returns the others, which are the victims."""
         budgets = compile_budgets(tuple(self._handle.disruption_budgets), self._rules is not None)
-        profile = cast(ReservingProfile, self._framework)
-        if any(profile.capabilities.for_spec[each.pod.spec].reserves for each in preemptors):
-            self._trial.reserving = profile
-        self._trial.checks_queue = bool(preemptors) and not self._limits.clear(preemptors[0].pod)
-        if self._trial.checks_queue and self._trial.refusal(preemptors) is not None:
-            self._trial.checks_queue = False  # pods of failed leaves exceed the limit even without any victim
+        self._choose_trial_checks(preemptors)
         local = self._trial.is_local(preemptors)
         if local and self._trial.refusal(preemptors) is not None:
             # Pods of a failed leaf may have been assigned the same room, so no unit can be reprieved.
@@ -200,18 +195,36 @@ class GroupPreemption:
         # If every Filter reads only one node, the units on nodes that the preemptor does not use are sure to stay.
         units = beside if local and not self._handle.oracle else potential.units()
         if budgets.any:
-            looked_at = {unit.key: None for unit in units}
-            parts = budgets.split(potential.units())
-            violating, others = ([unit for unit in part if unit.key in looked_at] for part in parts)
-            units = (*violating, *others)
-            near = {unit.key: None for unit in beside}
-            self._trace_units("given back first, as a budget would be broken", [u for u in violating if u.key in near])
+            units = self._violating_first(units, budgets, potential, beside)
         victims = self._trial.reprieve(units, preemptors, anywhere=True)
         if self._handle.tracing and not isinstance(victims, Status):
             known = {unit.key: None for unit in (*beside, *victims)}
             count = sum(unit.key not in known for unit in potential.units())
             self._handle.trace(SUBJECT, f"units that stay, on no node of the assignment: {count}")
         return victims
+
+    def _choose_trial_checks(self, preemptors: Sequence[PreemptorPod]) -> None:
+        """Decide whether the check of each reprieve must also run the Reserve plugins and test the queue's limit."""
+        profile = cast(ReservingProfile, self._framework)
+        if any(profile.capabilities.for_spec[each.pod.spec].reserves for each in preemptors):
+            self._trial.reserving = profile
+        self._trial.checks_queue = bool(preemptors) and not self._limits.clear(preemptors[0].pod)
+        if self._trial.checks_queue and self._trial.refusal(preemptors) is not None:
+            self._trial.checks_queue = False  # pods of failed leaves exceed the limit even without any victim
+
+    def _violating_first(
+        self, units: Sequence[Unit], budgets: Budgets, potential: PotentialVictims, beside: Sequence[Unit]
+    ) -> Sequence[Unit]:
+        """Return ``units`` with those first whose eviction would violate a PodDisruptionBudget.
+
+        The trace names only those that are also in ``beside``, the units on the preemptor's nodes.
+        """
+        looked_at = {unit.key: None for unit in units}
+        parts = budgets.split(potential.units())
+        violating, others = ([unit for unit in part if unit.key in looked_at] for part in parts)
+        near = {unit.key: None for unit in beside}
+        self._trace_units("given back first, as a budget would be broken", [u for u in violating if u.key in near])
+        return (*violating, *others)
 
     def _trace_units(self, what: str, units: Sequence[Unit]) -> None:
         """Name the first few units in the trace."""

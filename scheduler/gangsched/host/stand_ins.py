@@ -6,6 +6,8 @@ together with its pods. A watch delivers them in separate requests, and in eithe
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from gangsched.host.batches import Batch
 from gangsched.host.jobs import JobIndex
 from gangsched.host.owners import top_owner_key
@@ -23,26 +25,37 @@ def prefer_real_pods(batch: Batch, jobs: JobIndex, workloads: Workloads, facts: 
     """
     if next(jobs.keys(), None) is None:
         return
-    given: dict[str, list[Pod]] = {}
-    for obj, _ in batch.entries:
-        if isinstance(obj, Pod):
-            given.setdefault(top_owner_key(obj), []).append(obj)
     outdated: set[str] = set()
-    for owner, pods in given.items():
+    for owner, pods in _pods_by_top_owner(batch).items():
         is_applied = owner in workloads.applied or owner in batch.read.latest
         if is_applied or not owner or not facts.has_manifest(owner):
             continue
         known, listed = jobs.by_top_owner().pods(owner), set(map(_uid_on_server, pods)) - {""}
         real = set(map(_uid_on_server, known)) - {""}
         if listed - real:  # the controller has begun to create its pods, so the watch will show the others too
-            renewed = {pod.key for pod in pods if not stands_for_dumped(pod)}
-            batch.plan.deleted += (pod for pod in known if not stands_for_dumped(pod) and pod.key not in renewed)
+            batch.plan.deleted += _stand_ins_to_delete(known, pods)
         elif real and not listed and owner in batch.read.dumped:  # the workload's status is older than its pods
             outdated.update(pod.key for pod in pods)
     if outdated:
-        batch.entries = [
-            entry for entry in batch.entries if not (isinstance(entry[0], Pod) and entry[0].key in outdated)
-        ]
+        _drop_pods(batch, outdated)
+
+
+def _pods_by_top_owner(batch: Batch) -> dict[str, list[Pod]]:
+    given: dict[str, list[Pod]] = {}
+    for obj, _ in batch.entries:
+        if isinstance(obj, Pod):
+            given.setdefault(top_owner_key(obj), []).append(obj)
+    return given
+
+
+def _stand_ins_to_delete(known: Iterable[Pod], given: Iterable[Pod]) -> list[Pod]:
+    """Return the stand-ins among a workload's ``known`` pods that the batch does not bring again in ``given``."""
+    renewed = {pod.key for pod in given if not stands_for_dumped(pod)}
+    return [pod for pod in known if not stands_for_dumped(pod) and pod.key not in renewed]
+
+
+def _drop_pods(batch: Batch, keys: set[str]) -> None:
+    batch.entries = [entry for entry in batch.entries if not (isinstance(entry[0], Pod) and entry[0].key in keys)]
 
 
 def _uid_on_server(pod: Pod) -> str:

@@ -166,13 +166,7 @@ class Victims:
         """The outcome that the rules of the victim's workload give."""
         key, reaction = self._reactions.ask(victim, failure, node_failed=node_failed, timed_out=timed_out)
         may_fail = self.jobs_may_fail or failure is not None
-        removals = self.effects.removals.get(holder_of(victim), {})
-        if victim.key in removals and (may_fail or not reaction.fails):
-            removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
-        if self.returning == "controlled":  # a trace need not hold the workloads of its pods
-            self.effects.caveats.update(self._reactions.unread(victim, key))
-        if reaction.caveat and may_fail:
-            self.effects.caveats[key] = reaction.caveat
+        self._note_reaction(victim, key, reaction, may_fail=may_fail)
         cause = f"{key}: the {'loss' if node_failed else 'failure' if failure else 'eviction'} of {victim.name}"
         if reaction.fails and may_fail:
             # A job that runs as a whole would never end without its lost pod.
@@ -183,6 +177,20 @@ class Victims:
             time = self._jobs.core.now + reaction.timeout
             saved = None if failure is None else (failure.exit_code, failure.is_disrupted, failure.is_deleted)
             self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed, saved)
+        return self._restart(victim, key, reaction, cause)
+
+    def _note_reaction(self, victim: Pod, key: str, reaction: Reaction, *, may_fail: bool) -> None:
+        """Record for the report which rule of the workload ``key`` applies to the victim, and that rule's caveats."""
+        removals = self.effects.removals.get(holder_of(victim), {})
+        if victim.key in removals and (may_fail or not reaction.fails):
+            removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
+        if self.returning == "controlled":  # a trace need not hold the workloads of its pods
+            self.effects.caveats.update(self._reactions.unread(victim, key))
+        if reaction.caveat and may_fail:
+            self.effects.caveats[key] = reaction.caveat
+
+    def _restart(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
+        """Return the outcome in which the workload ``key`` replaces the victim and the pods that restart with it."""
         others = [pod for pod in reaction.restarts if pod.key != victim.key]
         if others:
             self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"

@@ -160,13 +160,25 @@ def out_of_reach(queue: Queue, short: Usage, every_queue: Iterable[Queue]) -> It
             tree_lacks = queue.root.free(key) < 0
         for node in capped:
             yield Unused(Barrier.BORROWING_LIMIT, node, key, node.ceiling[key] - node.total[key])
-        for node in others if tree_lacks else ():
-            if node.root is queue.root and node.unused_kept(key):
-                yield Unused(Barrier.LENDING_LIMIT, node, key, node.unused_kept(key))
-            elif node.root is not queue.root and (unused := _unused(node, key)):
-                yield Unused(Barrier.OTHER_COHORT, node, key, unused)
+        if tree_lacks:
+            yield from _not_lent(queue, key, others)
+    in_same_tree = (*path[1:], *(each for each in others if each.root is queue.root))
+    yield from _in_unlisted_flavors(queue, short, in_same_tree)
+
+
+def _not_lent(queue: Queue, key: FlavorResource, others: Iterable[QuotaNode]) -> Iterator[Unused]:
+    """Yield the unused quota of ``others`` that is behind a lendingLimit, or is outside the queue's cohort tree."""
+    for node in others:
+        if node.root is queue.root and node.unused_kept(key):
+            yield Unused(Barrier.LENDING_LIMIT, node, key, node.unused_kept(key))
+        elif node.root is not queue.root and (unused := _unused(node, key)):
+            yield Unused(Barrier.OTHER_COHORT, node, key, unused)
+
+
+def _in_unlisted_flavors(queue: Queue, short: Usage, lenders: Iterable[QuotaNode]) -> Iterator[Unused]:
+    """Yield the lenders' unused quota of the resources in ``short``, in flavors that the ClusterQueue does not list."""
     resources = {resource for _, resource in short}
-    for node in (*path[1:], *(each for each in others if each.root is queue.root)):
+    for node in lenders:
         for key in node.quotas:
             if key[1] in resources and key not in queue.quotas and (unused := _unused(node, key)):
                 yield Unused(Barrier.UNLISTED_FLAVOR, node, key, unused)
