@@ -55,26 +55,11 @@ class Framework:
         self.plugins: dict[str, Plugin] = {}
         self.own_plugins: dict[str, Plugin] = {}
         """The plugins that this profile has built, and whose state it therefore saves."""
-        for point, refs in profile.points.items():
-            for ref in refs:
-                if ref.name not in registry:
-                    raise ConfigurationError(f'{_title(point)}Plugin "{ref.name}" does not exist')
-                if not registry.implements(ref.name, point):
-                    raise ConfigurationError(f'plugin "{ref.name}" does not extend {_title(point)}Plugin plugin')
-                if shared and ref.name in shared:
-                    self.plugins[ref.name] = shared[ref.name]
-                elif ref.name not in self.plugins:
-                    plugin = registry.build(ref.name, profile.args.get(ref.name, {}), handle)
-                    self.plugins[ref.name] = self.own_plugins[ref.name] = plugin
+        self._build_plugins(registry, shared)
         self.registrations = run_queueing.registrations_of(list(self.plugins.values()))
         sort = self._at("queueSort")
-        tiers = [plugin for plugin in sort if isinstance(plugin, DynamicSortPlugin)]
-        if len(sort) != 1 and (not sort or len(tiers) < len(sort)):
-            raise ConfigurationError(f"exactly one queueSort plugin is needed, but the profile has {len(sort)}")
-        checked = {plugin.name for plugin in self._at("preFilter")}
-        enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
-        post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
-        preempts = enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
+        tiers = _dynamic_tiers(sort)
+        preempts = self._preempts_within_limits(tiers)
         self.key_watch: KeyWatch | None = None
         """Knows whether a user's queue order reads the clock or a custom kind; None for the in-tree orders."""
         if isinstance(handle.clock, WatchedClock):
@@ -114,6 +99,31 @@ class Framework:
         self.hears_of_bindings, self.post_filters_prepare = can.hears_of_bindings, can.post_filters_prepare
         self.goes_on_when_placed, self.keeps_to_placements = can.goes_on_when_placed, can.keeps_to_placements
         self.refuses_by_kind = can.refuses_by_kind and can.all_nodes
+
+    def _build_plugins(self, registry: Registry, shared: Mapping[str, Plugin] | None) -> None:
+        """Build each plugin that the profile names, once, unless ``shared`` already holds it."""
+        profile, handle = self.profile, self._handle
+        for point, refs in profile.points.items():
+            for ref in refs:
+                if ref.name not in registry:
+                    raise ConfigurationError(f'{_title(point)}Plugin "{ref.name}" does not exist')
+                if not registry.implements(ref.name, point):
+                    raise ConfigurationError(f'plugin "{ref.name}" does not extend {_title(point)}Plugin plugin')
+                if shared and ref.name in shared:
+                    self.plugins[ref.name] = shared[ref.name]
+                elif ref.name not in self.plugins:
+                    plugin = registry.build(ref.name, profile.args.get(ref.name, {}), handle)
+                    self.plugins[ref.name] = self.own_plugins[ref.name] = plugin
+
+    def _preempts_within_limits(self, tiers: Sequence[Any]) -> bool:
+        """Return whether a PostFilter plugin may evict pods, and PreFilter enforces each limit of the queue order.
+
+        ``tiers`` are the dynamic queueSort plugins. Those that have a method ``refuses`` set a limit.
+        """
+        checked = {plugin.name for plugin in self._at("preFilter")}
+        enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
+        post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
+        return enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
 
     def _at(self, point: str) -> tuple[Any, ...]:
         """The plugins to call at a point. A plugin that declares itself inert there is left out."""
@@ -346,6 +356,17 @@ class Framework:
 
 def _waits_longest(entity: Sortable) -> tuple[int, ...]:
     return (entity.timestamp,)
+
+
+def _dynamic_tiers(sort: Sequence[Any]) -> list[DynamicSortPlugin]:
+    """Return the dynamic plugins among a profile's queueSort plugins.
+
+    Raises ConfigurationError unless the profile has exactly one queueSort plugin, or several that are all dynamic.
+    """
+    tiers = [plugin for plugin in sort if isinstance(plugin, DynamicSortPlugin)]
+    if len(sort) != 1 and (not sort or len(tiers) < len(sort)):
+        raise ConfigurationError(f"exactly one queueSort plugin is needed, but the profile has {len(sort)}")
+    return tiers
 
 
 def _title(point: str) -> str:
