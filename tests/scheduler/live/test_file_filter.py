@@ -52,6 +52,8 @@ SECRET_ANNOTATIONS = {
     "example.com/hub": f"hf_{SECRET}-abcdefghijklmnop",
     "provreq.kueue.x-k8s.io/callback": f"https://example.com/{SECRET}",
     "secrets.example.com/db": SECRET,
+    "gangsched.dev/note": f"log in with {SECRET}",
+    "gangsched.dev/password": SECRET,
     **{f"example.com/{name}": SECRET for name in ("password", "apiKey", "DB_PASS", "auth", "access-key", "hfToken")},
     **{f"example.com/{name}": SECRET for name in ("PGPASS", "privatekey", "licensekey")},
 }
@@ -74,6 +76,12 @@ def test_short_plain_annotations_stay():
 def test_an_annotation_that_only_causes_a_warning_keeps_its_key():
     key = "yunikorn.apache.org/task-groups"
     assert annotations_after({key: '[{"name": "a"}]'}) == {key: ""}
+
+
+def test_only_the_known_annotations_of_gangsched_are_exempt_and_an_unknown_one_keeps_its_key_for_the_warning():
+    known = {"gangsched.dev/needs": "ps=1,worker=4", "column.gangsched.dev/team": "vision and speech"}
+    kept = annotations_after({**known, "gangsched.dev/source": f"https://ann:{SECRET}@db"})
+    assert kept == {**known, "gangsched.dev/source": ""}
 
 
 def with_secrets(value, name=""):
@@ -106,6 +114,27 @@ def test_labels_stay_whatever_their_keys_are():
     labels = {"password": "required", "message": "logs", "annotations": "on"}
     for manifest in (pod("p", meta={"labels": labels}), obj("example.com/v1", "Run", "r", {"labels": labels})):
         assert written(manifest)["metadata"]["labels"] == labels
+
+
+# --- volumes ----------------------------------------------------------------------------------------------------------
+
+
+def handles_after(*handles):
+    file_filter = FileFilter()
+    specs = ({"csi": {"driver": "d", "volumeHandle": handle}} for handle in handles)
+    volumes = (redacted(obj("v1", "PersistentVolume", "v", spec=spec)) for spec in specs)
+    return [file_filter.filtered(volume)["spec"]["csi"]["volumeHandle"] for volume in volumes]
+
+
+@pytest.mark.parametrize("form", ["smb://ann:{}@files/a", "//ann:{}@files/a", "files#a#password={}", "s3://a?sig={}"])
+def test_a_volume_handle_loses_its_credentials_but_still_tells_volumes_apart(form):
+    first, other = form.format(SECRET), form.format("another")
+    assert handles_after(first, other, first) == ["[dropped] 1", "[dropped] 2", "[dropped] 1"]
+
+
+def test_an_ordinary_volume_handle_stays():
+    handles = ["vol-0a1b2c3d4e5f67890", "projects/a/zones/b/disks/c", "files.example.com#share#a", "fs-1a::fsap-2b"]
+    assert handles_after(*handles) == handles
 
 
 # --- messages ---------------------------------------------------------------------------------------------------------

@@ -13,7 +13,7 @@ OTHER_KEYS = {
     "labels": """
         alpha.jobset.sigs.k8s.io/namespaced-job app.kubernetes.io/component apps.kubernetes.io/pod-index
         batch.kubernetes.io/{controller-uid,job-name} cloud.google.com/{gke-preemptible,gke-spot}
-        eks.amazonaws.com/capacityType failure-domain.beta.kubernetes.io/{region,zone}
+        eks.amazonaws.com/capacityType failure-domain.beta.kubernetes.io/{region,zone} gangsched.dev/pool
         jobset.sigs.k8s.io/{job-index,job-key,jobset-name,jobset-uid,priority,replicatedjob-name} kai.scheduler/queue
         karpenter.sh/{capacity-type,initialized,nodepool,registered} kubernetes.azure.com/scalesetpriority
         kubernetes.io/{arch,hostname,metadata.name,os} node.kubernetes.io/instance-type nvidia.com/gpu.product
@@ -28,12 +28,13 @@ OTHER_KEYS = {
     "taints and gates": """
         alpha.jobset.sigs.k8s.io/no-schedule karpenter.sh/{disrupt,unregistered} kueue.x-k8s.io/{admission,topology}
         node-role.kubernetes.io/infra node.kubernetes.io/{not-ready,out-of-service,unreachable,unschedulable}
-        weave.works/kured
+        weave.works/kured gangsched.dev/not-submitted-yet
     """,
     "resources, controllers and other names": """
         dra.example.com/numa kubernetes.io/{job-controller,no-provisioner} nvidia.com/{gpu,gpucores,gpumem}
         kueue.x-k8s.io/{multikueue,provisioning-request,workloadpriorityclass} resource.kubernetes.io/delete-protection
         volcano.sh/{vgpu-cores,vgpu-memory} amd.com/gpu client.authentication.k8s.io/exec example.com/rack
+        gangsched.dev/{gpu-milli,tolerations}
     """,
     "annotations that are only written or removed": """
         kubectl.kubernetes.io/last-applied-configuration pv.kubernetes.io/bound-by-controller

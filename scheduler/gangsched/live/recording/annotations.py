@@ -15,6 +15,10 @@ _NAMES_BY_PREFIX = {
     "batch.kubernetes.io/": "job-completion-index job-index-failure-count",
     "cluster-autoscaler.kubernetes.io/": "safe-to-evict safe-to-evict-local-volumes scale-down-disabled",
     "gang.scheduling.koordinator.sh/": "min-available name",
+    PREFIX: "cordoned-for-maintenance delete-when-finished deletion-timestamp duration end-is-recorded estimated"
+    " grace-period interrupted job job-name job-size kueues-job kueues-queue needs of-service only-rules outages-of"
+    " owners-min-member ran-on recorded-queued recorded-wait row shown-queue starts-job submission time-limit"
+    " time-to-stop whole-job",
     "karpenter.sh/": "do-not-disrupt do-not-evict",
     "kubernetes.io/": "config.mirror",
     "kueue.x-k8s.io/": "job-completions-equal-parallelism job-min-parallelism pod-group-name"
@@ -44,9 +48,11 @@ _OF_DEVICE_SHARING = ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/")
 
 def is_value_read(key: str) -> bool:
     """Return whether gangsched reads the value of the annotation with this key, so that a cluster dump must keep it."""
-    return key in _READ or key.startswith((PREFIX, COLUMN))
+    return key in _READ or key.startswith(COLUMN)
 
 
 def is_key_read(key: str) -> bool:
     """Return whether the mere presence of this annotation key can make gangsched print a warning."""
+    if key.startswith(PREFIX):  # an unknown one may be misspelt
+        return True
     return is_mark_of_kueue(key) or is_mark_of_hami(key) or key.startswith(_OF_DEVICE_SHARING) or bool(missing_for(key))

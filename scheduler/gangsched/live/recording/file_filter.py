@@ -43,6 +43,7 @@ class FileFilter:
     def __init__(self, keep: Sequence[str] = ()) -> None:
         self._keep = keep
         self._matched: set[str] = set()
+        self._volume_numbers: dict[str, int] = {}
         self.dropped: set[str] = set()
         """The keys of the annotations, and of the fields of users' kinds, that have lost their values so far."""
 
@@ -84,10 +85,12 @@ class FileFilter:
     def _built_in(self, value: Any, field: str = "") -> Any:
         """Return a part of a built-in Kubernetes object without the free text that may hold a secret.
 
-        Logs are cut out of messages, annotations are filtered, and opaque device parameters are emptied. ``field`` is
-        the name of the field that holds ``value``.
+        Logs are cut out of messages, annotations and volume handles are filtered, and opaque device parameters are
+        emptied. ``field`` is the name of the field that holds ``value``.
         """
         if isinstance(value, str):
+            if field == "volumeHandle":
+                return self._volume_handle(value)
             return without_log(value) if field in _MESSAGES else value
         if field in _ONLY_NAMES_AND_NUMBERS:
             return value
@@ -100,6 +103,17 @@ class FileFilter:
         if field == "opaque":  # a device's configuration, which only its driver reads
             return {**value, "parameters": {}}
         return {name: self._built_in(each, name) for name, each in value.items()}
+
+    def _volume_handle(self, handle: str) -> str:
+        """Return a CSI volume's handle, or a numbered placeholder if the handle may hold a secret, as a URL may.
+
+        Equal handles get equal numbers, because a node's attach limit counts distinct handles. A hash would do that
+        too, but would let a reader of the file test guesses of the password.
+        """
+        if is_setting(handle):
+            return handle
+        number = self._volume_numbers.setdefault(handle, len(self._volume_numbers) + 1)
+        return f"[dropped] {number}"
 
     # --- users' kinds: nobody has listed their fields, so each is judged by its name and its value --------------------
 
