@@ -7,19 +7,12 @@ from collections.abc import Callable, Sequence
 from gangsched_framework.custom_objects import CustomKind, declared_kinds, not_declared
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Resource
-from gangsched_framework.interface import (
-    EnqueueExtensions,
-    FilterPlugin,
-    PermitPlugin,
-    Plugin,
-    PreEnqueuePlugin,
-    PreFilterPlugin,
-    ReservePlugin,
-)
+from gangsched_framework.interface import Plugin, PreEnqueuePlugin
 from gangsched_framework.objects import Pod
+from gangsched_framework.profile import POINTS
 from gangsched_framework.status import Code, Status
 
-_REJECTING = (PreEnqueuePlugin, PreFilterPlugin, FilterPlugin, ReservePlugin, PermitPlugin)
+_REJECTING_POINTS = ("preEnqueue", "preFilter", "filter", "reserve", "permit")
 _EVERYTHING = tuple(
     ClusterEventWithHint(ClusterEvent(resource, Action.ALL))
     for resource in Resource
@@ -60,12 +53,20 @@ def registrations_of(plugins: Sequence[Plugin]) -> dict[str, tuple[ClusterEventW
     declared = declared_kinds(plugins)
     found: dict[str, tuple[ClusterEventWithHint, ...]] = {}
     for plugin in plugins:
-        if isinstance(plugin, EnqueueExtensions):
-            found[plugin.name] = tuple(plugin.events_to_register())
-        elif isinstance(plugin, _REJECTING):
+        if (events_to_register := getattr(plugin, "events_to_register", None)) is not None:
+            found[plugin.name] = tuple(events_to_register())
+        elif _can_reject(plugin):
             of_own_kinds = (ClusterEventWithHint(ClusterEvent(kind, Action.ALL)) for kind in declared_kinds([plugin]))
             found[plugin.name] = (*_EVERYTHING, *of_own_kinds)
         for each in found.get(plugin.name, ()):
             if isinstance(each.event.resource, CustomKind) and each.event.resource not in declared:
                 raise ConfigurationError(f'plugin "{plugin.name}": {not_declared(each.event.resource)}')
     return found
+
+
+def _can_reject(plugin: Plugin) -> bool:
+    """Whether the plugin serves an extension point at which it can reject a pod.
+
+    This looks up the methods, because every fork builds its profiles again and ``isinstance`` is slow with protocols.
+    """
+    return any(all(getattr(plugin, method, None) for method in POINTS[point]) for point in _REJECTING_POINTS)
