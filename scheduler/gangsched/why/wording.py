@@ -59,6 +59,10 @@ def quota_number(name: str, nano_units: int) -> str:
     return number(*quota_amount(name, nano_units))
 
 
+def capitalized(clause: str) -> str:
+    return clause[:1].upper() + clause[1:]
+
+
 def not_modelled_text(rules: Iterable[str]) -> str:
     """The ``Not judged`` paragraph.
 

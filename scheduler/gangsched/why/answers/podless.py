@@ -20,7 +20,7 @@ from gangsched.why.evidence.kueue import Queued, is_held
 from gangsched.why.model import Answer, Cause, Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import name_of_key
-from gangsched.why.wording import counted
+from gangsched.why.wording import capitalized, counted
 from gangsched_framework.objects import Pod
 
 _NO_PODS = Forecast(reason="it has no pods")
@@ -59,7 +59,7 @@ def finished(case: Case) -> Answer | None:
 
 def failed_by_eviction(case: Case) -> Answer | None:
     reason = case.given.engine.api_server.eviction_effects.failed.get(case.workload, "").partition(": ")[2]
-    return _answer(case, "finished", None, f"{reason[0].upper()}{reason[1:]}.") if reason else None
+    return _answer(case, "finished", None, f"{capitalized(reason)}.") if reason else None
 
 
 def completed(case: Case) -> Answer | None:

@@ -17,6 +17,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
 from gangsched.why.causes.not_started import PATIENCE, bound_at, running_init, stuck_pods
+from gangsched.why.evidence.kueue import condition_of
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Trace, Traces
@@ -409,8 +410,7 @@ def _lack_of_checks(workload: Raw, *, runs: bool) -> _Lack:
 
 def _changed_at(manifest: Raw, condition: str) -> str:
     """Return the ``lastTransitionTime`` of the object's condition of this type, or ''."""
-    of_type = (each for each in items_at(manifest, "status", "conditions") if each.get("type") == condition)
-    return text_at(next(of_type, None), "lastTransitionTime")
+    return text_at(condition_of(manifest, condition), "lastTransitionTime")
 
 
 def _short(key: str) -> str:

@@ -10,7 +10,7 @@ from gangsched.why.state.cluster import Cluster, Finding, was_refused
 from gangsched.why.state.jobs import Goal, is_ungated
 from gangsched.why.state.nodes import requests_of
 from gangsched.why.waiting import end_of_climb, waiting
-from gangsched.why.wording import counted, listed
+from gangsched.why.wording import capitalized, counted, listed
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.resources import PODS
@@ -55,7 +55,7 @@ def _no_profile(cluster: Cluster, goal: Goal) -> Finding | None:
     cause, sums = _under_any_scheduler(cluster, goal)
     exists = sign or was_refused(pods[0]) or pods[0].scheduler_name in cluster.real_schedulers
     if cause == "pod-too-large" and exists:
-        return Finding(cause, sums, [f"{summary[0].upper()}{summary[1:]}"], left=pods, row="no-scheduler")
+        return Finding(cause, sums, [capitalized(summary)], left=pods, row="no-scheduler")
     if cause:
         summary += f" Under any scheduler, the nodes as they are do not hold it ({cause}): {sums}"
     return Finding("no-scheduler", summary, [hint], left=pods)

@@ -16,7 +16,7 @@ from gangsched.why.state.attempt import Attempt
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal, name_of_key
 from gangsched.why.state.nodes import Exclusion
-from gangsched.why.wording import listed
+from gangsched.why.wording import capitalized, listed
 from gangsched_framework.objects import Taint
 from gangsched_framework.pod_spec import Toleration
 
@@ -98,8 +98,7 @@ def _with_lasting_cause(cluster: Cluster, goal: Goal, queued: Queued, finding: F
         return evolve(
             finding, details=[f"On the present nodes, the next cause is {cause}: {summary}", *finding.details]
         )
-    of_kueue = f"{finding.summary[0].upper()}{finding.summary[1:]}"
-    return Finding(cause, summary, [of_kueue, *finding.details], row="kueue")
+    return Finding(cause, summary, [capitalized(finding.summary), *finding.details], row="kueue")
 
 
 def owners_of_workload(given: Cluster, text: str, namespace: str | None) -> tuple[Name, list[Name]] | None:

@@ -16,7 +16,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
-from gangsched.why.wording import counted
+from gangsched.why.wording import capitalized, counted
 from gangsched_framework.objects import Pod, Taint
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
@@ -109,7 +109,7 @@ class Queued:
                 explaining.append(f"{name}: {_condition_text(each)}")
             else:
                 routine.append(f"{name}: {_condition_text(each)}")
-        if inactive := _condition(self._queue, "Active", "False"):
+        if inactive := condition_of(self._queue, "Active", "False"):
             explaining.append(f"clusterqueue/{self._name}: {_condition_text(inactive)}")
         return explaining, routine
 
@@ -119,7 +119,7 @@ class Queued:
         Kueue resets them to Pending when one evicts the Workload, so they also count until it is requeued.
         """
         have_begun = (
-            self.has_quota or text_at(_condition(self.workload, "Requeued", "False"), "reason") == "AdmissionCheck"
+            self.has_quota or text_at(condition_of(self.workload, "Requeued", "False"), "reason") == "AdmissionCheck"
         )
         clauses = []
         for each in items_at(self.workload, "status", "admissionChecks"):
@@ -131,7 +131,7 @@ class Queued:
     @property
     def has_timed_out(self) -> bool:
         """Whether Kueue has last evicted the job because its pods were not ready in time."""
-        reason = text_at(_condition(self.workload, "Evicted", "True"), "reason")
+        reason = text_at(condition_of(self.workload, "Evicted", "True"), "reason")
         return reason == "PodsReadyTimeout" or reason.endswith("RequeuingLimitExceeded")
 
     @cached_property
@@ -217,9 +217,9 @@ class Queued:
                 f"it is {how} for Kueue's queue {self.local}, and the input holds no Workload of it. If the cluster"
                 " has none either, Kueue is not running or does not manage this kind or namespace."
             )
-        if finished := _condition(self.workload, "Finished", "True"):
+        if finished := condition_of(self.workload, "Finished", "True"):
             return f"it is {how}, but Kueue has ended its Workload and will not admit it ({_condition_text(finished)})."
-        evicted = text_at(_condition(self.workload, "Evicted", "True"), "message").rstrip(".")
+        evicted = text_at(condition_of(self.workload, "Evicted", "True"), "message").rstrip(".")
         if dig(self.workload, "spec", "active") is False:
             return f"its Workload is deactivated (spec.active: false){f': {evicted}' if evicted else ''}."
         if evicted and self.has_quota:
@@ -238,7 +238,7 @@ class Queued:
         if self.wait is not None:
             timeouts = self.simulated.timeouts if self.simulated and self.simulated.timer is not None else 0
             return f"{self.wait.text} ({counted(timeouts, 'timeout')} so far)" if timeouts else self.wait.text
-        message = text_at(_condition(self.workload, "QuotaReserved", "False"), "message")
+        message = text_at(condition_of(self.workload, "QuotaReserved", "False"), "message")
         if message != _BLOCKED:
             return "; ".join(filter(None, (message.rstrip("."), *self._open_checks())))
         from gangsched.why.evidence.kueue_quota import blocked_text  # most inputs have no Kueue
@@ -258,7 +258,7 @@ class Queued:
             return kueue_decision.unused_lines(kueue, workload, queue, self.wait.shortages)
         if self._retried is not None:
             text = kueue_decision.retry_text(kueue, *self._retried)
-            message = text_at(_condition(self.workload, "QuotaReserved", "False"), "message")
+            message = text_at(condition_of(self.workload, "QuotaReserved", "False"), "message")
             if self.needs_no_change and _PREEMPTING in message:
                 text += " Kueue has begun that preemption, and admits the job once the preempted jobs have stopped."
             return [text]
@@ -285,7 +285,7 @@ class Queued:
         """
         if self.simulated is None or not self.simulated.is_dumped or self.is_admitted or self.unplaced:
             return ""
-        return _sentence(self.wait.text) if self.wait is not None and self.wait.is_final else ""
+        return f"{capitalized(self.wait.text)}." if self.wait is not None and self.wait.is_final else ""
 
     def place(self, forecast: Forecast | None = None) -> Forecast:
         """The forecast, with the job's position among the pending Workloads of its ClusterQueue."""
@@ -311,21 +311,17 @@ def gates_of_kueue(pod: Pod) -> list[str]:
     return [gate for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)]
 
 
-def _sentence(clause: str) -> str:
-    return f"{clause[:1].upper()}{clause[1:]}."
-
-
 def is_held(workload: Raw | None) -> bool:
     return workload is not None and not (_holds(workload, "Admitted") or _holds(workload, "Finished"))
 
 
 def _holds(workload: Raw | None, condition: str) -> bool:
-    return _condition(workload, condition, "True") is not None
+    return condition_of(workload, condition, "True") is not None
 
 
-def _condition(manifest: Raw | None, name: str, status: str) -> Raw | None:
-    conditions = items_at(manifest, "status", "conditions")
-    return next((each for each in conditions if (each.get("type"), each.get("status")) == (name, status)), None)
+def condition_of(manifest: Raw | None, name: str, status: str | None = None) -> Raw | None:
+    of_type = (each for each in items_at(manifest, "status", "conditions") if each.get("type") == name)
+    return next((each for each in of_type if status in (None, each.get("status"))), None)
 
 
 def _not_ready(cluster: Cluster) -> Iterator[str]:

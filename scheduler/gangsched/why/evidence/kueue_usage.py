@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from gangsched.manifests.dumps.facts import Facts, items_at, text_at
+from gangsched.manifests.dumps.facts import Facts, text_at
 from gangsched.manifests.dumps.server import final_status
+from gangsched.why.evidence.kueue import condition_of
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.wording import amount, listed
 
@@ -54,8 +55,7 @@ class StaleUsage:
         found: dict[str, list[str]] = {}
         for key in self._facts.keys("Workload"):
             manifest = self._facts.manifest(key)
-            conditions = items_at(manifest, "status", "conditions")
-            if any((each.get("type"), each.get("status")) == ("Finished", "True") for each in conditions):
+            if condition_of(manifest, "Finished", "True"):
                 queue = text_at(manifest, "status", "admission", "clusterQueue")
                 found.setdefault(queue, []).append(str(name_of_key(key.removeprefix("Workload/"))))
         return found

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
-from gangsched.why.wording import counted, listed
+from gangsched.why.wording import capitalized, counted, listed
 from gangsched_framework.objects import Pod
 
 
@@ -32,4 +32,4 @@ def failure_lines(after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
     sentences = effects.restarted | effects.failed
     keys = filter(sentences.__contains__, effects.keys_of(pods))
     lines = [f"{sentences[key]}. {effects.explanations.get(key, '')}".rstrip() for key in keys]
-    return [*lines, *(f"{line[0].upper()}{line[1:]}." for line in effects.caveat_lines(pods))]
+    return [*lines, *(f"{capitalized(line)}." for line in effects.caveat_lines(pods))]
