@@ -108,13 +108,13 @@ def test_nobody_is_evicted_for_a_job_above_the_capability():
         (
             (),
             [
-                "Queue/team: is not honoured, because profile volcano has no fair sharing;"
+                "Queue/team: the queue is not honoured, because profile volcano has no fair sharing;"
                 " enable Proportion at queueSort"
             ],
         ),
         (
             ("DRF",),
-            ["Queue/team: spec.capability: is not honoured, because profile volcano lacks Proportion or Capacity"],
+            ["Queue/team: spec.capability is not honoured, because profile volcano lacks Proportion or Capacity"],
         ),
         (("Proportion",), []),
     ],
@@ -129,7 +129,7 @@ def test_a_queue_that_the_profile_ignores_is_named(sort, want):
     "spec, want",
     [
         ({}, []),
-        ({"minResources": {"cpu": 1}}, ["spec.minResources: is not honoured"]),
+        ({"minResources": {"cpu": 1}}, ["spec.minResources is not honoured"]),
         ({"networkTopology": {"highestTierAllowed": 1}}, ["networkTopology and subgroups are not honoured"]),
     ],
 )

@@ -284,7 +284,7 @@ class Caveats:
                 yield f"{name}: devices that are requested as an extended resource are not modelled"
         for quota in () if has_server_uid(pod) else self._view.resource_quotas.values():
             if quota.namespace == pod.namespace and (names := _unjudged_limits(quota, pod)):
-                yield f"ResourceQuota/{quota.name}: {', '.join(names)}: is not modelled"
+                yield f"ResourceQuota/{quota.name}: {', '.join(names)}: this part of the quota is not modelled"
 
     def _of_volcano(self, pods: Sequence[Pod], marks: list[str]) -> Iterator[str]:
         config = self._view.volcano_config

@@ -99,7 +99,7 @@ def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
 def _unheeded_minimums(jobs: Sequence[tuple[str, Pod | PodGroup]]) -> Iterator[str]:
     for profile, job in jobs:
         if isinstance(job, PodGroup) and job.min_resources and job.workload is None and job.api_group == VOLCANO_API:
-            yield f"PodGroup/{job.name}: spec.minResources: is not honoured by the kube profile {profile}"
+            yield f"PodGroup/{job.name}: spec.minResources is not honoured by the kube profile {profile}"
 
 
 def _queues_by_profile(
@@ -119,16 +119,16 @@ def _unheeded_fields(profile: str, framework: Framework, queues: Mapping[str, Qu
     if framework.fair_order is None:
         more = f" ({len(queues) - 1} more)" if len(queues) > 1 else ""
         cause = f"profile {profile} has no fair sharing; enable Proportion at queueSort"
-        yield f"Queue/{first}: is not honoured, because {cause}{more}"
+        yield f"Queue/{first}: the queue is not honoured, because {cause}{more}"
         return
     enabled = {plugin.name for plugin in framework.fair_order.plugins}
     if len({queue.weight for queue in queues.values()}) > 1 and enabled.isdisjoint(_READ_WEIGHT):
-        yield f"Queue/{first}: spec.weight: is not honoured, because profile {profile} lacks Proportion"
+        yield f"Queue/{first}: spec.weight is not honoured, because profile {profile} lacks Proportion"
     for field, plugins in _READ_BY.items():
         setter = next((name for name, queue in queues.items() if getattr(queue, field)), None)
         if setter and enabled.isdisjoint(plugins):
             yield (
-                f"Queue/{setter}: spec.{field}: is not honoured, because profile {profile} lacks {' or '.join(plugins)}"
+                f"Queue/{setter}: spec.{field} is not honoured, because profile {profile} lacks {' or '.join(plugins)}"
             )
 
 

@@ -385,8 +385,9 @@ class Autoscaling:
 
 @frozen
 class OpenStep:
-    """A step in the life of a job that has not happened. ``text`` says of the object ``subject`` what is amiss.
+    """A step in a job's lifecycle that is still outstanding, such as its admission or the start of a pod.
 
+    ``subject`` names the object as ``kind/name``, and ``text`` describes its state, as in "has no quota".
     ``turn`` names who must act next. ``since`` is in RFC 3339, and ``seconds`` is the time from then to the newest time
     of the input. Both are None if the input does not date the step.
 
@@ -404,11 +405,11 @@ class OpenStep:
 
     @property
     def blocks(self) -> bool:
-        """Whether it is blocked or stuck."""
+        """Whether the step holds the job up, which means that its ``state`` is ``blocked`` or ``stuck``."""
         return self.state in ("blocked", "stuck")
 
     def line(self) -> str:
-        """Two sentences for people."""
+        """Return two sentences that say what is outstanding, and who must act next."""
         head = f"{self.subject} {self.text.removesuffix('.')}."
         if self.since is None:
             return f"{head} The next step is up to {self.turn}."

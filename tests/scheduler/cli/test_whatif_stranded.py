@@ -175,7 +175,7 @@ def test_a_pod_set_that_has_finished_is_named_and_asks_for_no_quota(tmp_path, qu
     arguments = tmp_path, [*IN_KUEUE, owner, workload, *pods], "--add", kueue.queue("x", quota)
     assert stranded(*arguments) == expected
     assert document(*arguments, *CHECK)["not_judged"] == [
-        "the finished pod sets of job/default/j, which the next run would have again"
+        "whether the finished pod sets of job/default/j, which the next run would have again, could start"
     ]
 
 

@@ -265,7 +265,7 @@ HARD = {"count/jobs": 9, "count/podgroups.scheduling.k8s.io": 9, "requests.stora
 )
 def test_the_parts_of_a_quota_that_are_not_modelled_concern_the_objects_that_are_yet_to_be_created(own, names):
     found = caveats(obj("v1", "ResourceQuota", "q", spec={"hard": HARD}), own)
-    expected = [f"ResourceQuota/q: {names}: is not modelled"] if names else []
+    expected = [f"ResourceQuota/q: {names}: this part of the quota is not modelled"] if names else []
     assert [each for each in found if each.startswith("ResourceQuota")] == expected
 
 
@@ -273,7 +273,7 @@ def test_the_scope_for_affinities_across_namespaces_concerns_pods_with_an_affini
     limit = obj("v1", "ResourceQuota", "q", spec={"hard": {"pods": 9}, "scopes": ["CrossNamespacePodAffinity"]})
     assert caveats(limit, pod("p")) == []
     assert caveats(limit, pod("p", affinity=apart(HOST))) == [
-        "ResourceQuota/q: CrossNamespacePodAffinity: is not modelled"
+        "ResourceQuota/q: CrossNamespacePodAffinity: this part of the quota is not modelled"
     ]
 
 

@@ -366,7 +366,8 @@ def labelled(minimum, **meta):
 
 
 def too_few(minimum):
-    return f"Its gang g has 2 pods, and {MINIMUM} asks for {minimum}. A scheduler without that plugin ignores it."
+    ignored = "A scheduler without the plugin for that key ignores the minimum."
+    return f"Its gang g has 2 pods, and {MINIMUM} asks for {minimum}. {ignored}"
 
 
 @pytest.mark.parametrize(

@@ -81,7 +81,7 @@ def test_a_control_plane_node_is_not_the_headline():
         (
             template(meta={"labels": {"app": "a"}}),
             [running(gpus=0, affinity={"podAntiAffinity": near("a")})],
-            "The anti-affinity is that of default/x.",
+            "The anti-affinity that excludes it is that of default/x.",
         ),
         (template(**MOUNT), [CLAIM], "The StorageClass fast of claim c is not in the input."),
         (template(cpu=500), [], "Did you mean cpu: 500m? Without the m, it counts whole CPUs."),

@@ -9,7 +9,9 @@ from tests.scheduler.why.manifests import GPU, conf, dumped, node, obj, pod, que
 from tests.scheduler.why.readings import members, pod_group, profile, volcano_group, volcano_pods
 from tests.scheduler.why.situations import OF_TRAIN, pending, plain, running
 
-NO_SHARING = "is not honoured, because profile default-scheduler has no fair sharing; enable Proportion at queueSort"
+NO_SHARING = (
+    "the queue is not honoured, because profile default-scheduler has no fair sharing; enable Proportion at queueSort"
+)
 AS_VOLCANO = profile(schedulerName="volcano")
 
 
@@ -61,26 +63,26 @@ def test_the_summary_of_a_dump_counts_each_pod_once(more, text):
         (
             [queue("a"), queue("b", weight=2), queued("a"), queued("b")],
             sorting("DRF"),
-            ["Queue/a: spec.weight: is not honoured, because profile default-scheduler lacks Proportion"],
+            ["Queue/a: spec.weight is not honoured, because profile default-scheduler lacks Proportion"],
         ),
         (
             [queue("a"), queue("b", capability={GPU: 1}), queued("a"), queued("b")],
             sorting("DRF"),
             [
-                "Queue/b: spec.capability: is not honoured,"
+                "Queue/b: spec.capability is not honoured,"
                 " because profile default-scheduler lacks Proportion or Capacity"
             ],
         ),
         (
             [queue("a", capability={GPU: 1}, deserved={GPU: 1}), queued("a")],
             sorting("Proportion"),
-            ["Queue/a: spec.deserved: is not honoured, because profile default-scheduler lacks Capacity"],
+            ["Queue/a: spec.deserved is not honoured, because profile default-scheduler lacks Capacity"],
         ),
         ([volcano_group("g", 1), *members("g", 1)], None, []),
         (
             [volcano_group("g", 2, minResources={GPU: 1}), *members("g", 1, 1)],
             None,
-            ["PodGroup/g: spec.minResources: is not honoured by the kube profile default-scheduler"],
+            ["PodGroup/g: spec.minResources is not honoured by the kube profile default-scheduler"],
         ),
     ],
 )

@@ -71,7 +71,7 @@ def test_a_workload_without_pods_is_judged_by_its_status(workload, expected):
         (pod("p", meta=LEAVING), ["pod/default/p finished 0/1", "Its pods have ended or are being deleted."]),
         (
             running("p", meta=LEAVING),
-            ["pod/default/p running 1/1", "All its pods are being deleted, and none is new."],
+            ["pod/default/p running 1/1", "All its pods are being deleted, and none has a replacement."],
         ),
         (
             dumped(pod("p", nodeName="n"), phase="Pending", conditions=[condition("PodScheduled")]),

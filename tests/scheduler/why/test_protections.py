@@ -30,7 +30,7 @@ def with_tasks(*metas):
         (with_tasks(PROTECTED, {}), f"{ADVICE} A pod template of the job has that, but this pod may not."),
         (
             with_tasks({}, LABELLED),
-            "Its pods have the protection as a label, which Karpenter does not read:"
+            "Its pods have the protection from eviction as a label, which Karpenter does not read:"
             f" {RIGHT} belongs in the annotations of each pod template.",
         ),
         (
@@ -39,7 +39,7 @@ def with_tasks(*metas):
         ),
         (
             pod("p", meta=LABELLED),
-            "Its pods have the protection as a label, which Karpenter does not read:"
+            "Its pods have the protection from eviction as a label, which Karpenter does not read:"
             f" {RIGHT} belongs in the annotations of the pod template.",
         ),
     ],

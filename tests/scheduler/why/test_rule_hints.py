@@ -59,7 +59,7 @@ def test_only_the_pods_whose_anti_affinity_selects_it_are_named():
     others = repelling("x", DB, other), repelling("y", other)
     assert diagnosis(node("a"), *others, pod("p", meta={"labels": {"app": "db"}})) == [
         "constraint: needs 1 pod of 8 GPUs; 0 fit. For p, 1 node(s) didn't satisfy existing pods anti-affinity rules.",
-        "The anti-affinity is that of default/x.",
+        "The anti-affinity that excludes it is that of default/x.",
     ]
 
 

@@ -76,7 +76,7 @@ def test_an_init_container_that_has_run_for_hours_is_named_and_not_called_stuck(
     engine = job.engine(is_filtered=is_filtered)
     answer, (listed,) = engine.why(job.name), engine.why()
     assert (answer.state, answer.cause) == ("partly running", "not-started")
-    assert "pod j-worker-0 is still running its init container fetch, which may be healthy" in answer.summary
+    assert answer.summary.endswith(f"running its init container fetch since {at('06:01:00')}, which may be healthy.")
     assert [(each.state, each.since) for each in answer.steps] == [("waiting", at("06:01:00"))]
     assert "stuck" not in answer.text() + listed.brief
 

@@ -44,7 +44,7 @@ def sentence(name, *manifests, config=None):
         (
             [queue("a", capability={GPU: 2}), old(gpus=1), pod("p", 4, meta=in_queue("a"), priority=5)],
             FAIR,
-            "evictions would not end the queue's refusal.",
+            "its queue would still refuse it after any evictions.",
         ),
         (
             [queue("a", capability={GPU: 2}), old("a", 1), old("b", 7, 9), pod("p", 4, meta=in_queue("a"), priority=5)],

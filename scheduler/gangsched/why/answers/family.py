@@ -1,4 +1,4 @@
-"""Finds the objects that make up a job: its workloads from the highest down, their Workloads of Kueue, and its pods."""
+"""Finds the objects that make up a job: its top workload and all children, Kueue's Workloads, and its pods."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Family(NamedTuple):
 
     Attributes:
         workloads: The manifests by key. An owner precedes its children.
-        queued: Kueue's Workloads, by the key of the workload or pod that each is for.
+        queued: Kueue's Workload objects, each by the key of the job's workload or pod that it belongs to.
         pods: All pods of the workloads, including those that only the model has created.
         failed: The failed pods, each with the key of its controller.
     """
@@ -88,4 +88,5 @@ class Families:
 
 
 def one_of_each_owner(pods: Iterable[Pod]) -> Iterable[Pod]:
+    """Return one pod for each controller, because all pods of a controller have the same chain of owners."""
     return {pod.owner: pod for pod in pods}.values()

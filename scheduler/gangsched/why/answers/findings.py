@@ -45,7 +45,7 @@ def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterabl
     if not bound:
         summary = "Its pods have ended or are being deleted."
     elif all(pod.deleting for pod in pods):
-        summary = "All its pods are being deleted, and none is new."
+        summary = "All its pods are being deleted, and none has a replacement."
     else:
         nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
         summary = f"Nothing waits: it is on {listed(nodes)}."

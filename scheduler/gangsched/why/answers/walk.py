@@ -141,7 +141,7 @@ class Walk:
         return max(filter(None, (*map(parsed, texts), *map(self._time, times))), default=None)
 
     def _urgency_of_stop(self, since: int | None) -> Urgency:
-        """Return how urgent it is that the job's pods stop, which they were told to do at ``since``.
+        """Return how urgent it is that the pods stop, for a job that was evicted or suspended at the time ``since``.
 
         Pods may use their whole grace period, which is long for a job that saves a checkpoint. If the input does not
         say when the stop began, a pod that still runs is a fault.
@@ -183,7 +183,10 @@ class Walk:
         return self._lack_of_quota(workload, runs=runs)
 
     def _lack_of_quota(self, workload: Raw, *, runs: bool) -> _Lack | None:
-        """Return what a Workload without quota waits for. None if its pods run and Kueue has written no status."""
+        """Describe the wait of a Workload to which Kueue has given no quota.
+
+        Return None if the job's pods run and Kueue has written no condition.
+        """
         since = _changed_at(workload, "QuotaReserved")
         if runs:
             text = "is not admitted, so the pods that run use no quota"
@@ -373,7 +376,10 @@ class Walk:
         return self._of_unready_pod(pod, f"its containers and {kubelet}")
 
     def _of_unready_pod(self, pod: Pod, turn: str) -> OpenStep | None:
-        """Return the step for a started pod that is not ready, unless the pod may stay so although it is healthy."""
+        """Return the outstanding step for a started pod that is not ready. ``turn`` names who must act next.
+
+        Return None if the pod is ready, or if it is unready by design, as after one of its containers has completed.
+        """
         if (ready := pod.condition("Ready")) is None or ready.status == "True":
             return None
         key = f"Pod/{pod.key}"
@@ -399,7 +405,7 @@ class Walk:
 
 
 def _lack_of_checks(workload: Raw, *, runs: bool) -> _Lack:
-    """Return what a Workload waits for that has its quota but is not admitted: usually an admission check."""
+    """Describe the wait of a Workload that has its quota but is not admitted, usually for an admission check."""
     checks = [each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready"]
     names = listed(text_at(each, "name") for each in checks)
     turn = f"the controller of the admission check {names}" if names else "Kueue"

@@ -1,4 +1,4 @@
-"""Corrects an answer by the walk of the job's objects, so that no job with an open step is simply called running."""
+"""Adds a job's outstanding lifecycle steps to an answer, so that a blocked job is not simply called running."""
 
 from __future__ import annotations
 

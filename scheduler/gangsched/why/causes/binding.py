@@ -20,7 +20,7 @@ def permit_lines(cluster: Cluster, goal: Goal) -> list[str]:
 def waits_at_permit(cluster: Cluster, goal: Goal) -> Finding | None:
     """Return an explanation if a plugin holds one of the job's pods at the Permit extension point, or else None."""
     lines = permit_lines(cluster, goal) if cluster.core.waiting_pods else []
-    return Finding("gated", "a plugin lets it wait at Permit.", lines, row="binding") if lines else None
+    return Finding("gated", "a plugin makes it wait at Permit.", lines, row="binding") if lines else None
 
 
 def stopped_before_binding(cluster: Cluster, goal: Goal) -> Finding | None:

@@ -32,7 +32,7 @@ def rule_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator
             break
     if OTHERS_ANTI_AFFINITY in reasons:
         keys = [b.key for b in bound if any(_selects(b, term, pod) for term in b.spec.pod_anti_affinity.required)]
-        yield f"The anti-affinity is that of {listed(keys)}." if keys else ""
+        yield f"The anti-affinity that excludes it is that of {listed(keys)}." if keys else ""
     if "volume" in rules:
         yield from _of_claims(cluster, pod)
 

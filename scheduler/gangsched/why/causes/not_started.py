@@ -60,8 +60,9 @@ def running_init(given: Cluster, pod: Pod) -> tuple[str, str]:
 
 def _initializing(given: Cluster, pods: Sequence[Pod]) -> Finding:
     """Return the finding for pods that run an init container. A dump cannot tell whether that container hangs."""
-    pod, container = pods[0], running_init(given, pods[0])[0]
-    summary = f"pod {pod.name} is still running its init container {container}, which may be healthy."
+    container, started = running_init(given, pods[0])
+    since = f" since {started}" if started else ""
+    summary = f"pod {pods[0].name} has been running its init container {container}{since}, which may be healthy."
     details = ["Only that container's log shows whether it makes progress, as a download does, or hangs."]
     if others := len(pods) - 1:
         details.append(f"An init container also runs in {counted(others, 'other pod')} of the job.")

@@ -50,7 +50,7 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     if not lower:
         return f"no running pod has a priority below {priority}"
     if finding.cause == "queue" and not finding.left:
-        return "evictions would not end the queue's refusal"
+        return "its queue would still refuse it after any evictions"
     return f"it would not fit even without the {counted(lower, 'pod')} of lower priority"
 
 

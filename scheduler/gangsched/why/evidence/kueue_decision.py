@@ -1,4 +1,4 @@
-"""Puts the decision of Kueue's cycle into words. ``host/kueue`` makes the decision and reports its reasons."""
+"""Describes why Kueue admits a job or not. The simulation in ``host/kueue`` decides, and supplies the reasons."""
 
 from __future__ import annotations
 
@@ -98,7 +98,9 @@ def preemption_text(workload: Workload, queue: Queue, wait: Wait) -> str:
             by_rule.setdefault(lack.holders[holder], []).append(holder)
         if by_rule and not lack.is_too_small and not lack.is_passed_over:
             clauses = (_rule_text(rule, by_rule[rule], workload, queue, lack) for rule in Protection if rule in by_rule)
-            what = "room" if wait.unplaced and lack is wait.shortages[0] else listed(key[1] for key in lack.short)
+            what = (
+                "free capacity" if wait.unplaced and lack is wait.shortages[0] else listed(key[1] for key in lack.short)
+            )
             sentences.append(f"For {what} in flavor {lack.flavor}, {'; '.join(clauses)}.")
     return " ".join(sentences[:_MOST_FLAVORS])
 
@@ -107,9 +109,9 @@ def _rule_text(rule: Protection, holders: Sequence[Workload], workload: Workload
     spec, names = queue.spec, listed(each.name for each in holders)
     borrowed = listed(f"{resource} in flavor {flavor}" for flavor, resource in lack.must_borrow)
     if rule is Protection.NONE:
-        return f"what Kueue may preempt of {names} frees too little"
+        return f"what Kueue may preempt of {names} frees too little quota"
     if rule is Protection.NOT_BORROWING:
-        return f"it cannot reclaim from {names}, whose queue or cohort does not borrow that"
+        return f"it cannot reclaim from {names}, whose queue or cohort does not borrow that quota"
     if rule is Protection.ABOVE_NOMINAL:
         policies = (
             "reclaimWithinCohort and borrowWithinCohort are" if spec.reclaim == NEVER else "borrowWithinCohort is"

@@ -59,7 +59,9 @@ def discord(given: Cluster, job: Job) -> str:
         # Each member is compared with the first few, so that a list of a large group takes no quadratic time.
         values = {pod.labels.get(key, pod.annotations.get(key)) for pod in (*job.pods, *gang.pods[:_COMPARED])}
         if len(written := sorted(filter(None, values))) > 1:
-            return f"The pods of its group {gang.name} disagree on {key}: {listed(written)}. Give them all the same."
+            return (
+                f"The pods of its group {gang.name} disagree on {key}: {listed(written)}. Give them all the same value."
+            )
     return ""
 
 
@@ -68,7 +70,11 @@ def too_few_pods(given: Cluster, job: Job) -> str:
     if gang is None or len(gang.pods) >= gang.minimum or any(p.node_name and has_server_uid(p) for p in gang.pods):
         return ""
     text = f"Its gang {gang.name} has {counted(len(gang.pods), 'pod')}, and {gang.key} asks for {gang.minimum}."
-    return text if gang.key.startswith(KUEUE_API) else f"{text} A scheduler without that plugin ignores it."
+    return (
+        text
+        if gang.key.startswith(KUEUE_API)
+        else f"{text} A scheduler without the plugin for that key ignores the minimum."
+    )
 
 
 def too_few_bound(given: Cluster, after_run: Cluster, job: Job) -> str:

@@ -56,7 +56,7 @@ def _misplaced(manifest: Raw, autoscaler: str) -> str:
     if protection.value in on_workload and manifest not in templates:
         return f"The {manifest.get('kind')} itself has the protection, where {autoscaler} does not look: {fix}"
     if any(protection.written_on(each, "labels").lower() == protection.value for each in bare):
-        return f"Its pods have the protection as a label, which {autoscaler} does not read: {fix}"
+        return f"Its pods have the protection from eviction as a label, which {autoscaler} does not read: {fix}"
     if wrong := next((text for each in bare if (text := protection.written_on(each)).lower() == protection.value), ""):
         return f'{autoscaler} does not honour the spelling "{wrong}": {fix}'
     return ""

@@ -1,4 +1,4 @@
-"""What would have kept Kueue from preempting a job."""
+"""Finds the priority, quota or policy that would have kept Kueue from preempting a job."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from gangsched.host.kueue.workload import Workload
 
 _WITHIN_QUEUE, _WITHIN_COHORT = "in the ClusterQueue", "within the cohort"
-"""Each reason that Kueue gives for a preemption holds one of these."""
+"""Kueue's message about a preemption always contains one of these two phrases."""
 
 
 def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple[str, ...]:

@@ -1,6 +1,6 @@
 """Ends the jobs that a remedy waits for one after another, as in a real cluster.
 
-There, a smaller job can take what the first one frees before the last one has ended.
+The order matters, because a smaller waiting job can take the first job's capacity before the last job has ended.
 """
 
 from __future__ import annotations

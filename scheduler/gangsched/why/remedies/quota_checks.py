@@ -1,4 +1,4 @@
-"""Finds the changes of a queue that start the job, but that no remedy may advise."""
+"""Finds edits of a queue that ``why`` must not advise, because a cluster would reject them or they would do harm."""
 
 from __future__ import annotations
 

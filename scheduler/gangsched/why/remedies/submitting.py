@@ -1,7 +1,7 @@
-"""Which edits need the job to be submitted again, and what deleting a job takes along.
+"""Decides which edits need the job to be submitted again, and finds what else is deleted with the job.
 
-No command submits a job again. A copy from the cluster holds what controllers have added, and deleting the original
-deletes all that it owns. So the user gets the edit to make in their own manifest.
+``why`` prints no command that submits a job again. A copy from the cluster would hold the fields that controllers have
+added, and deleting the original deletes all that it owns. So the user is told what to edit in their own manifest.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ class FinishedPods:
     def __init__(self, objects: Iterable[ClusterObject]) -> None:
         self._by_node: dict[str, list[Pod]] = {}
         self.succeeded: dict[EntityKey, list[Pod]] = {}
-        """By their group. They stay here when they are deleted."""
+        """The succeeded pods of each group. A simulated deletion does not remove a pod from this dict."""
         for obj in objects:
             if isinstance(obj, Pod) and obj.status.phase == "Succeeded" and obj.group_key is not None:
                 self.succeeded.setdefault(obj.group_key, []).append(obj)

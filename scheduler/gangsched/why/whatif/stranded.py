@@ -96,7 +96,7 @@ def _added_in_vain(old_runs: Sequence[_Run], new_runs: Sequence[_Run], emptied: 
 
 def _tried_in_part(runs: Sequence[_Run]) -> Iterator[str]:
     if names := [run.names[0] for run in runs if run.lacks_pod_sets]:
-        yield f"the finished pod sets of {listed(names)}, which the next run would have again"
+        yield f"whether the finished pod sets of {listed(names)}, which the next run would have again, could start"
 
 
 def _unmodelled(engine: Simulator, runs: Sequence[_Run]) -> Iterator[str]:

@@ -62,4 +62,4 @@ def untimed_tolerations(unchanged: Simulator, changed: Simulator) -> Iterator[st
         if must_leave(changed, taint, pod) is None
     ]
     if pods:
-        yield f"any tolerationSeconds of {listed(dict.fromkeys(pods))}, after which the new taint would evict"
+        yield f"any tolerationSeconds of {listed(dict.fromkeys(pods))}, after which the new taint would evict them"

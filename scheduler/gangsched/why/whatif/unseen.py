@@ -43,7 +43,7 @@ def edits_without_effect(unchanged: Simulator, changed: Simulator) -> Iterator[s
         f"RuntimeClass/{name}" for name, was in old.runtime_classes.items() if new.runtime_classes.get(name) != was
     ]
     if edited:
-        yield f"the edit of {listed(edited)}: the pods of the input keep what it has given them, but new pods would not"
+        yield f"the edit of {listed(edited)}: the pods of the input keep its old values, but new pods would not"
 
     def is_active(facts: Facts, key: str) -> bool:
         return dig(facts.manifest(key), "spec", "active") is not False
@@ -66,7 +66,7 @@ def deleted_pods(unchanged: Simulator, changed: Simulator, names: Sequence[str])
     named = {name.rpartition("/")[2] for name in names if name.lower().startswith(("pod/", "pods/", "po/"))}
     pods = (pod for pod in Inspector(unchanged.core).pods.values() if pod.name in named and has_controller(pod))
     if gone := [f"pod/{pod.key}" for pod in pods if changed.api_server.admission.pod(pod.key) is None]:
-        yield f"what a controller does about the deleted {listed(gone)}: it may replace the pod, restart or fail"
+        yield f"what a controller does about the deleted {listed(gone)}: it may replace it, or restart or fail the job"
 
 
 def rules_of(engine: Simulator, pods: Sequence[Pod], groups: Sequence[Group] = ()) -> Iterator[str]:
