@@ -111,7 +111,7 @@ def test_a_grid_that_cannot_be_run_is_refused(arguments, message):
     "arguments, message",
     [
         (dict(by=["queue"], require="jobs<=9"), "by: found a list, but expected the name of one column"),
-        (dict(by="queue"), "--by: this sweep has no goal, and a sweep uses --by only to judge goals"),
+        (dict(by="queue"), "--by: the option needs --require, because a sweep uses --by only to judge goals"),
         (dict(require="jobs<=1x", loads=[1, 2]), "compares with the first run, but there is only one"),
         (dict(failures=[dict(node="node-1", down="soon", up=None)]), "soon"),
         (dict(cache="jobs.csv/cache"), "--cache: the sweep cannot write to jobs.csv/cache"),

@@ -190,8 +190,8 @@ class OldTraceClient(Client):
                 at(
                     identity,
                     invalid(
-                        "the object is the trace's own: the trace added it directly, and this workload did not "
-                        "create it"
+                        "the workload on this line would update this object, but the object is the trace's own, "
+                        "added by an earlier line"
                     ),
                 ),
                 "it is not updated",
