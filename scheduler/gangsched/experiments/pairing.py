@@ -59,9 +59,9 @@ class Pair:
     def values(self, metric: str) -> tuple[float | None, float | None]:
         """Return the metric's value in the first run and in the later run. An unknown value is None.
 
-        If some job never starts, fails or gets stuck in both runs, a time metric covers only the jobs that were served.
-        The reason is that a stuck job stays queued until the replay ends, so its time could hide a real change for the
-        other jobs, or be mistaken for one.
+        A job is unserved if it never starts, fails or gets stuck. If the same job is unserved in both runs, a time
+        metric covers only the served jobs. The reason is that a stuck job stays queued until the replay ends. Its time
+        could hide a real change for the other jobs, or be mistaken for such a change.
         """
         is_skewed = self.stuck_in_both and metric_named(metric).needs_served_jobs
         before, after = (

@@ -23,8 +23,8 @@ def check_runs(runs: Sequence[ReplayOptions], *, is_check: bool) -> list[QueueCh
     If there is only one run, its queues are compared with the queues recorded in its trace. The runs' files must be
     readable more than once.
 
-    Raises QueueRefused if ``is_check`` is True and a changed queue object cannot be loaded. Any other bad input gives a
-    result without problems, because the replay reports that input later.
+    ``is_check`` is True if the user asked for a pass or fail result, with ``--require``. A changed queue object that
+    cannot be loaded then raises QueueRefused. All other bad input is ignored here, because the replay reports it later.
     """
     if len(runs) == 1:
         return [_check(None, runs[0], is_check=is_check)]
@@ -76,10 +76,12 @@ class _History:
         self.queues = QueueSet.of(engine.decoder, engine.core)
 
     def completing(self, queues: QueueSet, given_kinds: Container[str]) -> QueueSet:
-        """Return ``queues``, which come from the user's files, completed with queue objects from the trace.
+        """Return the user's ``queues``, together with the trace's queue objects that the user's files do not replace.
 
-        Kueue objects are added for each kind that is not in ``given_kinds``, because the cluster would still have those
-        objects. If the trace was not recorded from a cluster, its Volcano Queues are added too.
+        ``given_kinds`` holds the Kueue kinds that the user's files define. If ``queues`` has any Kueue object, the
+        trace's Kueue objects of all other kinds are added, because the cluster would still have those objects. The
+        trace's Volcano Queues are added only if the trace was written by hand or generated, and not recorded from a
+        cluster.
         """
         own = self.queues
         if not self._is_recorded:  # the author of a trace may add Queues to the given ones

@@ -76,9 +76,11 @@ def _keys_in(queues: Any) -> _Keys:
 def _removed(own: _Keys, earlier: Sequence[_Keys], every: Sequence[_Keys]) -> list[str]:
     """Return the keys of the Kueue objects that the queue file ``own`` removes, compared with other runs' files.
 
-    ``earlier`` holds the files of the runs that come before this run in the comparison, and ``every`` holds the files
-    of all runs. An object counts as removed if a file in ``earlier`` has the object and ``own`` does not. If ``own``
-    has no LocalQueue at all, the LocalQueues of all files in ``every`` count as removed.
+    Each run of a comparison may have its own queue file. ``earlier`` holds the files of the runs before this run. An
+    object counts as removed if one of those files has the object and ``own`` does not.
+
+    ``every`` holds the files of all runs. It is used only if ``own`` has no LocalQueue at all. The LocalQueues of all
+    those files then count as removed, so that the replay does not assume that they still exist.
     """
     removed = {key for other in earlier for key in other.cluster_wide - own.cluster_wide}
     if own.local_queues:

@@ -12,9 +12,11 @@ from gangsched.replay.results.spread import nearest_rank
 
 @frozen
 class Sample:
-    """A sorted list of the jobs' values for one metric, in which the positions listed in ``left_out`` are skipped.
+    """Holds the jobs' values for one metric in sorted order, and can hide the values of one day's jobs.
 
-    Leaving out a day copies nothing, so that a trace of many days costs no more than one sort.
+    To estimate a metric's variance, the caller recomputes the metric with one day left out at a time. ``left_out``
+    lists the positions of that day's values in ``ordered``. The samples for all days share that list, so that the
+    values are sorted only once.
     """
 
     ordered: Sequence[float]
@@ -65,8 +67,8 @@ def percentile(percent: int) -> Statistic:
 def total(sample: Sample) -> float | None:
     """Return the sum of the sample's values.
 
-    If one day's values are left out of the sample, the sum is scaled up to estimate the sum over all days. Returns None
-    if the omitted day was the only day.
+    To estimate a metric's variance, the caller recomputes the metric with one day left out at a time. The sum of such a
+    sample is scaled up to all days, for example by 7/6 for a week. Return None if no day remains.
     """
     if not sample.left_out:
         return sample.total

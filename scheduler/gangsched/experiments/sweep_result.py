@@ -55,9 +55,11 @@ _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 class Sweep(ShownAsText):
     """The results of a sweep, which replays every combination of the given traces, policies, clusters and loads.
 
-    ``runs`` has one dict for each replay, in the order of the grid. ``reused`` is the number of replays whose results
-    came from the cache. ``warnings`` holds each distinct warning once. ``not_judged`` holds sentences that say what the
-    replays leave out or do not model.
+    A load is a factor on the rate at which jobs arrive. Each combination is called a setting.
+
+    ``runs`` has one dict for each replay, in the order in which the combinations were generated. ``reused`` is the
+    number of replays whose results came from the cache. ``warnings`` holds each distinct warning once. ``not_judged``
+    holds sentences that say what the replays leave out or do not model.
     """
 
     def __init__(
@@ -81,36 +83,39 @@ class Sweep(ShownAsText):
 
     @cached_property
     def settings(self) -> list[Row]:
-        """Return one dict for each setting (a trace, policy, cluster and load) that the sweep tried.
+        """Return one dict for each setting (a combination of trace, policy, cluster and load) that the sweep tried.
 
-        Each dict has the setting's metrics on the unchanged trace, and says whether the setting meets the goals. The
-        list is empty unless goals were given with the argument ``require``.
+        Each dict says whether the setting meets the goals in the argument ``require``, such as ``queued_p90<=2h``. The
+        dict also has the metrics of one replay of the trace at the setting's load, without the random variation that
+        ``seeds`` adds. The list is empty if no goals were given.
         """
         return [each.row() for each in self._choice.judged] if self._choice.goals else []
 
     @cached_property
     def cheapest(self) -> Row | None:
-        """Return the item of ``settings`` that meets the sweep's goals at the lowest cost, or None if no item meets
-        them.
+        """Return the cheapest item of ``settings`` that meets the goals, or None if no item meets them.
 
-        Without prices, cost is measured in node hours. If the sweep has several traces or loads, the chosen cluster and
-        policy must meet the goals for every trace and load.
+        The goals are the conditions in the argument ``require``, such as ``queued_p90<=2h``. Without prices, cost is
+        measured in node hours. If the sweep has several traces or loads, the chosen cluster and policy must meet the
+        goals for every trace and load.
         """
         return None if self._choice.cheapest is None else self._choice.cheapest.row()
 
     @property
     def goals_met(self) -> bool:
-        """True if some setting of the sweep meets the goals, or if no goals were given.
+        """True if some cluster and policy meet the goals for every trace and load, or if no goals were given.
 
-        When this is False, ``gangsched sweep`` exits with code 1.
+        The goals are the conditions in the argument ``require``, such as ``queued_p90<=2h``. When this is False,
+        ``gangsched sweep`` exits with code 1.
         """
         return not self._choice.goals or self.cheapest is not None
 
     @cached_property
     def verdict(self) -> list[str]:
-        """Return sentences that name, for each trace and load, the cheapest setting of the sweep that meets the goals.
+        """Return sentences that name, for each trace and load, the cheapest cluster and policy that meet the goals.
 
-        The list is empty unless goals were given with the argument ``require``.
+        The goals are the conditions in the argument ``require``, such as ``queued_p90<=2h``. The list is empty if no
+        goals were given.
         """
         return (
             [*cheapest_text.sentences(self._choice), *map(as_sentence, self._own_advice)] if self._choice.goals else []
@@ -133,9 +138,10 @@ class Sweep(ShownAsText):
     def effects(self) -> list[Row]:
         """Return how each metric differs between each setting of the sweep and that setting's baseline.
 
-        Each item is a dict like those of ``Comparison.effects``, and its key ``against`` names the baseline. The
-        baseline is the setting with the first policy and the same trace, cluster and load. If the sweep has only one
-        policy, the baseline is the first setting with the same trace.
+        A setting is a combination of trace, policy, cluster and load. Its baseline is the same combination with the
+        first policy. If the sweep has only one policy, the baseline is the first setting with the same trace.
+
+        Each item is a dict like those of ``Comparison.effects``, and its key ``against`` names the baseline.
         """
         by_seed: dict[Setting, dict[int, Row]] = {}
         for run in self.runs:
@@ -163,9 +169,10 @@ class Sweep(ShownAsText):
         return tables | (judged if self._choice.goals else {}) | rest
 
     def chart(self) -> Figure:
-        """Return a matplotlib figure that plots the cost of each setting of the sweep against the first goal's metric.
+        """Return a matplotlib figure that plots cost against one metric, for each combination that the sweep tried.
 
-        If the sweep has no goals, the cost is plotted against the p90 time queued.
+        The metric is that of the first goal in the argument ``require``, such as ``queued_mean`` for
+        ``queued_mean<=1h``. If no goals were given, the metric is the p90 time queued.
         """
         require_charts("chart")
         from gangsched.experiments import charts, cost_chart
@@ -187,9 +194,12 @@ class Sweep(ShownAsText):
         return self.text()
 
     def text(self, width: int | None = None) -> str:
-        """Return the sweep's results as text tables: each setting's mean metrics, and its difference from its baseline.
+        """Return the sweep's results as text, with a table row for each combination of trace, policy, cluster and load.
 
-        If the sweep has goals, the text instead gives each setting's cost and says whether the setting meets the goals.
+        If the argument ``require`` gave goals, such as ``queued_p90<=2h``, each row has the combination's cost and says
+        whether the goals are met. Without goals, each row has the mean metrics, and a second table compares the
+        combinations, as ``effects`` does.
+
         Columns that do not fit in ``width`` characters continue in another block below.
         """
         if self._choice.goals:
@@ -205,9 +215,10 @@ class Sweep(ShownAsText):
     def markdown(self) -> str:
         """Return the sweep's results as Markdown for a comment on a pull request.
 
-        With goals, the comment names the cheapest setting that meets them. Without goals, it shows how each setting
-        differs from its baseline. A table of the settings follows, and then a list of what the replays leave out or do
-        not model.
+        If the argument ``require`` gave goals, such as ``queued_p90<=2h``, the comment first names the cheapest cluster
+        and policy that meet them. Without goals, it first shows the differences in mean time queued, from ``effects``.
+        A table of the combinations that the sweep tried comes next. The comment ends with a list of what the replays
+        leave out or do not model.
         """
         if self._choice.goals:
             cells = cheapest_text.table(self._choice, _MOST_ROWS_OF_COMMENT)
@@ -260,9 +271,10 @@ class Sweep(ShownAsText):
 
 
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:
-    """Map each setting of a sweep (trace, policy, nodes, load) to the baseline setting that it is compared with.
+    """Map each setting of a sweep to its baseline, which is the setting that it is compared with.
 
-    A setting that is its own baseline is not a key of the result.
+    A setting is a tuple of trace, policy, nodes and load factor. Its baseline is normally the same tuple with the
+    sweep's first policy. A setting that is its own baseline is not a key of the result.
     """
     first_policy = settings[0][1] if settings else None
     has_one_policy = all(policy == first_policy for _, policy, _, _ in settings)

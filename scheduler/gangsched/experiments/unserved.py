@@ -14,10 +14,10 @@ from gangsched.experiments.pairing import Pair
 
 
 def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
-    """Return a sentence that counts the jobs served in the first run but not in the run at ``index``.
+    """Return a sentence that counts the jobs served in a comparison's first run but not in the run at ``index``.
 
-    A job is not served if it never starts, fails or gets stuck. The sentence also gives the counts by the column that
-    groups the results, such as the queue. Return '' if there is no such job.
+    A job is not served if it never starts, fails or gets stuck. Return '' if there is no such job. If the results are
+    grouped, for example by queue, the sentence also gives the count for each group.
     """
     pair = outcome.pair(index)
     if not pair.newly_unserved:
@@ -54,11 +54,11 @@ def always_unserved_sentence(outcome: Outcome) -> str:
 
 
 def resamples_sentence(outcome: Outcome) -> str:
-    """Return a sentence that warns if the compared runs differ in unserved jobs only on resampled input, or else ''.
+    """Return a warning if the compared runs differ in their number of unserved jobs only when the input is varied.
 
-    A job is unserved if it never starts, fails or gets stuck. A resample is a random variation of the job history. The
-    sentence is returned if all runs have the same number of unserved jobs on the original history, but different
-    numbers on the resamples.
+    A job is unserved if it never starts, fails or gets stuck. Each run is replayed on the original job history, and
+    then on random variations of that history, called resamples. The warning is returned if the runs' numbers are equal
+    on the original history but differ on the resamples. In all other cases, the result is ''.
     """
     in_resamples = {outcome.unserved(index) for index in range(len(outcome.runs))}
     if len(in_resamples) > 1 and len({run.whole.unserved for run in outcome.runs}) == 1:

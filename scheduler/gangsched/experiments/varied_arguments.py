@@ -19,12 +19,14 @@ _MOST_COMBINATIONS = 10_000
 
 
 def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[str]) -> dict[str, ReplayOptions]:
-    """Expand each scheduling policy into one policy for each combination of values of its plugin arguments.
+    """Expand each scheduling policy into one variant for each combination of values of its plugin arguments.
 
-    The result maps the name of each expanded policy to its replay options. ``common`` holds the plugin arguments that
-    the user gave for all policies. A common argument goes only to the policies that run the argument's plugin, so that
-    a baseline without the plugin runs only once. If no policy runs the plugin, every policy gets the argument, so that
-    the replays report the mistake.
+    For example, an argument with the values ``1h,24h`` gives two variants. The result maps each variant's name to its
+    replay options.
+
+    ``common`` holds the plugin arguments that the user gave for all policies. Such an argument goes only to the
+    policies that run its plugin, because the other policies would get identical variants. If no policy runs the plugin,
+    every policy gets the argument, so that the replays report the mistake.
     """
     shared = list(map(parse_argument, common))
     plugins_of = {name: _plugins_of(options) for name, options in policies.items()} if shared else {}

@@ -25,9 +25,10 @@ from gangsched_framework.objects import ClusterObject, Pod
 
 
 class _NeedsAllPods(Exception):
-    """Signals that a Job's next pods cannot be derived from one sample pod, so all the Job's pods must be read.
+    """Signals that all of a Job's pods must be read to work out which pods the Job creates next.
 
-    The shortcut with a sample works only while nothing happens to the Job except that its pods succeed.
+    To save time, ``Completions`` normally reads only one pod of each Job, as a sample of the rest. That shortcut works
+    only while the Job's pods simply succeed. It fails, for example, after a pod has been deleted.
     """
 
 
@@ -154,8 +155,8 @@ class Completions(Observer):
     def _are_unchanged(self, old: Sequence[ClusterObject], new: Sequence[ClusterObject]) -> bool:
         """Return whether the workload's ``old`` groups all still exist and equal its newly built ``new`` groups.
 
-        A group whose size follows from the number of its pods counts as changed, because the new groups were built from
-        only a sample of the pods.
+        To save time, the caller builds the new groups from only one sample pod of each Job. A group whose size depends
+        on the number of pods therefore comes out differently, and counts as changed.
         """
         if not len(old) == len(new) == len(self._workloads.existing(old)):
             return False

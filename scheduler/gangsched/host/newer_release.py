@@ -14,10 +14,12 @@ _LAST_COMPARED = 38
 
 
 def release_caveats(api: ApiServer, minor: int, about: Sequence[Pod | Group] | None = None) -> list[str]:
-    """Return a warning if Kubernetes 1.``minor`` may schedule differently from the older release that gangsched models.
+    """Return a warning if the cluster's Kubernetes release may schedule differently from gangsched.
 
-    The returned list holds one warning, or is empty. ``about`` holds the pods and groups to check. If ``about`` is
-    None, all the pods and groups in the engine are checked.
+    ``minor`` is the cluster's minor version, such as 38 for 1.38. Only a release newer than the one that gangsched
+    models can cause the warning. The returned list holds one warning, or is empty.
+
+    ``about`` holds the pods and groups to check. If ``about`` is None, all those in the engine are checked.
     """
     if minor <= RULES_MINOR:
         return []

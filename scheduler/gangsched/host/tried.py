@@ -15,8 +15,8 @@ from gangsched_framework.status import Code
 def wait_of(pod_key: str) -> EntityKey:
     """Return a key that identifies this pod's wait at the Permit extension point.
 
-    The ``Tried`` set holds the keys of the work that the engine need not continue. If that set holds this key, the
-    engine may stop running without waiting for the pod to be allowed or rejected.
+    The engine normally keeps running until a waiting pod is allowed or rejected. If a pod has waited too often, this
+    key is added to the ``Tried`` set. The engine may then stop although the pod still waits.
     """
     return EntityKey(f"permit/{pod_key}")
 
@@ -24,9 +24,10 @@ def wait_of(pod_key: str) -> EntityKey:
 class Tried:
     """Holds the keys of the pods and groups that need no further scheduling attempt until the cluster changes.
 
-    A pod that waits at Permit reserves a node and may release the node later. Each such event gives the other jobs
-    another attempt, which could repeat for ever. Therefore only the first ``waits`` waits of each pod cause new
-    attempts. The count starts again when any pod is bound or evicted.
+    The class also counts how often each pod waits at Permit. A pod reserves a node when its wait begins, and releases
+    the node if it is rejected. Both events give the other jobs another attempt, so the attempts could go on for ever.
+    To prevent that, a pod causes no new attempts after it has waited ``waits`` times. The counts start again when any
+    pod is bound or evicted.
     """
 
     def __init__(self, waits: int) -> None:

@@ -24,12 +24,13 @@ def check_queues(
 ) -> QueueCheck:
     """Return the problems that changing Kueue's or Volcano's queues from ``before`` to ``after`` introduces.
 
-    The result separates failures from doubts, which are only warnings. ``nodes`` holds the cluster's nodes, with each
-    node pool at its maximum size. If ``nodes`` is empty, the quotas are not compared with the cluster's capacity.
+    The result separates failures from warnings (``doubts``). ``nodes`` holds the cluster's nodes, with each node pool
+    at its maximum size. If ``nodes`` is empty, the quotas are not compared with the cluster's capacity.
 
-    Pass ``kept`` if the change will be applied to a cluster. ``kept`` holds the objects of ``before`` that the change
-    does not delete, and that are therefore edited in place. Editing an immutable field of such an object is a failure.
-    Without ``kept``, ``before`` and ``after`` may be independent setups, so the edit is only a doubt.
+    Pass ``kept`` if the change will be applied to a cluster. It holds the objects of ``before`` that stay in the
+    cluster. Changing an immutable field of such an object is a failure, because the cluster would reject the edit.
+    Without ``kept``, the same difference is only a warning, because ``before`` and ``after`` may describe two separate
+    clusters.
     """
     if before == after:
         return QueueCheck()

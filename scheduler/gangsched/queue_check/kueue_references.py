@@ -81,9 +81,11 @@ def _of_dangling(
 ) -> Iterator[Problem]:
     """Yield a problem for a Kueue queue that refers to an object which is missing from the changed configuration.
 
-    The object may exist in the cluster although the user's files omit it. The problem is therefore only a warning if
-    the files seem to omit all objects of that kind. Nothing is yielded if the configuration before the change suggests
-    that the cluster has the object, for example because an active queue already used it.
+    The problem is normally a failure. However, the user's files may describe only a part of the cluster. If the files
+    seem to omit all objects of that kind, the problem is only a warning.
+
+    Nothing is yielded if there is evidence that the object exists outside the files. For example, the object was
+    missing from ``before`` too, yet a queue that used it was active.
     """
     kind, target = reference.kind, title_of(reference.target)
     users = [each.queue for each in earlier if each.target == reference.target]

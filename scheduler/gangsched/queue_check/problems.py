@@ -72,7 +72,7 @@ def refusal(key: str, reason: str) -> Problem:
 def label_of(key: str) -> str:
     """Shorten the key ``Kind/namespace/name`` to ``Kind/name``, unless the object is a LocalQueue.
 
-    A LocalQueue keeps its namespace, because the other kinds of queue object are all cluster-scoped.
+    A LocalQueue keeps its whole key, because it is the only kind of queue object that belongs to a namespace.
     """
     kind, _, name = key.split("/", 2)
     return key if kind == "LocalQueue" else f"{kind}/{name}"

@@ -41,8 +41,9 @@ _REMARKS = ("comment", "comments", "note", "notes", "remark", "remarks", "source
 class Fleet:
     """Applies the options ``--add-nodes``, ``--speed`` and ``--price`` to one replay.
 
-    Create the ``Fleet`` before the jobs of a job table are read. Call ``match`` or ``matched_with`` before the replay
-    plays its first event. The methods raise InputError if an option is invalid.
+    If the trace is a table of jobs, such as a CSV file, create the ``Fleet`` before the jobs are read, because
+    ``--speed`` may need extra columns. Before the replay starts, call ``match`` or ``matched_with`` to find the nodes
+    that have the GPU models named in the options. The methods raise InputError if an option is invalid.
     """
 
     def __init__(self, options: ReplayOptions, source: EventSource, tell: Tell) -> None:

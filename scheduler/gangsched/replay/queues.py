@@ -149,10 +149,10 @@ class ReplayQueues:
         return given
 
     def _give_namespaces(self, table: TableTrace) -> None:
-        """Run each job of a table in the namespace named after its queue, if that namespace has a custom resource.
+        """Assign namespaces to the jobs of a table, such as a CSV file, so that namespaced resources can apply to them.
 
-        Only the custom resources in ``--queues``, such as ElasticQuotas, count. A job table has no namespaces, so those
-        resources would otherwise apply to no job.
+        A table of jobs has no namespaces, but ``--queues`` may hold namespaced custom resources, such as ElasticQuotas.
+        For example, if an ElasticQuota is in the namespace ``ml``, the jobs of the queue ``ml`` run in that namespace.
         """
         table.queue_namespaces = namespaces = {obj.namespace for obj in self._given.custom} - {""}
         if namespaces and "default" not in namespaces and namespaces.isdisjoint(job.queue for job in table.jobs()):
@@ -207,9 +207,10 @@ class ReplayQueues:
 
     @property
     def may_be_the_traces(self) -> bool:
-        """Return whether Kueue's queues may come from the trace itself, and not only from ``--queues``.
+        """Return whether the replay runs Kueue on a trace that may define its own ClusterQueues.
 
-        That is so if the replay runs Kueue, and the trace's format can contain Kueue objects.
+        A trace of events may define them. A plain table of jobs cannot. An exported list of Kueue Workloads counts only
+        if it includes ClusterQueues.
         """
         source = self._source
         has_none = self._is_plain_table or (isinstance(source, WorkloadList) and not source.has_cluster_queues)
@@ -226,10 +227,11 @@ class ReplayQueues:
 
     @property
     def _has_lost_its_queues(self) -> bool:
-        """Return whether this run's ``--queues`` file has no queues because the change under test removed them all.
+        """Return whether this run's ``--queues`` file removes LocalQueues that a compared run's file has.
 
-        The result is False if the file still has a Topology object. Such a file is the way to ask for default queues
-        that share the cluster equally.
+        The caller then creates no default queues, because those would hide the effect of the removal. The result is
+        False if the file has Volcano Queues or a Topology object. A file with only a Topology is how a user asks for
+        default queues that share the cluster equally.
         """
         return removes_local_queues(self._removed) and not self._given.volcano and "Topology" not in self._given.kinds
 
@@ -279,8 +281,9 @@ class ReplayQueues:
     def _keeps_of_kueue(self, kind: str) -> bool:
         """Return whether the replay keeps the trace's Kueue objects of this kind even though ``--queues`` is given.
 
-        Only LocalQueues can be kept, with a warning, when ``--queues`` has ClusterQueues but no LocalQueues. Teams
-        often manage their LocalQueues outside the file that defines the ClusterQueues.
+        ``--queues`` normally replaces all of the trace's Kueue objects. The exception is a file that has ClusterQueues
+        but no LocalQueues. The method then warns and keeps the trace's LocalQueues, because teams often manage their
+        LocalQueues in separate files.
         """
         kinds = self._given.kinds
         leaves_them_out = "ClusterQueue" in kinds and "LocalQueue" not in kinds
@@ -354,10 +357,11 @@ def _read_without_kueue(queues: Any, decoder: Decoder) -> _Given:
 
 
 def _check_without_queues(kinds: frozenset[str], path: str) -> None:
-    """Raise InputError if a ``--queues`` file that has no ClusterQueue and no Volcano Queue is probably a mistake.
+    """Raise InputError if a ``--queues`` file without queues is probably a mistake.
 
-    ``kinds`` holds the kinds of the Kueue objects in the file. The file is rejected if ``kinds`` is empty, or has a
-    kind that needs a ClusterQueue, such as LocalQueue. The replay would otherwise silently use default quotas.
+    The caller has found no ClusterQueue and no Volcano Queue in the file, so the replay would use default quotas.
+    ``kinds`` holds the kinds of the file's Kueue objects. The file is rejected if it has no Kueue object at all, or has
+    an object that needs a ClusterQueue, such as a LocalQueue. A file with only a Topology, for example, is accepted.
     """
     dependents = [kind for kind in _NEED_A_CLUSTER_QUEUE if kind in kinds]
     if kinds and not dependents:

@@ -167,7 +167,11 @@ def out_of_reach(queue: Queue, short: Usage, every_queue: Iterable[Queue]) -> It
 
 
 def _not_lent(queue: Queue, key: FlavorResource, others: Iterable[QuotaNode]) -> Iterator[Unused]:
-    """Yield the unused quota of ``others`` that is behind a lendingLimit, or is outside the queue's cohort tree."""
+    """Yield the unused quota that other ClusterQueues and Cohorts (``others``) cannot lend to ``queue``.
+
+    Either the owner's lendingLimit holds the quota back, or the owner is outside the cohort tree of ``queue``. ``key``
+    is the (flavor, resource) pair to check.
+    """
     for node in others:
         if node.root is queue.root and node.unused_kept(key):
             yield Unused(Barrier.LENDING_LIMIT, node, key, node.unused_kept(key))
@@ -176,7 +180,11 @@ def _not_lent(queue: Queue, key: FlavorResource, others: Iterable[QuotaNode]) ->
 
 
 def _in_unlisted_flavors(queue: Queue, short: Usage, lenders: Iterable[QuotaNode]) -> Iterator[Unused]:
-    """Yield the lenders' unused quota of the resources in ``short``, in flavors that the ClusterQueue does not list."""
+    """Yield the unused quota that the ClusterQueue cannot borrow because its spec does not list the quota's flavor.
+
+    ``lenders`` holds the other ClusterQueues and the Cohorts in the same cohort tree. Only the resources that a
+    Workload lacks are checked. ``short`` names those resources, in (flavor, resource) pairs.
+    """
     resources = {resource for _, resource in short}
     for node in lenders:
         for key in node.quotas:

@@ -30,9 +30,9 @@ def cannot_grow(pool: Pool) -> str:
 
 
 def waiting_for_place(api: Requests, simulation: Simulation, pools: Sequence[Pool]) -> Iterator[tuple[Workload, Pool]]:
-    """Yield a (Workload, node pool) pair for each pool whose new nodes would suit a Workload that Kueue cannot place.
+    """Yield (Workload, node pool) pairs in which the pending Workload could use new nodes from the pool.
 
-    Only pending Workloads that fit no domain of Kueue's topology are considered.
+    Only Workloads that fit no domain of Kueue's topology, such as a rack, are considered.
     """
     kueue = next((gate for gate in api.admission.gates if isinstance(gate, Kueue)), None)
     if kueue is None or not (kueue.queues.placing and kueue.queues.line_of and pools):

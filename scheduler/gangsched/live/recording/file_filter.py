@@ -181,7 +181,11 @@ def _is_always_kept(name: str, value: Any) -> bool:
 
 
 def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
-    """Return whether a field's name, or the name that stands beside it in ``holder``, suggests a secret."""
+    """Return whether a field's name suggests that the field holds a secret.
+
+    ``holder`` is the mapping that contains the field. For a field named ``value``, the mapping's ``name`` or ``key`` is
+    checked, as in ``{name: DB_PASSWORD, value: …}``.
+    """
     # In a pair such as {name: DB_PASSWORD, value: …}, the name says what the value is.
     key = str(holder.get("name") or holder.get("key") or "") if name == "value" else name
     is_key_of_pair = name == "key" and not holder.keys().isdisjoint(("value", "values", "operator", "effect"))

@@ -62,8 +62,8 @@ def priority_of(template: Raw | None) -> dict[str, object]:
 def check_minimum(workload: Workload, block: Raw, path: tuple[Step, ...], most: int, counted_by: str) -> None:
     """Raise InputError if the gang's ``minCount`` in the scheduling ``block`` exceeds ``most`` pods.
 
-    ``counted_by`` names the workload's field that sets this limit, for the error message. The check applies only when
-    manifests are read strictly.
+    ``counted_by`` names the workload's field that sets this limit, for the error message. The check is skipped if the
+    decoder has ``strict=False``, because such a decoder accepts objects that an API server would reject.
     """
     minimum = dig(block, *MIN_COUNT) or 0
     if minimum > most and workload.context.strict:

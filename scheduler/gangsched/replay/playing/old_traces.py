@@ -86,10 +86,11 @@ class OldTraceClient(Client):
         super()._change(event)
 
     def _may_have_existed(self, identity: Identity) -> bool:
-        """Return whether a missing pod or group may have existed when gangsched 0.3.0 replayed this trace.
+        """Return whether a missing pod or group may have existed when an earlier release replayed the trace.
 
-        gangsched 0.3.0 did not model workload controllers. After an update, a workload could therefore have different
-        pods in that release than in the current release.
+        The caller then skips an event about that object with a warning, and does not raise an error. Up to 0.3.0,
+        gangsched did not model workload controllers. After an update, a workload could therefore have other pods than
+        it has in the current release.
         """
         if identity in self._optional:
             return True
@@ -98,10 +99,11 @@ class OldTraceClient(Client):
         return is_owned and any(self._was_changed.get((identity.namespace, stem)) for stem in stems)
 
     def _update_pod(self, event: TraceEvent, current: Pod, new: Pod) -> None:
-        """Update a pod, but keep the pod in its workload's PodGroup if the updated manifest names no group.
+        """Update a pod. If the trace could not have known the pod's PodGroup, keep the pod in that group and warn.
 
-        This applies only to workloads for which gangsched 0.1.0 created no PodGroup, because a trace written for that
-        release could not name the group. The method warns when it keeps the group.
+        gangsched 0.1.0 created no PodGroup for some workloads that now get one. A trace written for that release
+        therefore names no group when it updates such a pod. Applying that update as written would take the pod out of
+        its group.
         """
         if not new.group_name and Identity("PodGroup", new.namespace, current.group_name) in self._optional:
             moved = at(event.identity, found("another group", "the same as before"))
@@ -165,8 +167,11 @@ class OldTraceClient(Client):
     def _takes(self, event: TraceEvent, content: Raw, obj: ClusterObject) -> bool:
         """Return whether the replay should apply ``obj``, a pod or group that was created from a workload's manifest.
 
-        The result is False if gangsched 0.1.0 did not create such an object and the trace has already added an object
-        with the same name. An object of that name that is left over from a deleted workload is removed first.
+        gangsched 0.1.0 created fewer objects for a workload, so traces written for that release add the others
+        explicitly. If the trace has already added such an object, the trace's object stays and the result is False.
+
+        An object of the same name may also be left over from a deleted workload that the trace now adds again. The
+        method removes that leftover, so that ``obj`` can replace it.
         """
         identity, is_optional = Identity.of(obj), not was_created(obj, content)
         if self._api.admission.known(obj) is None:
@@ -255,7 +260,8 @@ class OldTraceClient(Client):
     def _keeps_its_objects(self, event: TraceEvent, manifest: Manifest) -> bool:
         """Return whether the workload's pods and groups must survive the event that updates or deletes the workload.
 
-        They must survive if a later line of the trace names one of those pods or groups. The method then also warns.
+        Up to gangsched 0.3.0, such an event removed no pods, so older traces remove the pods by name later. The pods
+        and groups therefore survive if a later line of the trace names one of them. The method then also warns.
         """
         workload = self._api.workloads.applied.get(key_of_manifest(manifest.content))
         if workload is None or not any(Identity.of(obj) in manifest.spared for obj in workload.objects):

@@ -19,10 +19,10 @@ from gangsched_framework.objects import Pod
 
 
 def with_whole_jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Iterator[TraceEvent]:
-    """Yield the trace's events, with annotations added to the pods that name each pod's job and LocalQueue.
+    """Yield the trace's events, after annotating the pods with the names of their jobs and LocalQueues.
 
-    A job here is a Kueue Workload or a Volcano Job whose pods are not a single gang. The annotations let the replay's
-    results count such a job once, and not once for each pod.
+    The replay's results normally count each gang, and each pod outside a gang, as one job. A Kueue Workload or a
+    Volcano Job may consist of several of those. The annotations let the results count it only once.
     """
     pods = {at: event.obj for at, event in enumerate(events) if event.verb == "add" and isinstance(event.obj, Pod)}
     jobs = _scattered(_jobs(pods, kinds), pods, events)
@@ -65,10 +65,11 @@ def _jobs(pods: dict[int, Pod], kinds: WorkloadKinds) -> dict[int, str]:
 
 
 def _scattered(jobs: dict[int, str], pods: dict[int, Pod], events: Sequence[TraceEvent]) -> dict[int, str]:
-    """Return only the entries of ``jobs`` whose job would otherwise be counted more than once in the results.
+    """Return the entries of ``jobs`` for the jobs that consist of several separately scheduled pods or groups.
 
-    ``jobs`` maps each pod's position in the trace to the key of the pod's job. A job is left out if it has a single
-    pod, or if all its pods belong to one PodGroup or one tree of groups.
+    ``jobs`` maps each pod's position in the trace to the key of the pod's job. The other jobs consist of one pod, one
+    PodGroup or one tree of groups. They need no annotation, because the replay's results already count each of them
+    once.
     """
     parents = parents_in(events)
     rows: defaultdict[str, set[object]] = defaultdict(set)

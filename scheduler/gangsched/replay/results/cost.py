@@ -25,8 +25,10 @@ class Cost:
     """Computes the cost of a replay's nodes from each node's price and the time that the node was in the cluster.
 
     ``leases`` has one item for each stay of a node in the cluster. ``prices`` maps a node's GPU models
-    (``Lease.models``) to the node's hourly price. The cost is averaged from time 0 to ``period``, and ``end`` is the
-    end of the replay, both in nanoseconds. ``pool_minimums`` maps each node pool to its minimum number of nodes.
+    (``Lease.models``) to the node's hourly price. ``pool_minimums`` maps each node pool to its minimum number of nodes.
+
+    ``period`` is the length of time over which the cost is averaged, normally up to the last job's arrival. ``end`` is
+    the time at which the replay ended. Both are in nanoseconds from time 0.
     """
 
     leases: Sequence[Lease]
@@ -43,10 +45,11 @@ class Cost:
         return round(float(24 * Fraction(within + after) / period), 6)
 
     def _paid_after(self, period: int, pool: str, minimum: int) -> Fraction:
-        """Return what a node pool costs from the time ``period`` to the replay's end, while the last jobs finish.
+        """Return a node pool's extra cost for finishing the jobs that remain after the last job has arrived.
 
-        The unit is hourly price × nanoseconds. The pool's ``minimum`` number of nodes is not counted, because those
-        nodes are paid for whether or not any job runs.
+        The cost covers the time from ``period``, which is the last arrival, to the replay's end. Only the nodes above
+        the pool's ``minimum`` count, because the minimum is paid for whether or not any job runs. The unit is hourly
+        price × nanoseconds.
         """
         times = [(lease, lease.paid(self.end) - lease.paid(period)) for lease in self.leases if lease.pool == pool]
         whole_time = sum(time for _, time in times)
