@@ -75,8 +75,10 @@ class CustomObject(Stored):
 class CustomKind:
     """A kind of custom resource. A plugin lists the kinds that it reads in its class attribute ``custom_kinds``.
 
-    The readers then keep objects of that kind, ``handle.lister(kind)`` returns them, and ``ClusterEvent(kind, action)``
-    names their events. Two kinds are equal if their ``api_version`` and ``kind`` are.
+    gangsched then loads the objects of that kind from its input, such as manifests or a cluster dump. The plugin gets
+    them from ``handle.lister(kind)``, and refers to their events as ``ClusterEvent(kind, action)``.
+
+    Two kinds are equal if their ``api_version`` and ``kind`` are.
 
     Attributes:
         api_version: The API group and version, such as ``scheduling.x-k8s.io/v1alpha1``.
@@ -84,7 +86,7 @@ class CustomKind:
         plural: The resource's name on the API server. The default is the regular English plural in lower case, such as
             ``policies`` for ``Policy``.
         namespaced: False for a cluster-wide kind.
-        validate: A function that the readers call with each ``CustomObject``. If it raises ValueError or a
+        validate: A function that is called with each ``CustomObject`` as it is loaded. If it raises ValueError or a
             GangschedError, the user gets that message with the object's file and line.
     """
 

@@ -101,8 +101,9 @@ class Speeds:
 def models_of(node: Node) -> tuple[str, ...]:
     """Return the hardware model names by which a speed rule or a price can select this node.
 
-    A node with GPUs has one name: the value of its GPU model label, or ``gpu`` if the label is missing. A node without
-    GPUs has the name ``cpu``, and also the value of that label if the label is set.
+    A node with allocatable GPUs has one name: the value of its label ``nvidia.com/gpu.product``, or ``gpu`` if the
+    label is missing. Any other node has the name ``cpu``. If such a node carries the label although it offers no GPU,
+    the label's value is a second name.
     """
     model = node.labels.get(GPU_MODEL)
     for resource, amount in node.allocatable.scalars.items():
@@ -125,11 +126,10 @@ def cell_of(pod: Pod, column: str) -> str:
 
 
 def runs_with(pod: Pod, forest: Forest) -> EntityKey | None:
-    """Return the key of the pod group whose pods all run at the same speed as this pod.
+    """Return the key of the pod group whose pods all run at the same speed as this pod, or None if there is none.
 
-    The group is the root of the pod's group hierarchy, if that root is a gang or has a duration annotation. Otherwise
-    it is the pod's own group, if that group is a gang. In all other cases the pod runs at its own speed, and the result
-    is None.
+    The root of the pod's group hierarchy is tried first. It qualifies if it is a gang or has a duration annotation. The
+    pod's own group is tried next, and qualifies only if it is a gang.
     """
     if pod.group_key is None:
         return None

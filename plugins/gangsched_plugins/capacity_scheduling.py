@@ -37,8 +37,9 @@ class Quota(NamedTuple):
 class Excess(NamedTuple):
     """Records that the amount ``wanted`` of one resource is above the amount ``allowed`` by ElasticQuotas.
 
-    ``limit`` is ``"max"`` if the namespace's own maximum is exceeded. It is ``"min"`` if a guaranteed minimum, or the
-    sum of all quotas' minimums, is exceeded.
+    ``limit`` names the ElasticQuota field from which ``allowed`` comes: ``"max"`` or ``"min"``. A ``min`` acts as an
+    upper bound in two checks. A namespace that uses more than its own ``min`` is borrowing. And all namespaces with a
+    quota may together use no more than the sum of their ``min`` values.
     """
 
     limit: str
@@ -194,7 +195,9 @@ class CapacityScheduling(Preemption):
         """Return False, because this plugin can evict pods of any priority and so may always find victims.
 
         The engine calls ``powerless`` to ask whether a preemptor of this priority certainly has nothing to evict.
-        Defining the method also lets a trace replay skip a pod's retries while the cluster is unchanged.
+
+        The method is defined although it never returns True, because a plugin that has it also promises to decide alike
+        for equal pods in an unchanged cluster. A trace replay can then skip retries until the cluster changes.
         """
         return False
 

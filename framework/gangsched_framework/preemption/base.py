@@ -26,12 +26,13 @@ from gangsched_framework.status import Status, error, unresolvable, unschedulabl
 class Preemption:
     """The base class of a plugin that evicts pods. Override ``victims``, and if need be ``why_not_eligible``.
 
-    It serves PostFilter and PodGroupPostFilter as DefaultPreemption does. It removes the pods that your rule allows,
-    checks that the preemptor then fits, and puts back as many as it can, those that a disruption budget protects first.
-    Then it returns the remaining victims and the nodes to nominate. Upstream: ``preemption.Evaluator``.
+    The class implements PostFilter and PodGroupPostFilter as DefaultPreemption does. In a dry run, it removes all the
+    pods that ``victims`` returns, and checks that the preemptor then fits. Next it puts back as many pods as it can,
+    starting with those that a disruption budget protects. It returns the pods that it could not put back, which are to
+    be evicted, and the nodes to nominate. Upstream: ``preemption.Evaluator``.
 
     A constructor of your own must call ``super().__init__(args, handle)``. That reads DefaultPreemption's two
-    arguments, ``minCandidateNodesPercentage`` (10) and ``minCandidateNodesAbsolute`` (100).
+    arguments, ``minCandidateNodesPercentage`` (default 10) and ``minCandidateNodesAbsolute`` (default 100).
 
     Attributes:
         handle: The plugin's ``Handle``.
@@ -51,14 +52,15 @@ class Preemption:
         By default, these are the items of lower priority.
 
         Each item is a ``PreemptionUnit``: one pod, or several pods that must be evicted together. ``running`` holds the
-        units of one node, least important first. If the preemptor is a pod group, ``running`` may also hold the units
-        of the whole cluster. Units of every priority are included, but the preemptor's own running pods are not.
+        units of one node, least important first. If the preemptor is a pod group, a call may cover the whole cluster
+        instead of one node. Units of every priority are included, but the preemptor's own running pods are not.
 
         The scheduler evicts only as many of the returned units as the preemptor needs in order to fit. It tries to
         spare the units at the end of your result first.
 
-        One scheduling attempt may call this method many times, always before any victim is removed from the snapshot.
-        So if your rule counts the victims that it has already chosen, keep the count in a local variable.
+        One scheduling attempt may call this method many times, and each call sees a snapshot from which no victim has
+        been removed yet. If you need a running total, such as the GPUs taken from each namespace, keep it in a local
+        variable so that each call starts from zero.
         """
         return (unit for unit in running if unit.priority < preemptor.priority)
 
@@ -94,9 +96,9 @@ class Preemption:
 class LowerPriorityPreemption(Preemption):
     """The base class of a preemption plugin that evicts only pods of lower priority than the preemptor.
 
-    The ``victims`` method is offered only such pods. Prefer this class to ``Preemption`` if your plugin only spares
-    some of the pods that DefaultPreemption would evict. A trace replay then runs faster, because it can skip a waiting
-    gang's retries while no pod or group has a lower priority than the gang.
+    The ``victims`` method is offered only such pods. Prefer this class to ``Preemption`` if your plugin never needs to
+    evict a pod of equal or higher priority. A trace replay then runs faster, because it can skip a waiting gang's
+    retries while no pod or group has a lower priority than the gang.
     """
 
     _may_read_clock = True
@@ -104,9 +106,10 @@ class LowerPriorityPreemption(Preemption):
     def powerless(self, priority: int) -> bool:
         """Return True if a preemptor of this priority certainly has nothing to evict. The check takes constant time.
 
-        The result is True when no pod or group has a lower priority, and no pod is bound to a node that the scheduler
-        does not know. The result is always False if a subclass overrides ``why_not_eligible``, because the override may
-        give a different reason at each attempt.
+        The result is True when no pod or group has a lower priority. There are two exceptions, because the engine must
+        not skip an attempt that could fail with a different message. The result is False while a pod is bound to a node
+        that does not exist, which can end the search for victims with an error. It is also False if a subclass
+        overrides ``why_not_eligible``, which may give a different reason at each attempt.
         """
         if type(self).why_not_eligible is not Preemption.why_not_eligible:
             return False

@@ -14,10 +14,11 @@ from gangsched_framework.state.node_info import NodeInfo
 class Limits:
     """Checks a preemptor against the limits that do not depend on a node, such as a namespace's quota.
 
-    Each limit is enforced by a PreFilter plugin of the profile that implements ``JudgesPodAlone``. ``plugin`` is the
-    plugin that is preempting, and it may evict pods to bring the preemptor below a limit. The exception is a *foreign*
-    limit, which is a limit enforced by another plugin that also preempts. Only that other plugin knows which pods its
-    limit protects.
+    Each limit is enforced by a PreFilter plugin of the profile that implements ``JudgesPodAlone``.
+
+    The argument ``plugin`` is the plugin that is preempting. It may evict pods to bring the preemptor within a limit,
+    unless that limit is *foreign*. A limit is foreign if another preemption plugin enforces it. For example,
+    CapacityScheduling's quotas are foreign to DefaultPreemption, which does not know which pods they protect.
     """
 
     def __init__(self, framework: PluginRunner, plugin: object) -> None:
@@ -46,11 +47,11 @@ class Limits:
         return bool(_first_refusing(self._own, state, pod, (node,)))
 
     def foreign_refusal(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> str:
-        """Return the reason why the pod may not preempt, if the pod exceeds a quota or similar limit of another plugin.
+        """Return a reason to refuse preemption if the pod exceeds a limit of another preemption plugin, or else ''.
 
-        Only the limits of plugins that preempt too are checked, because only such a plugin knows which pods its limit
-        protects. The reason names that plugin, and is meant as the end of a status message. Returns '' if no such limit
-        is exceeded.
+        For example, DefaultPreemption must not evict pods to get a pod within a quota of CapacityScheduling, because
+        only CapacityScheduling knows which pods the quota protects. The reason names the plugin that enforces the
+        limit, and is worded to end a status message.
         """
         name = _first_refusing(self._foreign, state, pod, nodes)
         return name and f"not eligible, as it exceeds a limit of {name}."

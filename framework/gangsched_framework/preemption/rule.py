@@ -19,12 +19,12 @@ ANY_PRIORITY = 1 << 63
 class PreemptionUnit:
     """Pods that preempt together, or that are evicted together.
 
-    A preemptor is one pod, or the waiting pods of a tree of groups. A victim is one pod, or all running pods below a
-    group whose disruption mode is ``all``.
+    A preemptor is one pod, or the waiting pods of a pod group and its subgroups. A victim is one pod, or all running
+    pods of a group whose disruption mode is ``all``, including the pods of its subgroups.
 
     Attributes:
         key: Its name, such as ``pod/default/web`` or ``podgroup/default/train``.
-        priority: The priority that counts. For the pods of a group, it is the group's.
+        priority: The priority that preemption compares. For the pods of a group, it is the group's priority.
         pods: Its pods; at least one.
     """
 

@@ -8,10 +8,13 @@ _CALLED_IN_EVERY_ATTEMPT = ("pre_enqueue", "sort_key", "pre_filter", "reserve")
 
 
 def is_stateless(plugin: object) -> bool:
-    """Return whether the plugin declares ``stateless = True``, and leaves ``locality`` unset or at ``"node"``.
+    """Return whether the plugin promises that its answers depend only on the pod and node that it is asked about.
 
-    A stateless plugin promises that its answers depend only on the pod and the node that it is asked about. Other true
-    values of ``stateless`` do not count, because a plugin may use an attribute of this name for something else.
+    A plugin promises this with ``stateless = True``. Other truthy values do not count, because a plugin may use an
+    attribute of this name for something else.
+
+    The promise is ignored if the plugin sets ``locality`` to anything but ``"node"``, because such a value declares
+    that pods on other nodes can change the answer.
     """
     return getattr(plugin, "stateless", None) is True and getattr(plugin, "locality", "node") == "node"
 
@@ -47,7 +50,7 @@ def hears_every_attempt(each: NodePlugin) -> bool:
 def only_ranks_nodes(each: NodePlugin) -> bool:
     """Return whether the plugin does nothing but score nodes, with scores that the engine may cache.
 
-    Such a plugin can change which node a pod gets, but not whether the pod gets a node. The plugin also keeps no state,
-    so the engine may skip a scheduling attempt that would fail without the plugin noticing.
+    Such a plugin can change which node a pod gets, but not whether the pod gets a node. It also keeps no state, so
+    skipping a call to it changes nothing. The engine may therefore skip an attempt that it knows would fail.
     """
     return not each.filters and is_cacheable(each) and not prepares_state(each) and not hears_every_attempt(each)

@@ -183,8 +183,8 @@ def _timed_columns(columns: Columns | None, plugin: str, timer: PluginTimer) -> 
 class _ColumnFunction:
     """Wraps one function of a plugin's vectorised filter or score, so that its CPU time is measured.
 
-    Two wrappers of the same function compare equal, so that timing does not stop the engine from sharing that
-    function's cached results (``facts``).
+    Two wrappers of the same function compare equal, because the engine shares cached per-node results between equal
+    functions. If the wrappers differed, a timed run would compute results that an untimed run reuses.
     """
 
     _plain: Callable[..., Any]

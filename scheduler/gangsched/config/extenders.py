@@ -16,7 +16,9 @@ NOT_CALLED = "the scheduler's extenders are not called, and they may refuse or p
 
 
 def without_extenders(config: SchedulerConfig, extenders: Sequence[Mapping[str, Any]]) -> SchedulerConfig:
-    """Return a copy of the scheduler configuration in which every profile lists the HTTP extenders as not modelled.
+    """Return a copy of the scheduler configuration for a run that does not call the HTTP extenders.
+
+    Each profile records the extenders in ``not_modelled``, so that the output can warn that they were not called.
 
     One effect of the extenders is kept, as in kube-scheduler's ``buildExtenders``: the resources that an extender marks
     ``ignoredByScheduler`` replace the ``ignoredResources`` argument of NodeResourcesFit.

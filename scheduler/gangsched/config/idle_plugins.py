@@ -27,9 +27,9 @@ def users_plugins_at(point: str, config: SchedulerConfig, registry: Registry) ->
 
 
 def idle_behind_kueue(config: SchedulerConfig, registry: Registry) -> list[str]:
-    """Return warnings about third-party plugins whose decisions Kueue makes instead when Kueue admits the jobs.
+    """Return a warning for each third-party plugin that has little or no effect when Kueue admits the jobs.
 
-    For example, a QueueSort plugin cannot order the jobs that wait for admission.
+    For example, a QueueSort plugin cannot order the jobs that wait for admission, because Kueue orders them itself.
     """
     reasons = _DECIDED_BY_KUEUE | (_PLACED_BY_KUEUE if config.kueue_places else {})
     texts = (

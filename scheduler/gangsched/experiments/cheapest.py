@@ -17,12 +17,16 @@ _NO_FIGURES = Figures(Measured({}), {})
 
 @frozen(kw_only=True, eq=False)
 class Candidate:
-    """One setting of a sweep (a trace, policy, cluster and load), with the metrics of its replays.
+    """One setting of a sweep, with the metrics of its replays.
 
-    ``labels`` holds the setting's trace, policy, nodes and load. The cluster is ``base`` plus the nodes in ``added``.
-    ``on_trace`` has the metrics on the unchanged trace, and ``resamples`` has those on each resampled trace. A failed
-    replay is represented by None. ``queue_check`` lists the problems in this setting's queue configuration that the
-    sweep's first setting does not have.
+    A setting is one combination of trace, policy, cluster and load factor (how many times faster the jobs arrive).
+    ``labels`` holds those four. The cluster is ``base`` plus the nodes in ``added``.
+
+    ``on_trace`` has the metrics of the main replay. With ``--seeds``, the setting is also replayed on random variations
+    of the trace, and ``resamples`` has the metrics of each. A failed replay is represented by None.
+
+    ``queue_check`` lists the problems in this setting's queue configuration, except those that the sweep's first
+    setting has too.
     """
 
     labels: Row
@@ -34,9 +38,10 @@ class Candidate:
 
     @property
     def demand(self) -> tuple[str, float]:
-        """The pair (trace, load factor) with which this setting of the sweep was replayed.
+        """The trace that was replayed, and the load factor, which says how many times faster its jobs arrived.
 
-        Costs are compared only between settings with the same pair, because a lighter load is always cheaper to serve.
+        A sweep compares costs only between replays with the same pair, because a lighter load is always cheaper to
+        serve.
         """
         return self.labels["trace"], self.labels["load"]
 
@@ -46,10 +51,10 @@ class Candidate:
 
 @frozen(eq=False)
 class Judged:
-    """One setting of a sweep, together with whether it meets each of the user's goals.
+    """One setting that a sweep tried, and whether it meets each of the user's goals, such as ``queued_p90<=2h``.
 
-    ``verdicts`` holds the results of checking the goals on the unchanged trace. ``met_in`` is the number of resampled
-    traces on which the setting meets all goals at once.
+    ``verdicts`` holds the results of checking the goals on the setting's main replay. With ``--seeds``, the setting is
+    also replayed on random variations of the trace. ``met_in`` counts the variations on which it meets all goals.
     """
 
     candidate: Candidate
@@ -75,10 +80,11 @@ class Judged:
 
 @frozen(slots=False)
 class Choice:
-    """Checks each setting of a sweep against the user's goals, and finds the cheapest setting that meets them.
+    """Finds the cheapest setting of a sweep that meets the user's goals, such as ``queued_p90<=2h``.
 
-    ``candidates`` holds the settings in the order of the sweep's grid. If ``by`` names a job column, such as ``queue``,
-    the goals must be met separately for each value of that column, such as for each queue.
+    A setting is one combination of trace, policy, cluster and load. ``candidates`` holds the settings in the order of
+    the sweep's grid. ``by`` may name a column of the job table. If it is ``queue``, for example, the jobs of each queue
+    must meet the goals separately.
     """
 
     candidates: Sequence[Candidate] = ()
@@ -97,9 +103,10 @@ class Choice:
 
     @cached_property
     def judged(self) -> list[Judged]:
-        """Every setting of the sweep, with the results of checking it against the goals.
+        """Every setting that the sweep tried, with the results of checking it against the user's goals.
 
-        A goal that is relative to a baseline uses, as that baseline, the first setting with the same trace and load.
+        A goal can be relative, such as ``queued_p90<=1.2x``. The factor then multiplies the value measured for the
+        sweep's first setting with the same trace and load.
         """
         firsts: dict[object, Candidate] = {}
         return [self._judge(each, firsts.setdefault(each.demand, each)) for each in self.candidates]
@@ -142,11 +149,11 @@ class Choice:
 
     @cached_property
     def cheapest(self) -> Judged | None:
-        """Return the cheapest setting of the sweep whose cluster and policy meet the goals on every trace and load.
+        """Return the sweep's result for the cheapest pair of cluster and policy that always meets the user's goals.
 
-        The sweep replays each pair of cluster and policy once for each trace and load. A pair is ranked by the most
-        expensive of those settings, and that setting is the one returned. Returns None if no pair always meets the
-        goals.
+        The sweep replays each pair on every trace and at every load. A pair qualifies if it meets the goals in all of
+        those replays, and its cost is that of its most expensive replay. The result is that replay of the cheapest
+        qualifying pair, or None if no pair qualifies.
         """
         by_cluster: dict[object, list[Judged]] = {}
         for each in self.judged:
@@ -159,6 +166,6 @@ class Choice:
         return next(iter(self.by_cost(dearest)), None)
 
     def ties_with(self, best: Judged, rivals: Sequence[Judged]) -> list[Judged]:
-        """Return the other settings that meet the goals at the same cost as ``best``."""
+        """Return the other sweep results among ``rivals`` that meet the user's goals and cost the same as ``best``."""
         cost = round(self.cost_of(best), 6)
         return [each for each in rivals if each is not best and each.is_met and round(self.cost_of(each), 6) == cost]

@@ -69,11 +69,13 @@ class Names:
 
 
 def sentences(choice: Choice) -> list[str]:
-    """Return lines of text that name the cheapest setting of a sweep that meets the user's goals.
+    """Return lines of text that name the cheapest cluster and policy of a sweep that meet the user's goals.
 
     There is one line for each combination of trace and load. If there are several combinations, a last line names the
-    setting that is enough for all of them. A line which says that no setting meets the goals has the ``str`` subclass
-    ``Missed``.
+    cluster and policy that are enough for all of them.
+
+    If nothing meets the goals, the line that says so is an instance of ``Missed``, a subclass of ``str`` that marks
+    text as bad news.
     """
     names = Names(choice.candidates)
     lines = []
@@ -117,7 +119,11 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
 
 
 def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: Names) -> Iterator[str]:
-    """Yield sentences that name the setting that came closest to the goals, and say if its miss may be noise."""
+    """Yield a sentence that names the sweep setting that came closest to the user's goals, when none meets them.
+
+    A second sentence says that the miss may be due to chance, if the setting does meet the goals on enough of the
+    random variations of the trace (``--seeds``).
+    """
     if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
         closest = min(replayed, key=_distance)
         yield f"The closest is {names.of(closest.candidate)} ({_why_missed(closest, choice)})."
@@ -175,8 +181,8 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
 def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
     """Return the cost of the sweep setting ``own`` as text: money per day, or node hours if there are no prices.
 
-    If there are prices and the sweep also tried the same setting without added nodes, the text also says how much more
-    or less ``own`` costs than that setting.
+    If ``own`` adds nodes to a cluster, the sweep may also have tried that cluster and policy with no nodes added. A
+    cost in money is then compared with that setting's, as in ``936 more a day, 2,952 in all``.
     """
 
     def rest_of(each: Judged) -> tuple[object, ...]:
@@ -214,9 +220,10 @@ def _why_missed(judged: Judged, choice: Choice) -> str:
 
 
 def measured(judged: Judged, goal: Goal) -> float | None:
-    """Return the value that the goal's metric has for one sweep setting on the unchanged trace, or None if unknown.
+    """Return one sweep setting's value for the metric that a goal limits, such as the p90 in ``queued_p90<=2h``.
 
-    If ``--by`` splits the jobs, for example by queue, the worst value among those sets of jobs is returned.
+    The value comes from the setting's main replay, not from the random variations that ``--seeds`` adds. If ``--by``
+    splits the jobs, for example by queue, the worst queue's value is returned. Returns None if the value is unknown.
     """
     values = [each["measured"] for each in judged.verdicts if each["goal"] == goal.text]
     return (max if goal.is_upper_bound else min)((each for each in values if each is not None), default=None)

@@ -63,9 +63,10 @@ def _heights(rivals: Sequence[Judged], goal: Goal | None) -> dict[Judged, float]
 
 
 def _limit(rivals: Sequence[Judged], goal: Goal | None) -> float | None:
-    """Return the threshold that the goal sets for its metric, or None if there is no single threshold to draw.
+    """Return the threshold of a goal, such as the two hours of ``queued_p90<=2h``, for drawing as a line.
 
-    A goal that is relative to a baseline may, for example, have a different threshold for each queue.
+    Returns None if there is no single threshold. For example, ``queued_p90<=1.2x`` with ``--by queue`` gives each queue
+    its own threshold: 1.2 times that queue's value in the sweep's first setting.
     """
     limits = {each["limit"] for own in rivals for each in own.verdicts if goal and each["goal"] == goal.text}
     return limits.pop() if len(limits) == 1 else None

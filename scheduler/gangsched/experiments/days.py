@@ -24,12 +24,12 @@ class Days(NamedTuple):
     def of(cls, arrivals: Sequence[int], load: float = 1, cut: int | None = None) -> Days:
         """Assign each job's arrival time, in nanoseconds, to a day.
 
-        A partial last day is merged into the day before.
+        A partial last day is merged into the day before. The period normally ends with the last arrival. If the replay
+        was stopped before all the trace's jobs had arrived, pass the time of the stop as ``cut``, and the period ends
+        there.
 
-        ``cut`` is the time at which the replay ended, if the replay left out later arrivals.
-
-        ``load`` is the factor by which the replay divided the trace's arrival times. Days are measured on the original
-        times, so a day holds the same jobs at every load.
+        A replay can raise the load by dividing the trace's arrival times by a factor, ``load``. This method undoes that
+        division, so that a day holds the same jobs at every load.
         """
         first = min(arrivals, default=0)
 

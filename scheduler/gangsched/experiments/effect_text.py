@@ -14,8 +14,8 @@ _YEAR = 365
 def change_text(effect: Effect) -> str:
     """Describe how a metric differs between two runs, such as ``21% less`` or ``5m more``.
 
-    The figure comes from the replays of the original trace, not from its random resamples. Returns ``no clear
-    difference`` if the difference is not statistically clear.
+    The figure comes from replaying the trace itself, not from the random variations of it that ``--seeds`` adds.
+    Returns ``no clear difference`` if the difference is not statistically clear.
     """
     if effect["direction"] is None or effect["on_trace"] is None:
         return "no clear difference"
@@ -23,9 +23,10 @@ def change_text(effect: Effect) -> str:
 
 
 def percent_text(before: float, after: float) -> str:
-    """Return the change between two times as text, such as ``59% less``.
+    """Return the change between two durations in seconds as text, such as ``59% less``.
 
-    Return '' if either time is 0, or if they differ by only the few seconds that a scheduler's timers can cause.
+    Returns '' if either duration is 0. Also returns '' if they differ by at most ``NEGLIGIBLE_SECONDS``, because a
+    scheduler's own timers, such as the pause between Volcano's sessions, cause such small differences.
     """
     if not before or not after or abs(after - before) <= NEGLIGIBLE_SECONDS:
         return ""
@@ -35,8 +36,9 @@ def percent_text(before: float, after: float) -> str:
 def evidence_text(effect: Effect) -> str:
     """Return the statistical evidence for the difference in a metric between two runs, as text.
 
-    An example is ``95%: 9% to 32% less; less in 8 of 8 resamples``. If the difference has no confidence interval, the
-    text gives its range over the resampled traces instead.
+    Both runs are repeated on random variations of the trace, called resamples. The text gives the confidence interval
+    and counts the resamples that agree, as in ``95%: 9% to 32% less; less in 8 of 8 resamples``. If there is too little
+    data for an interval, the text gives the smallest and largest difference among the resamples.
     """
     if _is_always_equal(effect):
         return f"equal in {_every_resample(effect)}"
@@ -46,10 +48,11 @@ def evidence_text(effect: Effect) -> str:
 
 
 def other_days_text(effect: Effect) -> str:
-    """Return a clause that says whether two runs would differ in the same way if they replayed other days' jobs.
+    """Return a clause that says whether the difference in mean time queued between two runs is likely to generalise.
 
-    The runs are compared by their mean time queued. If the answer is uncertain, the clause also says whether more days
-    of history or more seeds would settle it.
+    A trace covers only some days of a cluster's history, so the difference may be peculiar to those days. The clause
+    begins, for example, with ``other days would agree`` or ``other days may differ``. In the second case, it also says
+    whether a longer trace or a higher ``--seeds`` would give a clear answer.
     """
     if _is_always_equal(effect):
         return f"the mean time queued is equal in {_every_resample(effect)}"
@@ -66,8 +69,8 @@ def other_days_text(effect: Effect) -> str:
 def advice(effects: Iterable[Effect]) -> Iterator[str]:
     """Yield sentences of advice about the measured differences between runs (``effects``).
 
-    One sentence says whether more days of history or more seeds would settle the statistically unclear differences.
-    Another warns if a confidence interval rests on less than two weeks of jobs.
+    If some differences are not statistically clear, one sentence says whether a longer trace or a higher ``--seeds``
+    would make them clear. Another sentence warns if a confidence interval rests on less than two weeks of jobs.
     """
     effects = list(effects)
     if remedy := _what_would_settle(effects):
@@ -89,9 +92,10 @@ def size_warning(effects: Iterable[Effect]) -> str:
 
 
 def _what_would_settle(effects: Sequence[Effect]) -> str:
-    """Return a clause that says whether more days of history or more seeds would settle unclear differences.
+    """Return a clause that says what would make the differences between runs (``effects``) statistically clear.
 
-    ``effects`` are the measured differences between runs. Returns '' if none of them is statistically unclear.
+    That is either a trace with more days, or more random variations of the same trace (``--seeds``). Returns '' if no
+    difference needs more data.
     """
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:

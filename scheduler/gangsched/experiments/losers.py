@@ -70,8 +70,8 @@ class RowChanges:
     def _changes(self) -> list[RowChange]:
         """The change in time queued from the first run to each later run, for each set of jobs, such as each queue.
 
-        A set is left out if some of its jobs never start, fail or get stuck only in the later run, because the times of
-        the two runs are then not comparable.
+        A job is unserved if it never starts, fails or gets stuck. A set is left out if the later run leaves a job
+        unserved that was not unserved in the first run, because the two runs' times are then not comparable.
         """
         changes = []
         for index in self._outcome.changed_runs:
@@ -95,8 +95,8 @@ class RowChanges:
     def sure_losers(self) -> Sequence[RowChange]:
         """The sets of jobs, such as queues, whose increase in time queued over the first run is statistically clear.
 
-        If the comparison ran without ``--seeds``, no statistical test is possible, so every set with an increase
-        counts.
+        The test needs replays of random variations of the trace, which ``--seeds`` adds. Without them, every set with
+        an increase is returned.
         """
         if not self._outcome.seed_count:
             return self.losers

@@ -44,9 +44,12 @@ def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -
 
 
 def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dict[int, float | None]]:
-    """Recompute each job metric with one day's jobs left out, once for each day.
+    """Recompute each job metric once for each day, leaving out the jobs that arrived on that day.
 
-    ``days`` holds each job's day of arrival. The result maps a metric's name, and then the omitted day, to the value.
+    The spread of these values shows how much a metric depends on which days the trace covers. Confidence intervals are
+    estimated from that spread (the jackknife method).
+
+    ``days`` holds each job's day of arrival. The result is indexed as ``result[metric_name][omitted_day]``.
     """
 
     @cache

@@ -22,10 +22,10 @@ _LOSS_METRICS = (LOST_WORK, "gpu_lost")
 
 
 def check_sentences(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
-    """Yield sentences that say whether the last run of a comparison meets the user's goals, and why.
+    """Yield sentences that say whether the last run of a comparison passes the user's check, and why.
 
-    The run is also reported as failing if its Kueue or Volcano queues are misconfigured. A final sentence mentions any
-    problems in those queues that are only warnings.
+    The run passes if it meets all the user's goals, such as ``queued_p90<=2h``, and its Kueue or Volcano queue
+    configuration has no errors. If that configuration causes warnings, a final sentence gives the first of them.
     """
     label, check = outcome.labels[-1], outcome.queue_check
     missed = [verdict for verdict in outcome.verdicts if not verdict["met"]]
@@ -89,10 +89,11 @@ def _what_is_met(outcome: Outcome) -> str:
 
 
 def _reservations(outcome: Outcome, rows: RowChanges) -> str:
-    """Return caveats to append to the sentence which says that a change meets its goals, or '' if there are none.
+    """Return caveats to append to the sentence that says that a run passes its check, or '' if there are none.
 
-    One caveat names side effects that the user's goals do not cover, such as more lost GPU time. Another warns that the
-    pass may be luck, if a goal is met on only a few of the randomly resampled traces.
+    The check tests only the user's goals, such as ``queued_p90<=2h``. One caveat therefore names harm that no goal
+    limits, such as more lost GPU time. Another warns that the pass may be luck, if a goal is met on only a few of the
+    random variations of the trace (``--seeds``).
     """
     goals, harms = outcome.goals, []
     if not any(goal.needs_served_jobs for goal in goals):
@@ -163,7 +164,7 @@ def _no_direction(outcome: Outcome) -> str:
 def _of_many_runs(outcome: Outcome) -> str:
     """Return a sentence that names the run with the least time queued, for a comparison of three or more runs.
 
-    A run cannot be named if more of its jobs never start, fail or get stuck than in another run.
+    Only the runs with the fewest unserved jobs can win. A job is unserved if it never starts, fails or gets stuck.
     """
     if outcome.seed_count:
         if (best := outcome.best(HEADLINE)) is None:

@@ -21,9 +21,9 @@ _Record = tuple[int, int]
 class GpuTimes:
     """Tracks how much GPU time each job has used. A job is a hierarchy of pod groups, or a pod without a group.
 
-    Usage is recorded under the job's name, and counts only for a job that already existed when the record was last
-    updated. So the replacement of an evicted pod keeps the usage, because the replacement has the same name and is
-    created at once. A job that reuses the name later starts from 0.
+    When a pod leaves its node, its usage is added to a record under the job's name. A job that is created after the
+    record's last update is taken to be a new job that reuses the name, and starts from 0. The replacement of an evicted
+    pod does keep the usage, because it is created under the same name at the moment of that update.
     """
 
     def __init__(self, clock: Clock, forest: Forest, pods: Mapping[str, Pod]) -> None:
@@ -42,7 +42,7 @@ class GpuTimes:
     def seconds(self, pod: Pod) -> float:
         """Return the GPU-seconds that the pod's job has used so far, in both its past and its running pods.
 
-        The clock is read only if the job currently holds GPUs.
+        This method does not read the clock unless the job currently holds GPUs.
         """
         job = self.job_of(pod)
         used = self._recorded(job, pod) + sum(map(self._used_by, self._bound_pods(job, pod)))

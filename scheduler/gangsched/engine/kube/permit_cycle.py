@@ -24,10 +24,10 @@ from gangsched_queue.checkpoint import export_pod, restore_pod
 
 @frozen(eq=False)
 class EndedWaits:
-    """The results for some pods of one job whose wait at Permit has ended, so that they were bound or requeued.
+    """Records what happened to some pods of one job after their wait at Permit: each was bound or requeued.
 
-    ``entity`` is the key of the pods' root group, or of the pod itself if it has no group. The record is kept until the
-    program that drives the engine receives it in a ``CycleReport``.
+    ``entity`` is the key of the pods' root group, or of the pod itself if it has no group. The engine keeps the record
+    until it can return the contents to its caller in a ``CycleReport``.
     """
 
     entity: EntityKey
@@ -102,8 +102,9 @@ class Permits:
     def take_next(self) -> EndedWaits:
         """Return the results for the next pod or pod group whose wait at Permit has ended.
 
-        Results that were already applied but not yet reported come first. If there are none, this method binds or
-        requeues the pods that were allowed or rejected earliest, and returns their results.
+        ``release_rejected`` may already have requeued some pods whose results are not reported yet. Those results come
+        first. If there are none, this method takes the pods that were allowed or rejected earliest, binds or requeues
+        them, and returns their results.
         """
         if self._unreported:
             return self._unreported.popleft()[1]
@@ -208,7 +209,9 @@ def _exported(waiting: WaitingPod) -> tuple[object, ...]:
 class PermitCycle:
     """Presents the end of some pods' wait at Permit as if it were a scheduling cycle.
 
-    A program that drives the engine thus receives the result in the usual way, whether it calls ``step`` or ``pop``.
+    The engine's caller thus learns whether the pods were bound from an ordinary ``CycleReport``. This holds whether it
+    runs whole cycles with ``Engine.step``, or runs them in stages with ``Engine.pop``.
+
     ``entity`` is the queue entry of the first of those pods.
     """
 

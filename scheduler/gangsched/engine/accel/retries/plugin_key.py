@@ -13,10 +13,11 @@ from gangsched_framework.runtime.stateless import hears_every_attempt, only_rank
 
 
 class PluginKey(NamedTuple):
-    """The part of a failed scheduling attempt's cache key that covers the plugins which are called node by node.
+    """One part of the key (``MemoKey``) under which the engine caches a failed scheduling attempt.
 
-    ``signed`` holds the pod signatures on which those plugins' results depend. ``undeclared`` is True if some pod has
-    no such signature. Both values are copied into a ``MemoKey``.
+    This part covers the plugins that have no vectorised form, which the engine calls once for each node. ``signed``
+    holds the pods' signatures. A signature is a key made of whatever those plugins read from a pod. ``undeclared`` is
+    True if, for some pod, the engine cannot tell what they read.
     """
 
     signed: tuple[Hashable, ...] = ()
@@ -34,11 +35,12 @@ def plugin_key(
 ) -> PluginKey | None:
     """Return the plugins' part of the key under which the engine caches a failed scheduling attempt.
 
-    This part covers the plugins that the engine calls once for each node, because they have no vectorised form. Returns
-    None if a failure must not be cached, so that every scheduling attempt has to run.
+    This part covers the plugins that have no vectorised form, which the engine calls once for each node. Returns None
+    if a failure must not be cached, so that every scheduling attempt has to run.
 
     ``pods`` are the pods of one group hierarchy, and ``columns`` holds the cached per-node results for each pod.
-    ``is_plain_gang`` is True if the pods form a single group without a constraint, for which every node is searched.
+    ``is_plain_gang`` is True if the pods form a single group that sets neither a topology key nor Coscheduling's
+    ``minResources``, and the scheduler searches every node for them.
     """
 
     def signature(plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
