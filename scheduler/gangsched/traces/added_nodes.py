@@ -49,10 +49,11 @@ def added_nodes(shapes: Iterable[object], *, limit_pods: bool = True) -> tuple[l
 
 
 def doubtful_defaults(shape: str, example: Node, cluster: Sequence[Node]) -> str | None:
-    """Return a warning if added nodes get a default CPU or memory size unlike that of the existing nodes, or else None.
+    """Return a warning if the default CPU or memory of added nodes is unrealistic for this cluster, or else None.
 
-    ``shape`` is a value of ``--add-nodes``, such as ``2x8gpu``. The defaults apply if ``shape`` omits CPU or memory.
-    ``example`` is a node built from ``shape``, and ``cluster`` holds the existing nodes.
+    ``shape`` is a value of ``--add-nodes``, such as ``2x8gpu``, and ``example`` is a node built from it. If ``shape``
+    omits CPU or memory, the node gets a default amount. That amount is unrealistic if no comparable node in ``cluster``
+    has a similar amount. Two nodes are comparable if both have GPUs or neither has.
     """
     has = example.allocatable
     peers = [node.allocatable for node in cluster if bool(node.allocatable.get(GPU)) == bool(has.get(GPU))]

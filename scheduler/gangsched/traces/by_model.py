@@ -30,10 +30,11 @@ _MODEL_COLUMNS = ("model", "gpumodel", "gputype")
 
 
 class SpeedRow(NamedTuple):
-    """One speed that the user gave for some jobs on one GPU model.
+    """One speed factor from ``--speed``, which says how fast certain jobs run on the GPU model ``model``.
 
-    ``cells`` holds pairs of a column name and a text, and the row applies to the jobs that have those values. If
-    ``model`` is empty, the row applies to every node.
+    ``cells`` selects the jobs by their values in the table of jobs. For example, ``(("user", "ann"),)`` selects the
+    jobs whose column ``user`` holds ``ann``. If ``cells`` is empty, the speed applies to every job. If ``model`` is
+    empty, the speed applies on every node.
     """
 
     model: str
@@ -42,7 +43,10 @@ class SpeedRow(NamedTuple):
 
 
 def parts_of(given: Any) -> list[Any]:
-    """Return the value of the option ``speed`` or ``price`` as a list of its texts, dicts, paths and tables."""
+    """Return the value of the option ``speed`` or ``price`` as a list, because the user may give one value or several.
+
+    Each item is a text such as ``H100=2.2``, a dict, a table or the path of a table. An unset option gives ``[]``.
+    """
     if isinstance(given, list | tuple) and all(isinstance(each, str | os.PathLike) for each in given):
         return list(given)
     return [] if given is None or (isinstance(given, str) and not given) else [given]

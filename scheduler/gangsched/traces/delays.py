@@ -19,8 +19,10 @@ from gangsched_framework.objects import EntityKey, Group, Pod
 def with_delays(events: Iterable[TraceEvent], seed: int) -> Iterator[TraceEvent]:
     """Yield the trace's events in order of time, with each job's arrival delayed by a random time below a second.
 
-    All pods and groups of one job get the same delay. No arrival is delayed past the trace's next update or deletion,
-    because that update or deletion may refer to the arriving object.
+    The delays imitate the latency of a real control plane. All pods and groups of one job get the same delay.
+
+    No arrival is delayed past the trace's next update or deletion, because that update or deletion may refer to the
+    arriving object.
     """
     draw = random.Random(f"delays {seed}").random
     parents: dict[EntityKey, EntityKey] = {}

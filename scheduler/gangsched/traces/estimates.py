@@ -61,12 +61,11 @@ class _Peers:
         return bool(self.ended) and self.ended[-1] > ran
 
     def stands_out_of(self, queue: _Peers) -> bool:
-        """Return whether to estimate a job's duration from this group of equally sized jobs, and not from the whole
-        queue.
+        """Return whether this group is a better source of duration estimates than the whole ``queue``.
 
-        The group is preferred if at least ten of its jobs have ended. A smaller group is preferred if its durations are
-        distinctive: no job of another size in ``queue`` has a duration between the group's shortest and longest
-        durations.
+        This group holds the queue's jobs of one size, such as its 8-GPU jobs. The group is better if at least ten of
+        its jobs have ended. It is also better if its durations form a range of their own: no job of another size in the
+        queue has a duration between the group's shortest and longest.
         """
         between = bisect_left(queue.ended, self.ended[-1]) - bisect_right(queue.ended, self.ended[0])
         own_between = bisect_left(self.ended, self.ended[-1]) - bisect_right(self.ended, self.ended[0])
@@ -75,9 +74,11 @@ class _Peers:
     def duration_beyond(self, ran: int) -> int:
         """Pick a job of this group that ran longer than ``ran``, and return that job's duration in nanoseconds.
 
-        A job that still runs can be picked too, and its estimated duration is then returned. Picking only finished jobs
-        would give estimates that are too low, because short jobs finish first. The method is Efron's redistribution to
-        the right, which equals the Kaplan-Meier estimate.
+        The picked job may itself be unfinished. It then already has an estimated duration, because the caller estimates
+        the longest-running jobs first. Picking only finished jobs would give estimates that are too low, because short
+        jobs finish first.
+
+        In statistics this method is called Efron's redistribution to the right, and equals the Kaplan-Meier estimate.
         """
         first, end = bisect_right(self.jobs, ran, key=_ran), bisect_right(self.jobs, self.ended[-1], key=_ran)
         peer = self.jobs[first + int(self.position * (end - first))]
@@ -86,9 +87,10 @@ class _Peers:
 
 
 def estimate(jobs: Sequence[Work], length_of_history: int, seed: int | None) -> None:
-    """Set the ``duration`` field of each job, and estimate the duration of the jobs that have not ended.
+    """Set each job's ``duration`` field: to the real duration if the job has ended, and otherwise to an estimate.
 
-    An unfinished job gets the duration of a similar job that ran longer than the unfinished job has run so far.
+    The estimate is normally the duration of a similar job that ran longer. For example, an unfinished job that has run
+    for two hours so far gets the duration of a similar job that ran for more than two hours.
     """
     for job in jobs:
         job.duration = max(SHORTEST_RUN, job.ran)

@@ -18,10 +18,9 @@ REPLACED_NODES = "[node is|nodes are] missing from the last export, so the repla
 
 
 class Sighting(NamedTuple):
-    """Records in which exports of a cluster one pod appears.
+    """The first and the last export that list one pod, among several exports of a cluster taken at different times.
 
-    ``first`` and ``last`` are the numbers of the first and the last export that list the pod. The oldest export has the
-    number 0.
+    ``first`` and ``last`` are the numbers of those two exports. The oldest export has the number 0.
     """
 
     first: int
@@ -62,10 +61,12 @@ class Joined(NamedTuple):
         return cls([each for each in latest.values() if _node_name(each) not in replaced], sightings)
 
     def replaced_pods(self, pods: Iterable[Raw], gone: Mapping[int, int], place: Callable[[Raw], Hashable]) -> set[int]:
-        """Return the Python ``id`` of each pod in ``gone`` that was replaced by a new pod in a later export.
+        """Return the Python ``id`` of each pod that vanished between two exports and was replaced by a new pod.
 
-        A new pod replaces an old pod if the function ``place`` returns the same key for both. The job was then evicted
-        or restarted between the exports, so replaying both pods would double the job's requests.
+        Such a pod's job was evicted or restarted, so replaying both pods would double the job's requests.
+
+        The keys of ``gone`` are the ``id`` values of the unfinished pods that a later export lacks. The function
+        ``place`` must return the same key for a pod and for its replacement.
         """
         unreplaced: defaultdict[Hashable, list[tuple[int, int, int]]] = defaultdict(list)
         replaced = set()

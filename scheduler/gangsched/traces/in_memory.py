@@ -43,9 +43,10 @@ def rows_or_stream(given: Any, complaints: Complaints) -> tuple[Any, BinaryIO | 
 
 
 def _is_line(item: object) -> bool:
-    """Return whether the item is a line of an event trace, which means the trace's header or an event.
+    """Return whether the item is the header or an event of an event trace.
 
-    An event is accepted too, so that the trace reader can tell the user when the header is missing.
+    The caller tests a trace's first item, which should be the header. An event counts too, so that a trace without its
+    header still reaches the trace reader, which reports the missing header.
     """
     if not isinstance(item, Mapping):
         return False

@@ -125,8 +125,9 @@ class ListedJobs:
     def place_of(self, pod: Raw) -> Hashable:
         """Return a key that is equal for a pod and for any later pod that was created to replace that pod.
 
-        A pod whose owner is unknown gets a unique key, because a later pod of that owner may be the next step of a
-        pipeline and not a replacement.
+        If the pod cannot be linked to a job or a Kueue Workload, its key is unique, so no pod counts as its
+        replacement. Such a pod may belong to a pipeline, for example, whose next pod is a new step and not a
+        replacement.
         """
         job = self.workload_of(pod) or self._workloads.owner_of(pod)
         uid = text_at(pod, "metadata", "labels", job_set.UID_LABEL) or text_at(job, "metadata", "uid")
@@ -134,9 +135,11 @@ class ListedJobs:
         return (uid, text_at(pod, "metadata", "annotations", INDEX), repr(resources)) if uid else id(pod)
 
     def earlier_runs_of(self, manifest: Raw) -> Timeline:
-        """Return a ``Timeline`` with the number and total length of a pod's or job's runs that ended in eviction.
+        """Return a ``Timeline`` with the number of a pod's or job's evicted runs, and their total length.
 
-        The pods of those runs were deleted, so the total length is known only if the job has a Kueue Workload.
+        The pods of those runs were deleted, so only the job's Kueue Workload records both facts. If no Workload records
+        an eviction, a Job may still count more failed pods in its status than the input lists. The result is then one
+        eviction, after a run of unknown length.
         """
         if (workload := self.workload_of(manifest)) is not None:
             line = self.status_of(workload).timeline

@@ -137,7 +137,10 @@ class OutageTimes:
             )
 
     def _is_serial_date(self, text: str, calendar: Calendar) -> bool:
-        """Whether this number could be a spreadsheet's serial date in the year after the trace's first day."""
+        """Whether this number may be a date that a spreadsheet saved as a count of days, such as 46082 for 2026-03-01.
+
+        Only a date within a year after the start of the trace counts.
+        """
         with suppress(ValueError):
             return 0 <= self._notation.number(text) - _SERIAL_OF_1970 - calendar.origin // DAY <= 366
         return False

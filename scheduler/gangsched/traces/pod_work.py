@@ -25,9 +25,12 @@ _Queues = Mapping[EntityKey | None, str]
 class Evidence:
     """The facts that a cluster's history gives about its pods, in addition to the pods' own events.
 
-    ``end`` is the time at which the history ends. ``timelines`` maps a pod's uid to what other objects record about the
-    pod: the pod's earlier runs, and until when the pod ran. ``awaits_admission`` takes a pod and the time when the pod
-    was stopped, and returns whether the pod's job now waits to start again.
+    Attributes:
+        end: The time at which the history ends.
+        timelines: For each pod's uid, what other objects (such as a Kueue Workload) record about the pod's earlier
+            runs and about when it stopped running.
+        awaits_admission: A function that takes a stopped pod and the time when it stopped. It returns whether the pod's
+            job now waits to start again.
     """
 
     end: int
@@ -37,9 +40,10 @@ class Evidence:
 
 @define(eq=False)
 class PodWork:
-    """The duration and recorded times of one submitted pod, including the later pods that replaced that pod.
+    """How long one pod of a cluster's history needs to run, and when it really arrived, started and ended.
 
-    ``duration`` is in nanoseconds, and is None if the pod never ends.
+    If the pod was stopped and its controller created a replacement, the replacement's run counts towards this same
+    record. ``duration`` is in nanoseconds, and is None if the pod never ends.
     """
 
     life: Life
@@ -142,10 +146,11 @@ def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assu
 
 
 def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
-    """Estimate the durations of a Job's unfinished pods from the durations of the same Job's finished pods.
+    """Estimate the durations of a Job's unfinished pods from its finished pods, and return the pods with no estimate.
 
-    The estimates are stored on the pods. The function returns the unfinished pods that got no estimate, because the Job
-    has no suitable finished pod.
+    Only a pod that the Job created after an earlier pod had ended gets an estimate here. The estimate is the median
+    duration of the finished pods that ran longer than this pod has so far, and is stored on the pod. If no finished pod
+    ran longer, the pod gets no estimate.
     """
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []

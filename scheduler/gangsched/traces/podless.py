@@ -103,10 +103,12 @@ def _tasks(group: PodGroup) -> list[str]:
 def _parts(resource: str, total: int, tasks: Sequence[str]) -> list[str]:
     """Split the ``total`` of one resource among a gang's pods, and return each pod's request as a quantity string.
 
-    ``tasks`` holds each pod's task name. If the split is uneven, the first pods get the remainder.
+    ``tasks`` holds each pod's Volcano task name, largest task first. The pods normally get equal shares, and the first
+    pods get any remainder.
 
-    GPUs are split so that a pod gets a power of two, such as 1, 2, 4 or 8. If such a split is possible only among the
-    pods of the largest task, the other pods are assumed to be launchers and get no GPUs.
+    GPUs and other extended resources are an exception, because a pod usually requests a power of two, such as 4 or 8.
+    If only a split among the largest task's pods gives such a number, the other pods are assumed to be launchers and
+    get none. For example, 16 GPUs for two workers and one launcher are split as 8, 8 and 0.
     """
     unit, suffix = (UNIT // 1000, "m") if resource == "cpu" else (UNIT, "")
     amount, sharing = total // unit, len(tasks)

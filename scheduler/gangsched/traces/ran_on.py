@@ -41,7 +41,10 @@ def convert_jobs(
 ) -> None:
     """Convert each job's recorded duration in a table to the duration that the job would have on nodes of speed 1.
 
-    A job is converted only if the speed of the nodes on which the job really ran is known. That speed comes from
+    A node's speed is the factor that ``--speed`` gives to its GPU model. For example, one recorded hour on nodes of
+    speed 2 becomes two hours.
+
+    A job is converted only if the speed of the nodes on which it really ran is known. That speed comes from
     ``speed_of``, or from a column of node names such as sacct's NodeList. ``has_other_speeds`` is True if any of the
     cluster's original nodes has a speed other than 1.
     """
@@ -97,8 +100,11 @@ def _nodes_of(job: Job, column: int, nodes: Mapping[str, Node]) -> list[Node]:
 def convert_events(events: Sequence[TraceEvent], speeds: Speeds, tell: Tell, *, is_doubtful: bool) -> list[TraceEvent]:
     """Return the trace's events, with the pods' durations and time limits converted to a node of speed 1.
 
-    The pods of a job are converted only if at least one of them names the node on which it really ran. The conversion
-    uses the speed of the job's slowest such node.
+    A node's speed is the factor that ``--speed`` gives to its GPU model. For example, one recorded hour on a node of
+    speed 2 becomes two hours.
+
+    All pods of a job are converted with the speed of the slowest node on which any of them really ran. If none of the
+    job's pods names such a node, the job stays unchanged.
     """
     nodes = {node.name: node for node in speeds.nodes}
     timed = list(_timed_pods(events))

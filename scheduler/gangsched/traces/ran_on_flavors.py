@@ -21,12 +21,14 @@ _FLAVOR = "ResourceFlavor"
 class FlavorSpeeds:
     """Works out the speed of the nodes on which each job in a list of Kueue Workloads really ran.
 
-    A Workload names no node, so this class looks at the nodes that the ``nodeLabels`` of the Workload's ResourceFlavors
-    select.
+    A Workload names no node, but it names ResourceFlavors. This class looks at the nodes that match those flavors'
+    ``nodeLabels``.
 
-    ``kueue_objects`` maps a key to the JSON of each object given with ``--queues``. A flavor in the list takes
-    precedence over a flavor from ``--queues``, because ``--queues`` may hold a change made after the jobs ran.
-    ``added`` names the nodes of ``--add-nodes``.
+    A flavor may be defined in ``source``, the list of Workloads, or in ``kueue_objects``, which holds the JSON of the
+    objects given with ``--queues``. If both define it, ``source`` wins, because ``--queues`` may hold a change made
+    after the jobs ran.
+
+    ``added`` names the nodes of ``--add-nodes``, on which no job really ran.
     """
 
     def __init__(
@@ -44,11 +46,11 @@ class FlavorSpeeds:
             self._admitted_in_queue.setdefault((workload.namespace, workload.queue), {}).setdefault(flavors, workload)
 
     def of_job(self, job: Job) -> Fraction | None:
-        """Return the speed factor of the nodes on which the job ran, or None if its ResourceFlavors do not determine
-        it.
+        """Return the speed factor for the job's duration, or None if the ResourceFlavors do not determine it.
 
-        A job that Kueue never admitted has no recorded duration, so its duration is estimated from the admitted jobs of
-        its queue. Such a job therefore gets the speed of those jobs, provided that they all have the same speed.
+        For a job that Kueue admitted, this is the speed of the nodes on which the job ran. A job that was never
+        admitted has a duration that is estimated from the admitted jobs of its queue. It therefore gets the speed of
+        those jobs, provided that they all have the same speed.
         """
         workload, pod = self._source.workload_of(job), first_pod(self._source, job)
         if _was_admitted(workload):

@@ -64,10 +64,10 @@ def _time(text: str | None) -> int | None:
 
 
 def recorded_of_job(first_pods: list[Recorded], needed: int, *, is_estimated: bool) -> Recorded:
-    """Return how long a job waited in the real cluster, given the recorded waits of the job's first pods.
+    """Return how long a job waited in the real cluster, given the recorded waits of its pods.
 
-    The job counts as started once ``needed`` of those pods had started. The pods' waits must be measured from the job's
-    arrival.
+    ``first_pods`` holds the waits, measured from the job's arrival. It must omit any pod that was created only because
+    an earlier pod had ended. The job counts as started once ``needed`` of the listed pods had started.
     """
 
     def of_last_needed(times: list[int | None]) -> int | None:

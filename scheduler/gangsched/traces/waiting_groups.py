@@ -46,8 +46,8 @@ class WaitingGroups:
     def awaits_admission(self, pod: Pod, stopped: int) -> bool:
         """Return whether the job of a stopped pod is waiting for Volcano to admit the job again.
 
-        The result is True if the pod's PodGroup was created anew at or after ``stopped``, the time when the pod
-        stopped.
+        ``stopped`` is the time when the pod stopped. The result is True if the pod's PodGroup was created anew at that
+        time or later, because Volcano must admit a new PodGroup before the job gets new pods.
         """
         added = self._existing.get(_group_of(pod))
         return added is not None and added[0].time >= stopped

@@ -41,8 +41,10 @@ class _Condition(NamedTuple):
 class Status(NamedTuple):
     """The times and the state of a job, as read from the status of the job's Kueue Workload.
 
-    The times in ``timeline`` are in nanoseconds since 1970, and go up to the Workload's last change. ``doubts`` holds
-    templates of warnings about unreliable times. The caller fills in the number of affected Workloads.
+    The times in ``timeline`` are in nanoseconds since 1970, and go up to the Workload's last change.
+
+    ``doubts`` holds warnings about times that are unreliable, for example because the Workload does not show when its
+    pods became ready. The caller prints each warning once, with the number of Workloads that have it.
     """
 
     timeline: Timeline
@@ -122,9 +124,9 @@ def _note_evictions(line: Timeline, manifest: Raw, requeued: _Condition | None, 
 def _start(ready: _Condition | None, admitted: int, ended: int | None) -> tuple[int | None, bool]:
     """Return a pair: the time at which a Kueue Workload's last run started, and whether that time is certain.
 
-    The start is normally the time of the PodsReady condition, because until then the job may wait for nodes. If the
-    pods were ready within seconds of the admission, the start is the time of the admission. The start is None if the
-    Workload still waits for its pods to become ready.
+    The run normally starts when the condition PodsReady (``ready``) becomes True, because an admitted job may still
+    wait for nodes. If that took only a few seconds, or if the Workload does not show when it happened, the run starts
+    at the time ``admitted``. The start is None if the Workload still waits for its pods to become ready.
     """
     if ready is None:
         return admitted, True

@@ -34,9 +34,11 @@ def under_config(engine: Simulator, state: State, given: GivenConfig) -> State:
 
 
 def _with_same_options(engine: Simulator, given: GivenConfig) -> SchedulerConfig:
-    """Return the scheduler configuration ``given`` with the engine's policy and other options applied on top.
+    """Return the scheduler configuration ``given``, overridden by the options with which ``engine`` was created.
 
-    ``gangsched whatif --with-config`` combines a new configuration with the command's options in the same way.
+    Those options are the scheduling policy, such as ``volcano``, the retry mode, the feature gates, the options for
+    group scheduling and the plugin arguments. ``gangsched whatif --with-config`` combines a new configuration with the
+    command's options in the same way.
     """
     old, registry = engine.config, engine.registry
     if isinstance(given, bool | int | float):

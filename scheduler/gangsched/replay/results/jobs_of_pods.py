@@ -16,11 +16,11 @@ from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 
 
 def shown_queue(pod: Pod | None, of_scheduler: str) -> str | None:
-    """Return the pod's LocalQueue if the replay's results should list the pod's job under that name, or else None.
+    """Return the LocalQueue under which the replay's results list the pod's job, or None to use ``of_scheduler``.
 
-    The LocalQueue is used only if the scheduler put the job in the default queue; ``of_scheduler`` is the queue that
-    the scheduler used. A comparison can then list the same queues for every scheduling policy, including policies that
-    do not run Kueue.
+    ``of_scheduler`` is the queue in which the simulated scheduler put the job. A scheduling policy without Kueue
+    ignores LocalQueues, and puts Kueue's jobs in the default queue. Only a job in the default queue is listed under its
+    LocalQueue, so that a comparison shows the same queues for policies with and without Kueue.
     """
     return pod.annotations.get(SHOWN_QUEUE) if pod is not None and of_scheduler in ("", DEFAULT_QUEUE) else None
 
@@ -40,8 +40,10 @@ def pods_by_job(ledger: Ledger) -> dict[str, list[PodRecord]]:
 def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: Reasons, end: int) -> JobRecord:
     """Return one result record for a job, built from the records of the job's pods in ``runs``.
 
-    The job counts as started when all its initial pods have started, as with Kueue's PodsReady condition. The fields
-    that are not computed from ``runs`` are copied from ``like``, which is the result record of the job's first pod.
+    The job's initial pods are those created together at its beginning. The job counts as started when all of them have
+    started, as with Kueue's PodsReady condition.
+
+    ``like`` is the result record of the job's first pod. It supplies the fields that are not computed from ``runs``.
     """
     pods = [each for each in runs if not each.restarts]
     first = [each for each in pods if STARTS_JOB in each.pod.annotations] or pods
@@ -77,8 +79,8 @@ def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: R
 def _recorded(first: Sequence[PodRecord], pods: Sequence[PodRecord], created: int) -> Recorded:
     """Return the waiting times that the job had in the real cluster, according to the recorded history.
 
-    The times are counted from ``created``, the job's creation time. ``first`` holds the job's initial pods, and
-    ``pods`` holds all the job's pods.
+    The times are counted from ``created``, the job's creation time. ``pods`` holds all the job's pods. ``first`` holds
+    those that were created together at the job's beginning, and the wait ends when all of these have started.
     """
     of_first = [Recorded.of(each.pod).later_by(each.created - created) for each in first]
     is_estimated = any(Recorded.of(each.pod).is_estimated for each in pods)

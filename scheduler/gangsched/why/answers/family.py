@@ -20,9 +20,10 @@ class Family(NamedTuple):
     """The Kubernetes objects that make up one job. Objects that are missing from the input are left out.
 
     Attributes:
-        workloads: The manifests by key. An owner precedes its children.
-        queued: Kueue's Workload objects, each by the key of the job's workload or pod that it belongs to.
-        pods: All pods of the workloads, including those that only the model has created.
+        workloads: The manifests of the job's workloads, such as a JobSet and its Jobs, by key. An owner precedes its
+            children.
+        queued: Kueue's Workload objects. Each is stored under the key of the workload or pod that it was created for.
+        pods: All pods of the workloads, including those that exist only in the simulation.
         failed: The failed pods, each with the key of its controller.
     """
 

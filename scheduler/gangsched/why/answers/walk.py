@@ -46,12 +46,13 @@ class _Lack(NamedTuple):
 
 
 class Walk:
-    """Inspects one job's objects in lifecycle order, to find the steps that are still outstanding, such as admission.
+    """Finds the steps that one job still has to go through, such as admission, pod creation, scheduling or clean-up.
 
     ``family`` holds all objects of the job. Among the job's pods and groups, only those passed as ``pods`` and
-    ``groups`` are inspected. ``cause`` is the reason that the simulation found for pods that are missing or
-    unscheduled. If there is such a reason, no controller or scheduler is reported as late in creating or scheduling
-    those pods.
+    ``groups`` are inspected.
+
+    Pods that stay missing or unscheduled normally suggest that a controller or the scheduler is late. If the simulation
+    has found another reason, such as a lack of quota, pass it as ``cause``. Neither is then reported as late.
     """
 
     def __init__(
@@ -67,7 +68,7 @@ class Walk:
         self._if_unexplained: Urgency = "wait" if self._cause else "due"
 
     def steps(self) -> list[OpenStep]:
-        """Return the lifecycle steps of the job that are still outstanding, in the order in which they should happen.
+        """Return the steps that the job still has to go through, such as admission or scheduling, in order.
 
         Pod creation and scheduling are not listed while an earlier step, such as admission by Kueue, holds the pods
         back.
@@ -85,9 +86,11 @@ class Walk:
         return [*self._statuses(), *self._warnings()]
 
     def faults(self) -> list[str]:
-        """Return one clause for each failed child object, unreplaced failed pod and Warning event of a failed job.
+        """Return clauses that describe what went wrong in a failed job.
 
-        A Warning event is left out if it only repeats the reason of the job's own failure.
+        There is one clause for each failed child workload (such as a Job of a JobSet), for each failed pod that was not
+        replaced, and for each Warning event. An event is skipped if it only repeats the reason of the job's own
+        failure.
         """
         own = failure_of(next(iter(self._family.workloads.values()), {}))
         warnings = ((key, text) for key, _, text in self._warning_events() if not (own and own.reason in text))
@@ -143,8 +146,10 @@ class Walk:
     def _urgency_of_stop(self, since: int | None) -> Urgency:
         """Return how urgent it is that the pods stop, for a job that was evicted or suspended at the time ``since``.
 
-        Pods may use their whole grace period, which is long for a job that saves a checkpoint. If the input does not
-        say when the stop began, a pod that still runs is a fault.
+        The result is "in time" if all pods are terminating and none is stuck, because a pod may use its whole grace
+        period, for example to save a checkpoint. It is "fault" if the pods still run and ``since`` is None, because the
+        delay then cannot be measured. In every other case it is "due", which means that the pods should stop within
+        minutes.
         """
         pods = self._existing
         if pods and all(pod.deleting and not self._given.is_stuck_terminating(pod) for pod in pods):
@@ -183,9 +188,10 @@ class Walk:
         return self._lack_of_quota(workload, runs=runs)
 
     def _lack_of_quota(self, workload: Raw, *, runs: bool) -> _Lack | None:
-        """Describe the wait of a Workload to which Kueue has given no quota.
+        """Describe the state of a Workload to which Kueue has given no quota, and say who must act next.
 
-        Return None if the job's pods run and Kueue has written no condition.
+        ``runs`` is True if the job's pods run nevertheless. That is reported as a fault, unless the Workload has no
+        status conditions to confirm that it lacks quota. The result is then None.
         """
         since = _changed_at(workload, "QuotaReserved")
         if runs:
@@ -248,7 +254,11 @@ class Walk:
                 yield self._step(trace.key, text, _controller(key), ended, "fault")
 
     def _is_replaced(self, controller: str, failed: Trace) -> bool:
-        """Return True if another pod may have replaced the ``failed`` pod, or if no replacement is needed."""
+        """Return True unless the input shows that ``controller`` still has to replace the ``failed`` pod.
+
+        No replacement is needed if, for example, the controller has ended or already has all its pods. An unclear case
+        counts as replaced.
+        """
         if self._existing and controller not in self._active:
             return True
         names = [pod.name for pod in self._traces.expanded(controller)]
@@ -287,9 +297,12 @@ class Walk:
     def _is_due_to_have_pods(self, manifest: Raw) -> bool:
         """Return whether a workload that has no pods in the input should have some.
 
-        The result is True for a workload of a kind whose pods gangsched can derive, with three exceptions: the workload
-        is suspended or has a parallelism of 0, the workload runs elsewhere, or the workload's status counts pods that
-        the input merely omits.
+        The result is True unless one of these holds:
+
+        - gangsched cannot work out the pods of this kind of workload.
+        - The workload is suspended, or has a parallelism of 0.
+        - MultiKueue runs the workload in another cluster.
+        - The workload's status counts pods, so they exist and the input merely omits them.
         """
         kind = self._given.kinds.of_manifest(manifest)
         is_idle = kind.is_suspended(manifest) or dig(manifest, "spec", "parallelism") == 0
@@ -356,7 +369,7 @@ class Walk:
         yield from filter(None, map(self._of_bound_pod, bound))
 
     def _of_bound_pod(self, pod: Pod) -> OpenStep | None:
-        """Return the step that keeps a pod with a node from doing its work, or None if the pod runs."""
+        """Return what a bound pod still waits for, such as an init container, or None if the pod runs normally."""
         key, kubelet = f"Pod/{pod.key}", f"the kubelet of {pod.node_name}"
         if (node := self._given.view.nodes.get(pod.node_name)) and is_down(node):
             text = "may not run: its node is not ready or unreachable"

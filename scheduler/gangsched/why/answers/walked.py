@@ -21,10 +21,11 @@ def walk_of(case: Case, cause: Cause | None = None) -> Walk:
 
 
 def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
-    """Return the job's lifecycle steps that are still outstanding, according to the statuses in a cluster dump.
+    """Return the steps that the job still has to go through, such as admission or pod creation.
 
-    The list is empty for plain manifests, because they have no status. The list is also empty once the simulation has
-    placed pods of the job, because the dumped statuses are then out of date.
+    The steps are read from the statuses in a cluster dump, so the list is empty for plain manifests, which have no
+    status. The list is also empty once the simulation has placed pods of the job, because the dumped statuses are then
+    out of date.
     """
     given = case.question.as_read
     is_outdated = any(
@@ -34,10 +35,10 @@ def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
 
 
 def with_steps(case: Case, answer: Answer) -> Answer:
-    """Return the answer of ``gangsched why`` with the job's outstanding lifecycle steps added.
+    """Add to an answer of ``gangsched why`` the steps that the job still has to go through, and return the new answer.
 
-    If the answer would call the job running and names no cause of a wait, but a step blocks the job, the first blocking
-    step is reported as the cause.
+    A job can be blocked even though all its pods have nodes, for example if a kubelet never starts one of the pods. The
+    given answer then calls the job running and names no cause. In that case, the first blocking step becomes the cause.
     """
     steps = open_steps(case, answer.cause)
     answer = _with_faults(case, evolve(answer, steps=tuple(steps)))
@@ -57,10 +58,10 @@ def with_steps(case: Case, answer: Answer) -> Answer:
 
 
 def _with_faults(case: Case, answer: Answer) -> Answer:
-    """Add the failed parts and Warning events of a failed job to an answer that found no cause for the failure.
+    """Return the answer with hints on why the job failed, if the answer says that the input names no cause.
 
-    The added text replaces the answer's statement that the input names no cause. Any other answer is returned
-    unchanged.
+    The hints replace that statement. They name up to two failed child workloads, failed pods or Warning events. Any
+    other answer is returned unchanged.
     """
     if answer.happened is None or not answer.happened.unknown.startswith(NO_CAUSE):
         return answer

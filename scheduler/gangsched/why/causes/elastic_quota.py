@@ -20,9 +20,9 @@ _DEFAULT_PREEMPTION_FAILED = "expected at least one victim pod"
 def over_elastic_quota(shortage: Shortage, on_nodes: Finding) -> Finding | None:
     """Return an explanation that the job waits because it exceeds an ElasticQuota limit, or None if none is exceeded.
 
-    The result replaces ``on_nodes``, the explanation that was derived from the nodes alone. The result is also None if
-    ``on_nodes`` says that a pod is too large for every node, that nodes are being provisioned, or that the cause is
-    unknown.
+    ``on_nodes`` is the explanation that was derived from the nodes alone, and the result normally replaces it. But
+    ``on_nodes`` takes precedence if it says that a pod is too large for every node, that nodes are being provisioned,
+    or that the cause is unknown. The result is then None, even if a limit is exceeded.
     """
     excesses = excesses_of(shortage.cluster, shortage.needed)
     if not excesses or on_nodes.cause in ("pod-too-large", "unknown", "provisioning"):

@@ -35,9 +35,10 @@ class Shortfall(NamedTuple):
 
 
 def shortfall(given: Cluster, job: Job) -> Shortfall | None:
-    """Return a ``Shortfall`` if the job's pod group has fewer pods than the group requires, although no pod is pending.
+    """Return a ``Shortfall`` if pods are missing from the job's pod group, for example because they failed.
 
-    Return None if the group has enough pods, or if the job's controller may be deliberately creating no more pods.
+    Return None if the group has as many pods as it requires, or if any of its pods is pending. Also return None if the
+    job's controller may have stopped creating pods on purpose.
     """
     if not job.pods or (counted_group := _counted_group(given, job)) is None:
         return None

@@ -38,8 +38,8 @@ def admission_text(kueue: Kueue, workload: Workload) -> str:
 def retry_text(before: Kueue, after: Kueue, workload: Workload) -> str:
     """Return a sentence that says whether Kueue would now admit a pending Workload that seems to have enough quota.
 
-    ``before`` and ``after`` are Kueue's states before and after a simulated retry of admission. ``workload`` must be
-    the object from ``after``.
+    To find out, the caller copies the cluster and lets Kueue try all pending Workloads again. ``before`` is Kueue's
+    original state, and ``after`` is its state in the copy after that retry. ``workload`` must come from ``after``.
     """
     if workload.admitted_by:
         return f"By the quotas in the input, Kueue could admit it now, {admission_text(after, workload)}."

@@ -17,8 +17,11 @@ from gangsched_framework.objects import Pod
 def landing_lines(cluster: Cluster, pods: Sequence[Pod]) -> list[str]:
     """Return sentences that explain why one of a job's running pods is on its node, by comparing node scores.
 
-    The pod is scored again on today's cluster, and its node is compared with one other node. The list is empty if none
-    of the pods belongs to a scheduler that gangsched simulates, or if the input has no second node.
+    The input does not record the scores from when the pod was placed, so the nodes are scored again as they are now.
+    The pod's node is then compared with one other node that fits the pod.
+
+    The list is empty if none of the pods belongs to a scheduler that gangsched simulates, or if the input has no second
+    node.
     """
     view = cluster.view
     scheduled = [pod for pod in pods if _was_scheduled(cluster, pod)]

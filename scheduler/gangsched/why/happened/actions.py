@@ -36,9 +36,10 @@ def actions_on(traces: Traces, key: str, manifest: Raw) -> tuple[str, ...]:
 
 
 def _triggers(job: Raw, words: list[str]) -> Iterator[str]:
-    """Yield the triggers, such as PodFailed or an exit code, of a Volcano Job's policies for a given action.
+    """Yield the events and exit codes that, by a Volcano Job's policies, trigger an action which its controller took.
 
-    ``words`` holds the words of a controller's event message. A policy matches if its action is one of those words.
+    ``words`` holds the words of the controller's message about the action. For example, if one word is ``RestartJob``
+    and a policy restarts the job on ``PodFailed``, then ``PodFailed`` is yielded.
     """
     for holder in (dig(job, "spec"), *items_at(job, "spec", "tasks")):
         where = f" in task {name}" if (name := text_at(holder, "name")) else ""

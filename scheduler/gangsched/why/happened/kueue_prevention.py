@@ -53,9 +53,10 @@ def _within_queue(queue: Queue | None, preemptor: Workload | None) -> tuple[str,
 
 
 def _within_cohort(kueue: Kueue | None, theirs: Queue | None, preemptor: Workload | None, reason: str) -> list[str]:
-    """Return the advice on weights and policies for a job that was preempted for the ClusterQueue ``theirs``.
+    """Return advice on how a job could have avoided preemption by a job of ``theirs``, another queue in its cohort.
 
-    ``reason`` is Kueue's message about the preemption. If it is empty, today's settings decide which rule applied.
+    The advice depends on the rule by which Kueue preempted, such as Fair Sharing. The rule is read from ``reason``,
+    Kueue's message about the preemption. If ``reason`` is empty, the rule is inferred from Kueue's current settings.
     """
     sentences = []
     is_fair = "Fair Sharing" in reason if reason else bool(kueue and kueue.config.fair_strategies)

@@ -54,8 +54,9 @@ class Effort:
     def run(self, fork: Simulator) -> None:
         """Run the scheduler of the cluster copy ``fork`` until no more pods can be placed, and count the work spent.
 
-        On a large cluster, a run that exceeds its work budget raises OutOfWork if the search has already found a fix
-        for the job. The limit exists because evictions can continue for a hundred Volcano sessions.
+        The run tests a proposed fix for a waiting job. It can be slow, because evictions can continue for a hundred
+        Volcano sessions. A run that exceeds its work budget therefore raises OutOfWork, but only if the cluster is
+        large and another fix has already been found.
         """
         self.work += self.size // 4
         most = max(self.work + self._budget // 4, self._budget)
@@ -77,11 +78,12 @@ class Effort:
         return self._noted(self.trials >= MAX_TRIALS or self._has_spent(1 if self.has_remedy else _WITHOUT_REMEDY))
 
     def accepts(self, fails: int, passes: int) -> bool:
-        """Return whether to stop searching for the smallest size of a fix, such as the number of nodes to add.
+        """Return whether to stop searching for the smallest size of a fix, such as the fewest nodes to add.
 
-        ``fails`` is a size that does not start the job, and ``passes`` is a size that does. The result is True on a
-        large cluster once ``fails`` is at least three quarters of ``passes`` and half of the work budget is spent. The
-        other half of the budget is kept for other kinds of fix.
+        The search has found that the size ``fails`` does not start the waiting job, and that the size ``passes`` does.
+        On a small cluster, the search never stops early. On a large cluster, it stops when ``fails`` is at least three
+        quarters of ``passes`` and half of the allowed simulation work is spent. The other half is kept for other kinds
+        of fix.
         """
         return self._noted(not self.is_small and self._has_spent(0.5) and 4 * fails >= 3 * passes)
 

@@ -20,7 +20,8 @@ from gangsched_framework.objects import ClusterObject, Group, Pod
 class End(NamedTuple):
     """One step in simulating the end of a running job.
 
-    Either the single pod ``succeeded`` completes, or all the job's pods and groups in ``deleted`` are deleted.
+    A step sets only one of the two fields. ``succeeded`` is a pod that completes in this step. ``deleted`` holds the
+    job's pods and groups, which are all deleted in this step.
     """
 
     succeeded: Pod | None = None
@@ -63,7 +64,8 @@ def _ends_of_job(given: Cluster, objects: Sequence[Pod | Group]) -> Iterator[End
 def without_ends(remedy: Remedy) -> Change:
     """Return the changes of a proposed fix that the user can apply immediately.
 
-    The deletions that only stand for waiting until other jobs finish are left out.
+    A fix may include waiting until other jobs finish, which is simulated by deleting those jobs. The result omits these
+    deletions, because the user is not meant to make them.
     """
     awaited = set(map(id, _awaited(remedy)))
     return evolve(remedy.change, delete=tuple(obj for obj in remedy.change.delete if id(obj) not in awaited))

@@ -37,9 +37,10 @@ def edits_root_queue(change: Change) -> bool:
 def excess_over_nodes(before: Simulator, after: Simulator, change: Change) -> str:
     """Return a clause that says how far the change raises a quota above the nodes' capacity, or '' if it does not.
 
-    The nodes are those of the cluster ``after``. Such a quota is harmful, because Kueue would admit jobs although the
-    nodes are full. Kueue preempts only when quota is short, so Kueue would also stop preempting to free capacity for
-    those jobs.
+    ``before`` and ``after`` are the cluster without and with the change, and the capacity is that of ``after``.
+
+    A quota above the capacity is harmful. Kueue, for example, would admit jobs although the nodes are full. It would
+    not preempt other jobs for them either, because it preempts only when quota is short.
     """
     if not any(isinstance(obj, Queue | KueueObject | CustomObject) for obj, _ in change.patch):
         return ""
@@ -85,11 +86,14 @@ def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
 
 
 def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> Iterator[_Promise]:
-    """Yield (node labels, resource name, amount that jobs could use) for each Kueue quota that the change edits.
+    """Yield (node labels, resource name, amount) for each Kueue quota that the change edits.
 
-    The labels are those of the quota's ResourceFlavor. For a raised ``nominalQuota``, the amount is the total nominal
-    quota of all queues and cohorts on the flavor's nodes. For a raised borrowing or lending limit, the amount is the
-    current usage on those nodes plus what the edited queue could use in addition.
+    The labels are those of the quota's ResourceFlavor. The amount is how much of the resource Kueue would let jobs use
+    on the nodes with those labels.
+
+    If the change raises ``nominalQuota``, the amount is the sum of all queues' and cohorts' nominal quotas for those
+    nodes. If it raises a borrowing or lending limit, the amount is the current usage on those nodes, plus all that the
+    edited queue could still take.
     """
     was, kueue = before.api_server.kueue, after.api_server.kueue
     if was is None or kueue is None:

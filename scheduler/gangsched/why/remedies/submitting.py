@@ -107,9 +107,9 @@ def _new_workloads(given: Cluster, change: Change) -> list[WorkloadEdit]:
 
 
 def _new_objects(given: Cluster, change: Change) -> Iterator[tuple[Pod | Group, Mapping[str, Any]]]:
-    """Yield the pair (object, patch) for each pod or group that must be recreated for its patch to take effect.
+    """Yield the pair (object, patch) for each pod or group that the user must recreate for its patch to take effect.
 
-    An object is left out if the edit can be made in the workload that owns the object.
+    If the user can make the edit in the owning workload, such as a Deployment, the pod or group is not yielded.
     """
     for obj, patch in change.patch:
         if isinstance(obj, Pod | Group) and needs_new_object(given, obj, patch):
@@ -121,7 +121,8 @@ def _new_objects(given: Cluster, change: Change) -> Iterator[tuple[Pod | Group, 
 def is_submitted_again(given: Cluster, change: Change) -> bool:
     """Return whether the user must delete the job and create the job again in order to apply the change.
 
-    Changing a group's immutable minimum size does not count, because that needs only a new group.
+    The result is False if the change only edits a pod group's minimum size. Even where that field is immutable, the
+    user has to recreate only the group, and not the job.
     """
     patches = _new_objects(given, change)
     return bool(_new_workloads(given, change)) or any(not _freezes_minimum(*each) for each in patches)

@@ -19,10 +19,11 @@ def evicts_node_by_node(engine: Simulator) -> bool:
 
 
 def other_victims(before_run: Simulator, after_run: Simulator, victims: Iterable[str]) -> list[str]:
-    """Return a list with one warning if Volcano would evict different jobs when trying the nodes in another order.
+    """Return a list with one warning if Volcano might evict other jobs than the simulation did, or else an empty list.
 
-    ``victims`` holds the keys of the pods that the simulation evicted. The simulation is repeated with those pods'
-    nodes tried last. The list is empty if no other job is evicted then.
+    Volcano's choice of victims depends on the order in which it tries the nodes, and that order is not certain.
+    ``victims`` holds the keys of the pods that the simulation evicted. This function repeats the simulation with those
+    pods' nodes tried last, and warns if another job is then evicted.
     """
     if not evicts_node_by_node(before_run):
         return []

@@ -16,7 +16,8 @@ from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 class FinishedPods:
     """Keeps the input's succeeded and failed pods, so that a simulated drain or taint can delete them.
 
-    ``objects`` holds all objects of the input, as they were read.
+    The engine does not store finished pods. Their deletion still matters, because some controllers then run the pod
+    again. ``objects`` holds all objects of the input, as they were read.
     """
 
     def __init__(self, objects: Iterable[ClusterObject]) -> None:
@@ -33,10 +34,10 @@ class FinishedPods:
     def delete_on(
         self, engine: Simulator, node_name: str, reason: str, only: Callable[[Pod], object] = lambda _: True
     ) -> dict[str, str]:
-        """Simulate the deletion of the finished pods on one node, restricted to the pods that ``only`` accepts.
+        """Simulate the deletion of the finished pods on one node, and return the pods that will run again.
 
-        Return a dict from pod key to a text that explains the deletion. The dict holds only the pods whose controller
-        recreates a finished pod that is deleted.
+        A pod runs again if its controller recreates deleted pods even after they have finished. The result maps each
+        such pod's key to a text that explains the deletion. The function ``only`` selects the pods to delete.
         """
         api, missed = engine.api_server, {}
         pods = self._by_node.get(node_name, [])
