@@ -371,7 +371,7 @@ def test_why_does_not_call_a_pod_too_large_if_a_pool_has_nodes_for_it(work, caus
 @pytest.mark.parametrize(
     "spec, said",
     [
-        ({"min": 5}, "spec.min: 5 is above the maximum of 4"),
+        ({"min": 5}, "spec.min: the pool's minimum of 5 is above the maximum of 4"),
         ({"min": -1}, "spec.min: found -1 nodes"),
         ({"max": 200_001}, "spec.max: found 200001 nodes, but expected 0 to 200000"),
         ({"max": None}, "spec.max"),
