@@ -70,7 +70,7 @@ class OutageTimes:
         return self._calendar.origin if self.has_dates and self._calendar else 0
 
     def _is_dated(self, text: str) -> bool:
-        """Whether the cell is a date or a Unix time."""
+        """Whether this cell of the outage table holds an absolute time (a date or a Unix time), not an offset."""
         with suppress(ValueError):
             return is_date(text) or self._notation.number(text) >= UNIX_FROM
         return False

@@ -64,8 +64,8 @@ def kueues_queue_of(pod: Pod) -> str:
 def with_kueues_job(pod: Pod, workload: Raw | None) -> Pod:
     """Return the pod with an annotation that names the job that owns the pod's Kueue Workload.
 
-    The pod's own ``ownerReferences`` are not enough to find the job, because they may name an intermediate owner or an
-    owner of an unknown kind.
+    The pod's own ``ownerReferences`` are not enough to find the job. They may name a child of the job, such as a Job of
+    a JobSet, or a custom resource that gangsched does not know.
     """
     owner = next(iter(items_at(workload, "metadata", "ownerReferences")), None)
     kind, name, uid = (text_at(owner, key) for key in ("kind", "name", "uid"))
@@ -94,8 +94,8 @@ def controller_of(manifest: Raw) -> Raw | None:
 def with_submission(event: TraceEvent, manifest: Raw, kinds: WorkloadKinds) -> TraceEvent:
     """Return the trace event with its pod or PodGroup annotated with the uid of that object's controller.
 
-    The uid comes from ``manifest``. A decoded pod keeps only its controller's name, and the name is ambiguous because
-    users submit new jobs under old names.
+    The uid is read from ``manifest``, the object's raw form, because gangsched's ``Pod`` keeps only the controller's
+    kind and name. The name is not enough, because users submit new jobs under old names.
     """
     if isinstance(group := event.obj, PodGroup) and (uid := text_at(controller_of(manifest), "uid")):
         return evolve(event, obj=evolve(group, annotations={**group.annotations, _SUBMISSION: uid}))

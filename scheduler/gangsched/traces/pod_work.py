@@ -53,9 +53,10 @@ class PodWork:
     time_to_stop: int | None = None
 
     def annotations(self, arrival: int) -> dict[str, str]:
-        """Return the annotations that tell a replay how long this pod runs and how long the pod really waited.
+        """Return the annotations that tell a replay how long this pod runs and how long it waited in reality.
 
-        The waits are counted from ``arrival``, the time at which the pod arrives in the replay.
+        ``arrival`` is the time at which the pod arrives in the replay. The real waiting time is counted from then, so
+        that it can be compared with the simulated one.
         """
         recorded: Recorded = self.timeline.recorded(is_estimated=self.is_estimated)
         texts = recorded.later_by(self.timeline.came - arrival).annotations()
@@ -148,9 +149,11 @@ def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assu
 def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
     """Estimate the durations of a Job's unfinished pods from its finished pods, and return the pods with no estimate.
 
-    Only a pod that the Job created after an earlier pod had ended gets an estimate here. The estimate is the median
-    duration of the finished pods that ran longer than this pod has so far, and is stored on the pod. If no finished pod
-    ran longer, the pod gets no estimate.
+    A Job with more completions than parallelism creates further pods as its earlier pods end. Only these later pods get
+    an estimate here, which is stored on the pod.
+
+    The estimate is the median duration of the finished pods that ran longer than the unfinished pod has so far. If no
+    finished pod ran longer, the pod gets no estimate.
     """
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []

@@ -103,12 +103,13 @@ def _tasks(group: PodGroup) -> list[str]:
 def _parts(resource: str, total: int, tasks: Sequence[str]) -> list[str]:
     """Split the ``total`` of one resource among a gang's pods, and return each pod's request as a quantity string.
 
-    ``tasks`` holds each pod's Volcano task name, largest task first. The pods normally get equal shares, and the first
-    pods get any remainder.
+    ``tasks`` holds each pod's Volcano task name, beginning with the task that has the most pods. The pods normally get
+    equal shares, and the first pods get any remainder.
 
     GPUs and other extended resources are an exception, because a pod usually requests a power of two, such as 4 or 8.
-    If only a split among the largest task's pods gives such a number, the other pods are assumed to be launchers and
-    get none. For example, 16 GPUs for two workers and one launcher are split as 8, 8 and 0.
+    If equal shares are not a power of two, a split among the first task's pods alone is tried. If that gives a power of
+    two, the other pods are assumed to be launchers and get none. For example, 16 GPUs for two workers and one launcher
+    are split as 8, 8 and 0.
     """
     unit, suffix = (UNIT // 1000, "m") if resource == "cpu" else (UNIT, "")
     amount, sharing = total // unit, len(tasks)

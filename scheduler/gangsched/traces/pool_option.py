@@ -30,8 +30,8 @@ def pool_of_shape(text: str, name: str = "pool", *, limit_pods: bool = True) -> 
         node, per_rack = node_of_shape(match[3], limit_pods)
         if per_rack:
             raise invalid(
-                "all nodes of a pool have the same labels, so they cannot form racks; give one pool with "
-                "label:rack=NAME for each rack"
+                "a pool's shape cannot have rack=, because all nodes of a pool have the same labels and so cannot "
+                "form racks; give a separate pool for each rack, with label:rack=NAME in its shape"
             )
         # The label of its own keeps the nodes of --nodes out of the pool.
         labels = {label: value for label, value in node.labels.items() if label != HOSTNAME} | {POOL_NAME: name}

@@ -45,8 +45,10 @@ def convert_jobs(
     speed 2 becomes two hours.
 
     A job is converted only if the speed of the nodes on which it really ran is known. That speed comes from
-    ``speed_of``, or from a column of node names such as sacct's NodeList. ``has_other_speeds`` is True if any of the
-    cluster's original nodes has a speed other than 1.
+    ``speed_of``, or from a column of node names such as sacct's NodeList.
+
+    ``has_other_speeds`` is True if the cluster, apart from the nodes of ``--add-nodes``, has a node whose speed is not
+    1. The recorded duration of an unconverted job may then be wrong for speed 1, so ``tell`` is given a warning.
     """
     jobs = table.jobs()
     speed_of = speed_of or _by_node_column(table, speeds)
@@ -103,8 +105,11 @@ def convert_events(events: Sequence[TraceEvent], speeds: Speeds, tell: Tell, *, 
     A node's speed is the factor that ``--speed`` gives to its GPU model. For example, one recorded hour on a node of
     speed 2 becomes two hours.
 
-    All pods of a job are converted with the speed of the slowest node on which any of them really ran. If none of the
-    job's pods names such a node, the job stays unchanged.
+    All pods of a job are converted with the speed of the slowest node on which any of them really ran. If the trace
+    does not show on which of the cluster's nodes they ran, the job stays unchanged.
+
+    ``is_doubtful`` is True if an unchanged job may really have run at a speed other than 1. Such jobs then cause a
+    warning.
     """
     nodes = {node.name: node for node in speeds.nodes}
     timed = list(_timed_pods(events))
@@ -154,8 +159,8 @@ def _say_what_is_assumed(converted: int, jobs: int, is_doubtful: bool, tell: Tel
             as_warning(_AT_SPEED_1)
             if is_doubtful
             else as_advice(
-                "--speed: the replay takes each duration as the time at speed 1, so a job on a node of speed 2 runs "
-                "for half of its duration in the trace"
+                "--speed: the replay takes each duration as the time at speed 1; for example, a job that lasts 2 hours "
+                "in the trace runs for 1 hour on a node of speed 2"
             )
         )
         return

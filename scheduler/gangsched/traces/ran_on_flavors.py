@@ -46,11 +46,10 @@ class FlavorSpeeds:
             self._admitted_in_queue.setdefault((workload.namespace, workload.queue), {}).setdefault(flavors, workload)
 
     def of_job(self, job: Job) -> Fraction | None:
-        """Return the speed factor for the job's duration, or None if the ResourceFlavors do not determine it.
+        """Return the ``--speed`` factor of the nodes on which the job ran, or None if its flavors do not show it.
 
-        For a job that Kueue admitted, this is the speed of the nodes on which the job ran. A job that was never
-        admitted has a duration that is estimated from the admitted jobs of its queue. It therefore gets the speed of
-        those jobs, provided that they all have the same speed.
+        A job that Kueue never admitted ran nowhere, and its duration is estimated from the admitted jobs of its queue.
+        It therefore gets the speed of those jobs, or None if their speeds differ.
         """
         workload, pod = self._source.workload_of(job), first_pod(self._source, job)
         if _was_admitted(workload):
@@ -79,11 +78,14 @@ class FlavorSpeeds:
         return self._nodes_by_labels[labels]
 
     def _selected(self, labels: frozenset[tuple[str, str]]) -> list[Node]:
-        """Return the nodes that have all of ``labels``, which are the ``nodeLabels`` of a job's ResourceFlavors.
+        """Return the nodes on which a pod set may have run, given the ``labels`` of its flavors and node selector.
 
-        The real nodes, which were exported together with the Workloads, are searched first. If none matches, the nodes
-        of the simulated cluster are searched, but only if ``labels`` is not empty. Empty labels would match every
-        simulated node, including nodes that the real cluster never had.
+        The first rule that applies gives the result:
+
+        - If Nodes that were exported together with the Workloads have all the labels, return those.
+        - If the labels name a GPU model, return the replay's nodes of that model.
+        - Otherwise, return the replay's nodes that have all the labels, except those of ``--add-nodes``. If ``labels``
+          is empty, return no nodes, because even nodes that the real cluster never had would match.
         """
         if listed := [node for node in self._listed_nodes if labels <= node.labels.items()]:
             return listed

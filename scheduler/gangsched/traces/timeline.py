@@ -66,8 +66,11 @@ def _time(text: str | None) -> int | None:
 def recorded_of_job(first_pods: list[Recorded], needed: int, *, is_estimated: bool) -> Recorded:
     """Return how long a job waited in the real cluster, given the recorded waits of its pods.
 
-    ``first_pods`` holds the waits, measured from the job's arrival. It must omit any pod that was created only because
-    an earlier pod had ended. The job counts as started once ``needed`` of the listed pods had started.
+    ``first_pods`` holds each pod's wait, measured from the job's arrival. The job counts as started once ``needed`` of
+    these pods had started.
+
+    A Job with more completions than parallelism creates further pods as its earlier pods end. The caller must leave
+    those later pods out of ``first_pods``.
     """
 
     def of_last_needed(times: list[int | None]) -> int | None:

@@ -40,8 +40,8 @@ def read(workload: Mapping[str, Any], text: str, complaints: Complaints) -> tupl
         raise complaints.at(
             1,
             invalid(
-                "the Batsim workload's number of machines in nb_res must be a whole number from 1; correct it, or "
-                "remove it"
+                "the field nb_res must be a whole number of at least 1, because it is the Batsim workload's number of "
+                "machines; correct it, or remove it"
             ),
         )
     table = json_records.table(_jobs(jobs, json_records.lines_of("subtime", text), profiles, complaints), complaints)

@@ -91,7 +91,10 @@ def document(text: str, complaints: Complaints) -> dict[str, Any]:
     try:
         value = json.loads(text, parse_float=Decimal)
     except (ValueError, ArithmeticError, RecursionError) as problem:
-        cause = invalid(f"the JSON is broken or cut ({problem}); a native trace has one whole object on each line")
+        cause = invalid(
+            f"the JSON is broken or cut ({problem}); correct the file or, if it is a trace in gangsched's own format, "
+            "write one whole object on each line"
+        )
         raise complaints.at(getattr(problem, "lineno", 1), cause) from None
     if not isinstance(value, dict):
         raise complaints.at(1, found(describe(value), "a JSON object"))

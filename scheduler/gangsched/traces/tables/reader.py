@@ -312,8 +312,8 @@ class JobReader:
         by_queue = column is not None and pools.keep_queues_apart(column.name, self._queues.values())
         if column is not None and by_queue:
             self._complaints.tell(
-                f"  each queue's jobs run only on the nodes that have its {column.name} (add --columns queue= to let "
-                "them run anywhere)"
+                f"  each queue's jobs run only on the nodes whose {column.name} is the queue's name (to let them run "
+                "anywhere, add --columns queue= with no value)"
             )
         may_be_rounded = self._layout.name == "sacct"
 
@@ -394,7 +394,7 @@ class JobReader:
         columns = self._columns
         if self._not_modelled:
             yield as_warning(
-                "the jobs ask for further resources, and these requests are not modelled: "
+                "the replay ignores the jobs' requests for these resources, because they are not modelled: "
                 f"{', '.join(sorted(self._not_modelled)[:10])}"
             )
         if "pods" in columns and not self._layout.columns:
@@ -441,8 +441,8 @@ class JobReader:
         if "gpunum" in self._names and "queue" in self._columns and self._columns["queue"].name == "queue":
             if all(name.replace(".", "", 1).isdigit() for name in self._queues.values() if name):
                 yield as_warning(
-                    "the queue names are numbers; if they are waiting times, add --columns queue= (with no value) so "
-                    "that the column queue is ignored"
+                    "the column named queue is read as queue names, but holds only numbers; if these are waiting "
+                    "times, add --columns queue= (with no value) to ignore the column"
                 )
         spellings: dict[str, str] = {}
         for name in self._queues.values():

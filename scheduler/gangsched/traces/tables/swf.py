@@ -114,7 +114,7 @@ def _with_parts_joined(rows: Iterator[Row], complaints: Complaints) -> Iterator[
     if joined := len(parts.keys() - whole):
         complaints.tell(
             f"{complaints.name}: {counted(joined, '[job was|jobs were]')} interrupted. The replay runs each such "
-            "job once, for the sum of its parts"
+            "job once, for the total run time of its recorded parts"
         )
 
 

@@ -71,8 +71,8 @@ class Topology:
                 self._tell(
                     indented(
                         as_warning(
-                            "Volcano needs topology domains that nest inside each other, so the topology "
-                            f"{printable(label)} is ignored"
+                            "Volcano needs topology domains that nest inside each other, but those of the label "
+                            f"{printable(label)} do not, so that topology is ignored"
                         )
                     )
                 )

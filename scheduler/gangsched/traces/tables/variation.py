@@ -119,8 +119,8 @@ class Variation:
         if times[-1] - first < 2 * period:
             days_or_jobs = "days" if times[-1] - first >= 2 * DAY else "jobs"
             raise invalid(
-                f"resampling reorders whole {self.resample}, but the trace has fewer than two whole {self.resample} "
-                f"to shuffle; use --resample {days_or_jobs}"
+                f"resampling varies the trace by shuffling its {self.resample}, but the trace has fewer than two whole "
+                f"{self.resample}; use --resample {days_or_jobs}"
             )
         places = sorted(range(count), key=lambda _: draw())
         moves = [*((place - own) * period for own, place in enumerate(places)), 0]

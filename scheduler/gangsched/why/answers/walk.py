@@ -144,12 +144,15 @@ class Walk:
         return max(filter(None, (*map(parsed, texts), *map(self._time, times))), default=None)
 
     def _urgency_of_stop(self, since: int | None) -> Urgency:
-        """Return how urgent it is that the pods stop, for a job that was evicted or suspended at the time ``since``.
+        """Return whether the pods of an evicted or suspended job are stopping in time, as an ``Urgency``.
 
-        The result is "in time" if all pods are terminating and none is stuck, because a pod may use its whole grace
-        period, for example to save a checkpoint. It is "fault" if the pods still run and ``since`` is None, because the
-        delay then cannot be measured. In every other case it is "due", which means that the pods should stop within
-        minutes.
+        ``since`` is the time of the eviction or suspension, or None if that time is unknown. The result is one of:
+
+        - "in time": all pods are terminating and none is stuck. A pod may use its whole grace period, for example to
+          save a checkpoint.
+        - "fault": the pods still run and ``since`` is None. The problem is reported at once, because there is no time
+          from which to count a delay.
+        - "due": any other case. The pods should stop within minutes.
         """
         pods = self._existing
         if pods and all(pod.deleting and not self._given.is_stuck_terminating(pod) for pod in pods):
@@ -190,8 +193,8 @@ class Walk:
     def _lack_of_quota(self, workload: Raw, *, runs: bool) -> _Lack | None:
         """Describe the state of a Workload to which Kueue has given no quota, and say who must act next.
 
-        ``runs`` is True if the job's pods run nevertheless. That is reported as a fault, unless the Workload has no
-        status conditions to confirm that it lacks quota. The result is then None.
+        ``runs`` is True if the job's pods are running. Pods that run without quota are reported as a fault. But if such
+        a Workload has no status conditions, the input does not prove that it lacks quota, and the result is None.
         """
         since = _changed_at(workload, "QuotaReserved")
         if runs:
@@ -418,7 +421,10 @@ class Walk:
 
 
 def _lack_of_checks(workload: Raw, *, runs: bool) -> _Lack:
-    """Describe the wait of a Workload that has its quota but is not admitted, usually for an admission check."""
+    """Describe what a Kueue Workload still waits for when it has reserved quota but is not admitted.
+
+    Usually an admission check is not Ready yet. ``runs`` is True if the job's pods are running.
+    """
     checks = [each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready"]
     names = listed(text_at(each, "name") for each in checks)
     turn = f"the controller of the admission check {names}" if names else "Kueue"

@@ -37,8 +37,9 @@ def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
 def with_steps(case: Case, answer: Answer) -> Answer:
     """Add to an answer of ``gangsched why`` the steps that the job still has to go through, and return the new answer.
 
-    A job can be blocked even though all its pods have nodes, for example if a kubelet never starts one of the pods. The
-    given answer then calls the job running and names no cause. In that case, the first blocking step becomes the cause.
+    ``answer`` calls a job running, and names no cause, once all its pods have nodes. Such a job can still be blocked,
+    for example if a kubelet never starts one of the pods. The new answer then has the cause "stalled", and its summary
+    describes the first blocking step.
     """
     steps = open_steps(case, answer.cause)
     answer = _with_faults(case, evolve(answer, steps=tuple(steps)))

@@ -35,10 +35,12 @@ class Shortfall(NamedTuple):
 
 
 def shortfall(given: Cluster, job: Job) -> Shortfall | None:
-    """Return a ``Shortfall`` if pods are missing from the job's pod group, for example because they failed.
+    """Return a ``Shortfall`` if the job's pod group has fewer pods than it requires, for example because some failed.
 
-    Return None if the group has as many pods as it requires, or if any of its pods is pending. Also return None if the
-    job's controller may have stopped creating pods on purpose.
+    Pods that have succeeded do not count as missing. The result is also None in two cases where pods are missing:
+
+    - A pod of the group is pending, so the job still waits for scheduling.
+    - The job's controller may have stopped creating pods on purpose.
     """
     if not job.pods or (counted_group := _counted_group(given, job)) is None:
         return None

@@ -63,10 +63,13 @@ def _misplaced(manifest: Raw, autoscaler: str) -> str:
 
 
 def vain_protection(manifest: Raw | None, own: Raw | None, autoscaler: str) -> str:
-    """Return text that explains how an autoscaler could evict a pod that had a do-not-evict annotation.
+    """Return text that explains why a do-not-evict annotation did not stop an autoscaler from evicting a pod.
 
-    Return '' if the pod had no such annotation. ``own`` holds the pod's annotations. If the pod no longer exists,
-    ``own`` is None and the pod templates in the workload's ``manifest`` are checked instead.
+    For example, the autoscaler may have chosen the node before the pod arrived. Return '' if the pod had no such
+    annotation.
+
+    ``own`` holds the pod's annotations. If the pod no longer exists, ``own`` is None and the pod templates in the
+    workload's ``manifest`` are checked instead.
     """
     holders = list(templates_in(manifest)) if own is None else [{"metadata": {"annotations": own}}]
     protection, whose = PROTECTIONS[autoscaler], "Its pod template has" if own is None else "The pod had"

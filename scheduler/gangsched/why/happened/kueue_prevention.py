@@ -45,7 +45,10 @@ def prevention_of(cluster: Cluster, queued: Queued, happened: Happened) -> tuple
 
 
 def _within_queue(queue: Queue | None, preemptor: Workload | None) -> tuple[str, str]:
-    """Return the advice for a job that was preempted for another job of its own ClusterQueue."""
+    """Return two sentences on what would have protected a job from preemption by a job of its own ClusterQueue.
+
+    The first names a higher priority, and the second names the policy ``withinClusterQueue: Never``.
+    """
     where = f"ClusterQueue {queue.name}" if queue else "its ClusterQueue"
     priority = _priority(queue.spec.within_queue, preemptor) if queue and preemptor else ""
     priority = priority or "A higher priority than the preemptor's would have protected it."

@@ -54,9 +54,11 @@ class Effort:
     def run(self, fork: Simulator) -> None:
         """Run the scheduler of the cluster copy ``fork`` until no more pods can be placed, and count the work spent.
 
-        The run tests a proposed fix for a waiting job. It can be slow, because evictions can continue for a hundred
-        Volcano sessions. A run that exceeds its work budget therefore raises OutOfWork, but only if the cluster is
-        large and another fix has already been found.
+        The run tests a proposed fix for a waiting job. It can be slow, because Volcano may go on evicting pods for a
+        hundred sessions. The search for fixes therefore has a work budget, which counts simulated cycles and decisions.
+
+        Raises OutOfWork if the run exceeds its budget. A run is never cut short on a small cluster, or before the
+        search has found its first fix.
         """
         self.work += self.size // 4
         most = max(self.work + self._budget // 4, self._budget)

@@ -29,11 +29,11 @@ class End(NamedTuple):
 
 
 def orders_of_ends(given: Cluster, remedy: Remedy) -> list[list[End]]:
-    """Return the sequences in which to simulate the end of the running jobs that a proposed fix waits for.
+    """Return the orders in which to end running jobs, to test a fix that waits for those jobs to finish.
 
-    Each sequence is a list of ``End`` steps. The first sequence ends the jobs in their listed order. If there are
-    several jobs, a second sequence ends them in reverse order. The result is empty if there is at most one step,
-    because order then cannot matter.
+    Each order is a list of ``End`` steps, in which a pod succeeds or a job is deleted. The first list ends the jobs in
+    the order in which ``remedy`` names them. If there are several jobs, a second list ends them in reverse order. The
+    result is empty if there is at most one step, because order then cannot matter.
     """
     jobs: dict[Job, list[Pod | Group]] = {}
     for obj in _awaited(remedy):

@@ -135,7 +135,10 @@ def delete(engine: Simulator, text: Source, namespace: str | None, finished: Fin
     deletion = api.targets.deletion_of([text], namespace)
     if not deletion.finds_any:
         objects = f"the objects in {text}" if isinstance(text, str | os.PathLike) else "the given objects"
-        raise GangschedError(f"--delete: none of {objects} is in the cluster; name one as KIND/NAME")
+        raise GangschedError(
+            f"--delete: none of {objects} is in the cluster; check the names and namespaces, or name an object "
+            "as KIND/NAME"
+        )
     nodes = [node for obj in deletion.objects if isinstance(obj, Node) and (node := engine.core.node(obj.name))]
     evicted = _drained(engine, nodes, finished, "deletion")
     for node in nodes:

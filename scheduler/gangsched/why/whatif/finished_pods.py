@@ -36,8 +36,10 @@ class FinishedPods:
     ) -> dict[str, str]:
         """Simulate the deletion of the finished pods on one node, and return the pods that will run again.
 
-        A pod runs again if its controller recreates deleted pods even after they have finished. The result maps each
-        such pod's key to a text that explains the deletion. The function ``only`` selects the pods to delete.
+        Some controllers, such as Volcano's and Kubeflow's, recreate a deleted pod even if it had finished. The result
+        maps each such pod's key to a text that begins with ``reason``, such as "drain of node-1".
+
+        A pod is deleted only if the function ``only`` returns a true value for it.
         """
         api, missed = engine.api_server, {}
         pods = self._by_node.get(node_name, [])

@@ -23,7 +23,15 @@ def comment(
 ) -> str:
     """Return the result of ``gangsched whatif`` as a Markdown comment for a pull request.
 
-    ``verdict`` is the headline that says whether the ``--fail-on`` checks passed, and is '' if no check was requested.
+    The arguments are the parts of the comment:
+
+    - ``verdict``: the headline that says whether the ``--fail-on`` checks passed, or '' if none was requested.
+    - ``of_queues``: sentences about problems in the queue configuration.
+    - ``findings``: sentences that sum up the result.
+    - ``checks``: the rows of the table of ``--fail-on`` checks.
+    - ``effects``: the jobs whose outcome the change alters.
+    - ``stranded``: the jobs that could not start even if the changed cluster were empty.
+    - ``not_judged``: caveats about what the simulation does not model.
     """
     parts = [markdown.bold(verdict)] if verdict else []
     parts += [markdown.bullets(of_queues)] if of_queues else []
