@@ -79,13 +79,13 @@ def _needs(queues: QueueSet, queue: ClusterQueue) -> Iterator[tuple[str, str]]:
 def _of_dangling(
     reference: _Reference, earlier: list[_Reference], before: QueueSet, after: QueueSet
 ) -> Iterator[Problem]:
-    """Yield a problem for a Kueue queue that refers to an object which is missing from the changed configuration.
+    """Yield a problem for a Kueue queue that refers to an object, such as a ResourceFlavor, that ``after`` lacks.
 
-    The problem is normally a failure. However, the user's files may describe only a part of the cluster. If the files
-    seem to omit all objects of that kind, the problem is only a warning.
+    The problem is normally a failure. But the user's files may describe only a part of the cluster. So the problem is
+    only a warning if the files seem to omit all objects of that kind.
 
-    Nothing is yielded if there is evidence that the object exists outside the files. For example, the object was
-    missing from ``before`` too, yet a queue that used it was active.
+    Nothing is yielded if the object evidently exists in the cluster, outside the files. For example, ``before`` lacks
+    the ResourceFlavor too, but a queue in ``before`` uses that flavor and has the status Active.
     """
     kind, target = reference.kind, title_of(reference.target)
     users = [each.queue for each in earlier if each.target == reference.target]
@@ -112,7 +112,8 @@ def _of_dangling(
 def _was_active(queues: QueueSet, key: str) -> bool:
     """Return whether the status of the queue or AdmissionCheck with this key has the condition ``Active=True``.
 
-    The condition shows that every object which the queue needs exists in the cluster.
+    For a queue, the condition shows that every object which the queue needs exists in the cluster. For an
+    AdmissionCheck, it shows that the check's controller has accepted the check.
     """
     conditions = items_at(queues.manifests[key], "status", "conditions")
     return any(each.get("type") == "Active" and each.get("status") == "True" for each in conditions)

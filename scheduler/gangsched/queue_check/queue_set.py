@@ -63,7 +63,7 @@ class QueueSet:
         return frozenset(key.partition("/")[0] for key in self.kueue)
 
     def of_kind(self, kind: str) -> Iterator[tuple[str, Raw]]:
-        """The key and the spec of each of Kueue's objects of this kind."""
+        """Yield the pair (key, spec) for each Kueue object of this kind, such as each ClusterQueue."""
         for key, manifest in self.manifests.items():
             if manifest["kind"] == kind:
                 yield key, spec_of(manifest)
@@ -79,5 +79,5 @@ def spec_of(manifest: Raw) -> Raw:
 
 
 def cluster_key(kind: str, name: str) -> str:
-    """The key of a cluster-scoped object."""
+    """Return the key under which a ``QueueSet`` stores an object that has no namespace, such as a ClusterQueue."""
     return key_of(kind, "", name)

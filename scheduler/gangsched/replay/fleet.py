@@ -73,10 +73,11 @@ class Fleet:
         return [*nodes, *self._added]
 
     def _with_columns_of(self, table: TableTrace) -> list[SpeedRow]:
-        """Return the rows of the ``--speed`` table, with their column names respelt to match those of the job table.
+        """Return the rows of the ``--speed`` table, with their column names spelt as in the job table.
 
-        The job table's reader is also told to keep those columns. A row that uses a column which the job table lacks is
-        dropped with a warning. If no row remains, the method raises InputError.
+        A row of speeds can select jobs by a column of the job table, such as ``team``. The method tells the job table's
+        reader to keep such columns. If a row selects by a column that the job table lacks, the row is dropped with a
+        warning. If no row remains, the method raises InputError.
         """
         spelling = {normal(name): name for name in (*_COLUMNS_OF_EVERY_JOB, *table.reader.header)}
         asked = dict.fromkeys(column for row in self._rows for column, _ in row.cells)
@@ -101,11 +102,14 @@ class Fleet:
     def matched_with(
         self, events: Iterator[TraceEvent], present: Sequence[object], kueue_objects: Mapping[str, str]
     ) -> Iterator[TraceEvent]:
-        """Match the GPU models in ``--speed`` and ``--price`` with the nodes, and return the trace's events.
+        """Apply ``--speed`` and ``--price`` to the trace, and return the trace's events.
 
-        The nodes are those in ``present`` and those that the events add later. Job durations are converted to the time
-        that each job would take on a node of speed 1. ``kueue_objects`` maps the key of each initial Kueue object to
-        the object's JSON.
+        First, the GPU models in those options are matched with the nodes: those in ``present``, and those that the
+        events add later. Then each job's duration is converted to the time that the job would take on a node of speed
+        1.
+
+        ``kueue_objects`` maps the key of each initial Kueue object to the object's JSON. The method uses it to find the
+        speed at which a Kueue Workload ran, from the Workload's ResourceFlavors.
         """
         source = self._source
         if isinstance(source, TableTrace) or not (self or self._shapes):
@@ -160,7 +164,9 @@ class Fleet:
     ) -> dict[str, tuple[str, ...]]:
         """Return a map from each GPU model name that the user gave to the matching model names in the nodes' labels.
 
-        The method warns about each name that matches no node. ``flag`` is the command-line flag to name in the warning.
+        For example, ``a100`` may match ``NVIDIA-A100-SXM4``. ``known`` holds the models of all nodes, and
+        ``without_added`` those of the nodes that do not come from ``--add-nodes``. A name that matches no node causes a
+        warning, which names the command-line ``flag``.
         """
         labels = {model: tuple(labels_of_model(model, known, without_added)) for model in models}
         if absent := [printable(model) for model, own in labels.items() if own[0] not in known]:

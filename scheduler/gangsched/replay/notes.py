@@ -55,10 +55,18 @@ class Notes(Observer):
                         f"{', '.join(sorted(names))}"
                     )
                 )
-                tell("  A plugin may keep state, so a retry that may call it is never skipped.")
+                tell(
+                    "  A replay skips retries that would fail again, but not if they call a plugin that may keep state."
+                )
                 for name in sorted(undeclared):
-                    tell(f"  Add stateless = True to the class {name} if it reads only the pod, the node and its pods.")
-                tell('  If that is slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.')
+                    tell(
+                        f"  Add stateless = True to the class {name} if it reads only the pod, the node and that "
+                        "node's pods."
+                    )
+                tell(
+                    '  If the replay stays too slow, use --retry on-release or see "Make it fast" in '
+                    "docs/reference/plugins.md."
+                )
                 names.clear()
 
         if names and engine.config.retry == "backoff":
@@ -92,7 +100,7 @@ class Notes(Observer):
         yield from (as_warning(text) for text in engine.surprises)
         yield from (
             as_warning(
-                f"a replay creates the pods that the trace lists, despite {rule} that could block them in a cluster"
+                f"a replay creates the pods that the trace lists, although in a cluster {rule} could block those pods"
             )
             for rule in self._admission()
         )

@@ -49,8 +49,9 @@ class OptionRow:
 
 
 def row(heading: str, takes: Takes = "text", metavar: str | None = None, text: str = "", **rest: Any) -> dict[str, Any]:
-    """Return the attrs ``metadata`` dict that attaches an ``OptionRow`` to a field of ``ReplayOptions``.
+    """Return the attrs ``metadata`` that describes the command-line flag of one field of ``ReplayOptions``.
 
-    ``text`` is the help text of the field's command-line flag.
+    ``heading`` is the flag's section in ``--help``, ``takes`` is the type of the flag's value, and ``text`` is the help
+    text. All arguments are stored in an ``OptionRow``, under the key ``row``.
     """
     return {"row": OptionRow(heading, takes, metavar, text, **rest)}

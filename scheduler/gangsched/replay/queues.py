@@ -74,7 +74,10 @@ class OtherObjects:
         self.has_resource_quota = False
 
     def is_left_out(self, manifest: Raw) -> bool:
-        """Whether to skip this manifest of ``--queues``. Workloads are skipped because they would consume quota."""
+        """Return whether to skip this manifest of the ``--queues`` file.
+
+        For example, a Job in that file is skipped, because it would use quota that the trace's jobs need.
+        """
         kind = text_at(manifest, "kind")
         self.has_resource_quota |= kind == "ResourceQuota"
         if kind in self._unused_kinds or self._workload_kinds.expands(manifest):
@@ -142,8 +145,8 @@ class ReplayQueues:
         if others.has_resource_quota and self._in_kueue and has_only_pods:
             self._tell(
                 as_warning(
-                    "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table, "
-                    "so those quotas limit no job"
+                    "the replay does not apply the ResourceQuotas of --queues to jobs from a recorded cluster "
+                    "history or a job table, so those quotas limit no job"
                 )
             )
         return given
@@ -159,8 +162,9 @@ class ReplayQueues:
             kinds = ", ".join(sorted({obj.kind for obj in self._given.custom if obj.namespace}))
             self._tell(
                 as_warning(
-                    f"no {kinds} of --queues applies, because no job's queue is named like its namespace; choose the "
-                    "column with --columns queue=NAME, so that each job's queue is the name of a namespace"
+                    f"no {kinds} of --queues applies, because the replay matches a job's queue name with such an "
+                    "object's namespace, and no job matches; use --columns queue=NAME to take the queues from a "
+                    "column that holds namespaces"
                 )
             )
 
@@ -185,8 +189,8 @@ class ReplayQueues:
         else:
             self._tell(
                 as_warning(
-                    "the trace is a list from kubectl, and the list has no ClusterQueue, so its queues share the "
-                    "nodes equally; give the real quotas with --queues"
+                    "the trace is a list from kubectl, and the list has no ClusterQueue, so the queues that its jobs "
+                    "name are assumed to share the nodes equally; give the real quotas with --queues"
                 )
             )
 
@@ -194,7 +198,7 @@ class ReplayQueues:
 
     @property
     def present(self) -> list[Queue]:
-        """The Queues of Volcano from ``--queues``, which exist from time 0."""
+        """Return the Volcano Queues from ``--queues``, which exist from the start of the replay."""
         return closed_with_parents(self._given.volcano.values())
 
     @property
@@ -227,11 +231,13 @@ class ReplayQueues:
 
     @property
     def _has_lost_its_queues(self) -> bool:
-        """Return whether this run's ``--queues`` file removes LocalQueues that a compared run's file has.
+        """Return whether this replay's ``--queues`` file removes LocalQueues, compared with another replay's file.
 
-        The caller then creates no default queues, because those would hide the effect of the removal. The result is
-        False if the file has Volcano Queues or a Topology object. A file with only a Topology is how a user asks for
-        default queues that share the cluster equally.
+        A user may compare two replays to test a change to the queues. If the change removes LocalQueues, the caller
+        creates no default queues, because those would hide the effect of the removal.
+
+        The result is False if the file has Volcano Queues or a Topology object. A file with only a Topology is how a
+        user asks for default queues that share the cluster equally.
         """
         return removes_local_queues(self._removed) and not self._given.volcano and "Topology" not in self._given.kinds
 

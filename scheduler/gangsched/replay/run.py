@@ -256,8 +256,8 @@ def _takes_job_level(options: ReplayOptions, engine: Engine, table: TableTrace, 
     if reason and expected and len(table.jobs()) >= LONG_REPLAY:
         options.note(
             as_advice(
-                "gangsched can often simulate whole jobs instead of single pods, but this replay takes the full "
-                f"engine, which is several times slower, because of {reason}"
+                "this replay takes the full engine, which simulates each pod and is several times slower than "
+                f"simulating whole jobs; the replay needs that engine because of {reason}"
             )
         )
     return not reason
@@ -398,16 +398,16 @@ def _vary(source: EventSource, options: ReplayOptions) -> None:
     if variation.shuffles_nothing:
         options.note(
             as_warning(
-                f"--until leaves fewer than two whole {options.resample}, so the seed moves no job: a seed only "
-                f"reorders whole {options.resample} of the trace"
+                f"--until leaves fewer than two whole {options.resample}, so the seed moves no job: a seed varies the "
+                f"trace by shuffling whole {options.resample}, and needs at least two"
             )
         )
     if isinstance(source, JobList) and variation.draws_jobs and options.mtbf is not None:
         source.variation = evolve(variation, resample="none")  # released programs get only other outages from this
         options.note(
             as_advice(
-                "with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder the jobs of a "
-                "list from kubectl too"
+                "with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder the jobs too, "
+                "because this trace is a list from kubectl, whose jobs otherwise keep their order"
             )
         )
     elif isinstance(source, TableTrace | JobList):

@@ -54,8 +54,8 @@ class Complaints:
         elif self._warnings == _MOST_WARNINGS + 1:
             self.tell(
                 as_warning(
-                    f"{self.name}:{line}: the trace has further faults that do not stop the replay; after the first "
-                    f"{_MOST_WARNINGS} warnings, they are not shown"
+                    f"{self.name}:{line}: the trace has further faults that do not stop the replay; only the first "
+                    f"{_MOST_WARNINGS} warnings are shown"
                 )
             )
 

@@ -43,9 +43,10 @@ class Joined(NamedTuple):
 
     @classmethod
     def of(cls, text: ListText, last_change: Callable[[Raw], int]) -> Joined:
-        """Read the exports of a cluster from ``text``, and return their merged objects.
+        """Read one or more exports of a cluster from ``text``, and merge them by keeping each object's newest version.
 
-        ``last_change`` must return the latest time that a pod's manifest shows. Raises InputError for a bad export.
+        An export is one list of objects, such as the output of one ``kubectl get``. The function ``last_change`` takes
+        a pod's manifest, and must return the latest timestamp in it. Raises InputError for a bad export.
         """
         listed = [(manifest, text.export) for manifest in text.manifests()]
         if len({export for _, export in listed}) < 2:
@@ -145,9 +146,11 @@ class Exports:
         self._exports_of[workload] += (export,)
 
     def close(self, dump_times: Mapping[int, int], heartbeats: Mapping[int, int]) -> int:
-        """Date each export by the latest timestamp in that export, and return the time of the newest export.
+        """Work out when each export of the cluster was made, and return the time of the newest export.
 
-        The returned time is the end of the cluster's history.
+        An export's time is the latest of three: the last change of its objects, its time in ``dump_times``, and its
+        time in ``heartbeats``. Both maps are keyed by the export's number. They hold the time at which ``gangsched
+        dump`` ran, and the time of the nodes' last heartbeat.
         """
         for export, time in (*dump_times.items(), *heartbeats.items()):
             self._times[export] = max(self._times[export], time)

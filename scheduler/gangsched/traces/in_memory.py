@@ -70,7 +70,7 @@ def _encoded(documents: Iterable[object], complaints: Complaints) -> Iterator[by
         try:
             text = json.dumps(plain_document(document), default=_refuse)
         except (TypeError, ValueError, RecursionError) as problem:
-            complaints.add(number, invalid(f"this item of the trace is no JSON value: {problem}"))
+            complaints.add(number, invalid(f"this item of the trace cannot be converted to JSON: {problem}"))
             text = ""
         yield f"{text}\n".encode()
 

@@ -135,11 +135,11 @@ class ListedJobs:
         return (uid, text_at(pod, "metadata", "annotations", INDEX), repr(resources)) if uid else id(pod)
 
     def earlier_runs_of(self, manifest: Raw) -> Timeline:
-        """Return a ``Timeline`` with the number of a pod's or job's evicted runs, and their total length.
+        """Return a ``Timeline`` that says how often a pod or job was evicted, and how long it ran before the evictions.
 
-        The pods of those runs were deleted, so only the job's Kueue Workload records both facts. If no Workload records
-        an eviction, a Job may still count more failed pods in its status than the input lists. The result is then one
-        eviction, after a run of unknown length.
+        The evicted pods no longer exist, so both facts come from the job's Kueue Workload. If no Workload records an
+        eviction, the method looks at the Job's ``status.failed``. A count above the number of the Job's failed pods in
+        the input is taken as one eviction, after a run of unknown length.
         """
         if (workload := self.workload_of(manifest)) is not None:
             line = self.status_of(workload).timeline

@@ -144,8 +144,8 @@ class NativeObjects:
                 at(
                     identity,
                     invalid(
-                        "the workload on this line would update this object, but the object is the trace's own, "
-                        "added by an earlier line"
+                        "the workload on this line would update this object, but an earlier line added the object "
+                        "separately from the workload"
                     ),
                 ),
                 "it is not updated",

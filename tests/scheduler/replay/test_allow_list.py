@@ -234,8 +234,8 @@ def test_the_note_names_the_first_reason_for_the_engine(options, reason, monkeyp
     lines = []
     path(on_note=lines.append, **options)
     slow = (
-        "note: gangsched can often simulate whole jobs instead of single pods, but this replay takes the full "
-        "engine, which is several times slower, because of "
+        "note: this replay takes the full engine, which simulates each pod and is several times slower than "
+        "simulating whole jobs; the replay needs that engine because of "
     )
     assert [line.removeprefix(slow) for line in lines if line.startswith(slow)] == ([reason] if reason else [])
 

@@ -129,8 +129,8 @@ def test_a_seed_that_has_too_few_days_to_shuffle_before_the_cut_draws_a_warning(
     jobs = [row(f"day-{day}", day * 86400) for day in range(4)]
     replay = noted(jobs, nodes="1x8gpu", policy="fifo", seed=1, resample="days", until=until)
     assert replay.warnings == warns * [
-        "--until leaves fewer than two whole days, so the seed moves no job: a seed only reorders whole days of the "
-        "trace"
+        "--until leaves fewer than two whole days, so the seed moves no job: a seed varies the trace by shuffling "
+        "whole days, and needs at least two"
     ]
 
 
@@ -139,7 +139,7 @@ def test_a_seed_with_drawn_outages_says_that_it_moves_no_job_of_a_list(tmp_path)
     notes = noted(tmp_path / "list.json", policy="fifo", seed=1, mtbf="900d").notes
     assert (
         "note: with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder "
-        "the jobs of a list from kubectl too" in notes
+        "the jobs too, because this trace is a list from kubectl, whose jobs otherwise keep their order" in notes
     )
 
 
@@ -165,7 +165,7 @@ def test_a_slowdown_is_not_doubted_if_no_node_is_left(tmp_path):
 
 LIMITS = core("LimitRange", limits=[{"type": "Container", "max": {"cpu": "2"}}])
 QUOTA = core("ResourceQuota", hard={"pods": 9})
-DESPITE = "a replay creates the pods that the trace lists, despite "
+DESPITE = "a replay creates the pods that the trace lists, although in a cluster "
 
 
 @pytest.mark.parametrize(
@@ -180,7 +180,7 @@ DESPITE = "a replay creates the pods that the trace lists, despite "
 )
 def test_a_rule_of_admission_that_could_block_a_listed_pod_is_named(tmp_path, objects, rule):
     replay = replayed(tmp_path, [add(0, each) for each in (node("n1"), *objects)])
-    assert replay.warnings == ([f"{DESPITE}{rule} that could block them in a cluster"] if rule else [])
+    assert replay.warnings == ([f"{DESPITE}{rule} could block those pods"] if rule else [])
 
 
 def test_objects_of_unknown_kinds_are_counted_in_a_note(tmp_path):
@@ -215,9 +215,9 @@ def test_a_plugin_that_keeps_retries_from_being_skipped_is_named_once(tmp_path, 
     found = replayed(tmp_path, events, plugins=[Counts], retry=retry).notes
     assert found == advises * [
         "note: the replay is slower than it could be: some backoff retries run one by one because of Counts",
-        "  A plugin may keep state, so a retry that may call it is never skipped.",
-        "  Add stateless = True to the class Counts if it reads only the pod, the node and its pods.",
-        '  If that is slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.',
+        "  A replay skips retries that would fail again, but not if they call a plugin that may keep state.",
+        "  Add stateless = True to the class Counts if it reads only the pod, the node and that node's pods.",
+        '  If the replay stays too slow, use --retry on-release or see "Make it fast" in docs/reference/plugins.md.',
     ]
 
 
@@ -248,8 +248,8 @@ IN_LAB = marked(with_gpus(pod("a", "0", duration="5s"), 1), labels={"kueue.x-k8s
 REMOVED = {"removed_objects": "LocalQueue/default/lab"}
 EQUAL_SHARES = "--queues has no ClusterQueue, so the queues are assumed to share the nodes equally"
 NO_QUOTA = (
-    "the replay does not apply the ResourceQuotas of --queues to the jobs of a history or a table, so those quotas "
-    "limit no job"
+    "the replay does not apply the ResourceQuotas of --queues to jobs from a recorded cluster history or a job "
+    "table, so those quotas limit no job"
 )
 
 
@@ -334,8 +334,8 @@ def test_the_error_for_a_file_without_queues_gives_a_hint_if_it_has_nothing_of_k
 
 
 NO_CLUSTER_QUEUE = (
-    "warning: the trace is a list from kubectl, and the list has no ClusterQueue, so its queues share the nodes "
-    "equally; give the real quotas with --queues"
+    "warning: the trace is a list from kubectl, and the list has no ClusterQueue, so the queues that its jobs name "
+    "are assumed to share the nodes equally; give the real quotas with --queues"
 )
 
 

@@ -8,8 +8,8 @@ from tests.scheduler.replay.traces import add, delete, group, node, pod, update
 
 SKIPPED = "(the event is skipped)"
 STAYS = (
-    "the workload is changed or deleted here, but a later line names one of its pods or groups (its earlier pods "
-    "stay until they end or the trace deletes them)"
+    "the workload is changed or deleted here, but a later line names one of its pods or groups (the workload's "
+    "existing pods stay until they end or the trace deletes them)"
 )
 
 
@@ -74,8 +74,8 @@ CASES = {
         [("a-worker-0", 0, None, 5), ("a-worker-0", 5, 55, None), ("a-worker-1", 9, 109, None)],
         [
             "t.jsonl:4: Pod/default/a-worker-0: an object of this name exists already (this one replaces it)",
-            "t.jsonl:5: Pod/default/a-worker-0: the workload on this line would update this object, but the object "
-            "is the trace's own, added by an earlier line (it is not updated)",
+            "t.jsonl:5: Pod/default/a-worker-0: the workload on this line would update this object, but an earlier "
+            "line added the object separately from the workload (it is not updated)",
         ],
     ),
     "an operator's pod may be named after its job is gone": (

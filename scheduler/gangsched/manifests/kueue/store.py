@@ -63,7 +63,9 @@ def keep(context: Context, manifest: Raw) -> None:
         if not context.from_server:
             raise
         context.warn_once(
-            f"invalid {key_of(manifest)}", f"{path_text(error.path)}: {error.message}; the object is left out"
+            f"invalid {key_of(manifest)}",
+            f"{path_text(error.path)}: {error.message}; gangsched cannot use this object, so the object is left "
+            "out of the simulation",
         )
         if manifest["kind"] in (*READERS, *CHECK_KINDS, "WorkloadPriorityClass"):
             note_refusals(context.facts, key_of(manifest), [error])
@@ -130,7 +132,9 @@ def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
         _refuse_cycle(context, read)
     elif kind == "ResourceFlavor" and lacks_node_labels(spec) and not context.from_server:
         text = "spec.nodeLabels: a cluster refuses a flavor with a topologyName and no node label"
-        context.warn_once("flavor without labels", f"{text}; here the flavor selects all nodes")
+        context.warn_once(
+            "flavor without labels", f"{text}; gangsched accepts the flavor, and lets it select all nodes"
+        )
     for text in getattr(read, "not_modelled", ()):
         context.warn_once(text, text)
 

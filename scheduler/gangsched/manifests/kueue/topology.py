@@ -122,8 +122,8 @@ def _check_group_name(name: str, *, has_level: bool, has_slices: bool) -> None:
         raise found(describe(name), "a name that is not a number", GROUP_NAME)
     if has_slices:
         raise invalid(
-            "a pod set group cannot be combined with slices. Kueue 0.20 allows that combination, but it is not "
-            "modelled",
+            "a pod set group cannot be combined with slices; remove this annotation or the podset-slice annotations. "
+            "Kueue 0.20 allows the combination, but it is not modelled in gangsched",
             GROUP_NAME,
         )
     if not has_level:

@@ -71,7 +71,7 @@ class PodReader:
             priority, preemption_policy = self._priority(template)
             if node_name and template.scheduling_gates and self.context.strict:
                 raise invalid(
-                    "nodeName cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName"
+                    "nodeName cannot be set on a pod with schedulingGates; remove nodeName or the gates", "nodeName"
                 )
         except InputError as error:
             raise error.under("spec") from None

@@ -204,7 +204,8 @@ def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
     for key, value in known.node_selector.items():
         if selector.setdefault(key, value) != value:
             raise invalid(
-                f"found {selector[key]}, but expected {value}, as RuntimeClass {name} says in its own nodeSelector",
+                f"found {selector[key]}, but expected {value}, because the pod's RuntimeClass {name} selects nodes by "
+                "that value; use the same value, or remove this key",
                 "nodeSelector",
                 key,
             )

@@ -367,8 +367,8 @@ class Decoder:
             return None
         if dig(manifest, "metadata", "generateName") and not dig(manifest, "metadata", "name"):
             context.tell(
-                f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give the object's "
-                "metadata.name"
+                f"{label_of(manifest)}: generateName is only the prefix of a name, so nothing is deleted; give the "
+                "object's full name in metadata.name"
             )
             return []
         meta = read_metadata(context, kind.scope, manifest, 0, None)

@@ -76,5 +76,7 @@ def warn_of_partial_page(context: Context, manifest: Raw) -> None:
         rest = f"remainingItemCount is {printable(count)}" if count else "metadata.continue is set"
         kind = printable(manifest["kind"])
         context.warn_once(
-            f"partial {kind}", f"{kind} is a partial page ({rest}): the result is incomplete without the other pages"
+            f"partial {kind}",
+            f"{kind} is a partial page ({rest}): the API server has more objects than this list holds; add the "
+            "other pages, or the result is incomplete",
         )

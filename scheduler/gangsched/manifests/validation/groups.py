@@ -33,7 +33,7 @@ def _validate_spec(spec: Raw, minimum: str) -> None:
             raise found(" and ".join(modes) or "neither", "exactly one of single and all", "disruptionMode")
         if modes == ["all"] and not gang and not composite:
             raise invalid(
-                "the disruption mode all needs a gang; set schedulingPolicy.gang, or use the mode single",
+                "disruptionMode.all needs a gang; set schedulingPolicy.gang, or use disruptionMode.single",
                 "disruptionMode",
             )
     topology = (spec.get("schedulingConstraints") or {}).get("topology") or ()

@@ -54,7 +54,11 @@ def validate_label_keys(raw: Raw, name: str, selector_field: str = "labelSelecto
     for index, key in enumerate(keys):
         require_qualified(key, name)
         if key in used or key in keys[:index]:
-            raise invalid(f'label key "{key}" is already used in this term; remove it here', name, index)
+            raise invalid(
+                f'label key "{key}" is already used in matchLabels or earlier in this list; remove this entry',
+                name,
+                index,
+            )
 
 
 def _validate_label_line(raw: Raw) -> None:

@@ -86,11 +86,12 @@ class OldTraceClient(Client):
         super()._change(event)
 
     def _may_have_existed(self, identity: Identity) -> bool:
-        """Return whether a missing pod or group may have existed when an earlier release replayed the trace.
+        """Return whether a pod or group that is missing now may have existed when an earlier release replayed the
+        trace.
 
-        The caller then skips an event about that object with a warning, and does not raise an error. Up to 0.3.0,
-        gangsched did not model workload controllers. After an update, a workload could therefore have other pods than
-        it has in the current release.
+        Up to 0.3.0, gangsched did not model workload controllers. So an update of a workload could leave pods that the
+        current release removes or never creates, and an old trace may refer to them. If the result is True, the caller
+        skips such an event with a warning, and raises no error.
         """
         if identity in self._optional:
             return True
@@ -125,7 +126,9 @@ class OldTraceClient(Client):
             return 0
         if event.verb == "add" and self._has_completions_left(key):
             running = at(event.identity, invalid("the workload is added again before it has ended"))
-            self._complaints.warn(event.line, running, "the pods of both runs count as completions of the new one")
+            self._complaints.warn(
+                event.line, running, "pods of both the earlier run and the new run count as completions of the new run"
+            )
         self._has_read_objects = False
         try:
             return super()._apply(event, manifest)
@@ -183,8 +186,8 @@ class OldTraceClient(Client):
             kept = at(
                 identity,
                 invalid(
-                    "an earlier object of this name has outlived its workload, because a later line names it in the "
-                    "trace"
+                    "an earlier object of this name has outlived its workload: the replay kept that object because "
+                    "the trace still refers to it"
                 ),
             )
             self._complaints.warn(event.line, kept, "this one replaces it")
@@ -195,8 +198,8 @@ class OldTraceClient(Client):
                 at(
                     identity,
                     invalid(
-                        "the workload on this line would update this object, but the object is the trace's own, "
-                        "added by an earlier line"
+                        "the workload on this line would update this object, but an earlier line added the object "
+                        "separately from the workload"
                     ),
                 ),
                 "it is not updated",
@@ -270,5 +273,7 @@ class OldTraceClient(Client):
             event.identity,
             invalid("the workload is changed or deleted here, but a later line names one of its pods or groups"),
         )
-        self._complaints.warn(event.line, named, "its earlier pods stay until they end or the trace deletes them")
+        self._complaints.warn(
+            event.line, named, "the workload's existing pods stay until they end or the trace deletes them"
+        )
         return True

@@ -62,7 +62,10 @@ class Cost:
         return {"cost_per_day": self.per_day, "cost_period_seconds": seconds(self.period)}
 
     def rows(self) -> Iterator[dict[str, Any]]:
-        """Yield a row for each stay of a node in the cluster, with its times and its price."""
+        """Yield a row for each node, with the times at which it was ordered and removed, and its hourly price.
+
+        A node that was removed and added again gets one row for each period.
+        """
         for lease in self.leases:
             removed = None if lease.removed is None else seconds(lease.removed)
             cells = lease.node, lease.models[0], lease.pool or None, seconds(lease.ordered), removed

@@ -34,7 +34,10 @@ class Estimated(NamedTuple):
         return self._asdict()
 
     def text(self) -> str:
-        """Return a clause that says how many durations are estimated, or '' if none is."""
+        """Return a clause that says how many jobs have an estimated duration, or '' if no job has one.
+
+        A job's duration is estimated if the job had not ended when the cluster's history was recorded.
+        """
         jobs = "1 job" if self.jobs == 1 else f"{self.jobs:,} jobs"
         part = "" if self.gpu_time is None else f", with {self.gpu_time:.0%} of the GPU time"
         return f"durations are estimated for {jobs} that had not ended in the history{part}" if self.jobs else ""

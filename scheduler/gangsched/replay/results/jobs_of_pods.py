@@ -19,8 +19,9 @@ def shown_queue(pod: Pod | None, of_scheduler: str) -> str | None:
     """Return the LocalQueue under which the replay's results list the pod's job, or None to use ``of_scheduler``.
 
     ``of_scheduler`` is the queue in which the simulated scheduler put the job. A scheduling policy without Kueue
-    ignores LocalQueues, and puts Kueue's jobs in the default queue. Only a job in the default queue is listed under its
-    LocalQueue, so that a comparison shows the same queues for policies with and without Kueue.
+    ignores LocalQueues, and puts Kueue's jobs in the default queue. The results still list those jobs under their
+    LocalQueues, so that a comparison shows the same queues for policies with and without Kueue. For a job in any other
+    queue than the default one, the function returns None.
     """
     return pod.annotations.get(SHOWN_QUEUE) if pod is not None and of_scheduler in ("", DEFAULT_QUEUE) else None
 

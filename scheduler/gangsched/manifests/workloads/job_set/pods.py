@@ -86,7 +86,8 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
         return _groups_by_role(workload, jobs, scheduling, [job.get("name") or "" for job in replicated])
     if in_order or depends:
         raise invalid(
-            "jobs that start in sequence cannot form one gang; list their groups under spec.scheduling.replicatedJobs",
+            "jobs that start in sequence cannot form one gang; give each step of the sequence its own entry under "
+            "spec.scheduling.replicatedJobs",
             "spec",
             "scheduling",
         )

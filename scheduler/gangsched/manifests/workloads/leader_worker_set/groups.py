@@ -67,10 +67,11 @@ def with_native_groups(workload: Workload, replicas: Sequence[list[Pod]]) -> lis
 
 
 def _levels(scheduling: Raw) -> list[_Level]:
-    """Return the blocks of a LeaderWorkerSet's ``spec.scheduling`` that define PodGroups.
+    """Return the parts of a LeaderWorkerSet's ``spec.scheduling`` that define PodGroups.
 
-    The result is one block for the whole set, or one block for all replicas, or two blocks: the leader's and the
-    workers'.
+    The settings may stand at one of three levels. Directly in ``spec.scheduling``, they apply to the whole set. In its
+    ``replica`` field, they apply to each replica. In ``replica.leader`` and ``replica.worker``, they apply to each
+    role. The list has two entries in the last case, and one entry in the other cases.
 
     Upstream: ``SchedulingModeFor``.
     """
