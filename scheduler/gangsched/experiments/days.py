@@ -24,9 +24,9 @@ class Days(NamedTuple):
     def of(cls, arrivals: Sequence[int], load: float = 1, cut: int | None = None) -> Days:
         """Assign each job's arrival time, in nanoseconds, to a day.
 
-        A partial last day is merged into the day before. The period normally ends with the last arrival. If the replay
-        was stopped before all the trace's jobs had arrived, pass the time of the stop as ``cut``, and the period ends
-        there.
+        Whole days are counted from the first arrival to the last, and a partial last day is merged into the day before.
+        If the replay was stopped before all the trace's jobs had arrived, pass the time of the stop as ``cut``. The
+        days are then counted up to that time.
 
         A replay can raise the load by dividing the trace's arrival times by a factor, ``load``. This method undoes that
         division, so that a day holds the same jobs at every load.

@@ -153,7 +153,10 @@ def _neutral(effect: Effect) -> int:
 
 
 def _amount(effect: Effect, value: float) -> tuple[str, str]:
-    """Return two strings for a change in a metric: its size, such as ``21%``, and the word ``less`` or ``more``."""
+    """Return two strings for a change in a metric: its size, such as ``21%``, and the word ``less`` or ``more``.
+
+    ``value`` is a ratio or a difference between two runs. ``effect`` says which of the two it is, and names the metric.
+    """
     change = value - _neutral(effect)
     if effect["kind"] == "ratio":
         return _percent(change)

@@ -168,8 +168,8 @@ def check_baseline(goals: Sequence[Goal], runs: int) -> None:
     for goal in goals:
         if goal.factor is not None and runs < 2:
             raise invalid(
-                f"the goal {goal.text} compares with the first run, but there is only one run; give the setting of "
-                "today first, and then the change, as with --policy A --policy B",
+                f"the goal {goal.text} compares with the first run, but there is only one run; give your current "
+                "configuration first and the changed one second, as in --policy A --policy B",
                 _FLAG,
             )
 

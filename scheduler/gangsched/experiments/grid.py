@@ -44,8 +44,8 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
     for options in policies.values():
         if clash := [name for name in _SET_BY_SWEEP if name in options.keywords()]:
             raise invalid(
-                f"a sweep sets this replay option itself, so remove the option {clash[0]}; use the arguments traces, "
-                "nodes, loads, seeds and cache",
+                f"a policy has the replay option {clash[0]}, which a sweep sets itself for each run; remove the "
+                "option, and use the sweep's arguments traces, nodes, loads, seeds and cache",
                 "sweep",
             )
     trace_of = _by_name(traces, "trace")

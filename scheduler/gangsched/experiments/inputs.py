@@ -332,7 +332,7 @@ def _read(path: str) -> bytes:
         size = os.path.getsize(path)
         if size > LARGEST_FILE:
             raise InputError(
-                path, None, "the file is too large, because a sweep takes files of at most 1 GiB; compress it with gzip"
+                path, None, "the file is too large for a sweep, whose limit is 1 GiB; compress it with gzip"
             )
         with open(path, "rb") as stream:
             return stream.read(size)

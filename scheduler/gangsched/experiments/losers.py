@@ -38,7 +38,7 @@ class RowChange(NamedTuple):
 
     @property
     def loss(self) -> float:
-        """The largest increase over the first run in the mean, p90 or maximum time queued, in seconds."""
+        """The largest rise in mean, p90 or maximum time queued from the first run to the later run, in seconds."""
         return max(after - before for before, after in self.times.values())
 
     @property
@@ -70,8 +70,8 @@ class RowChanges:
     def _changes(self) -> list[RowChange]:
         """The change in time queued from the first run to each later run, for each set of jobs, such as each queue.
 
-        A job is unserved if it never starts, fails or gets stuck. A set is left out if the later run leaves a job
-        unserved that was not unserved in the first run, because the two runs' times are then not comparable.
+        A set is skipped if one of its jobs runs normally in the first run, but never starts, fails or gets stuck in the
+        later run. The times of the two runs are then not comparable.
         """
         changes = []
         for index in self._outcome.changed_runs:
@@ -130,10 +130,11 @@ class RowChanges:
         return as_sentence(among + self._facts(best, "gains", "less") + self._on_other_days(best, "less"))
 
     def other_losers_sentence(self) -> str:
-        """Return a sentence that lists the further sets of jobs, such as queues, whose time queued grows, or ''.
+        """Return a sentence that lists the sets of jobs, such as queues, whose time queued grows, except the worst one.
 
-        Another sentence already names the set whose time queued grows most, so this sentence lists the other sets of
-        the same run. With ``--seeds``, only statistically clear increases are listed.
+        The set with the largest increase is omitted, because another sentence already names it. Only increases in the
+        same run as that largest one are listed. With ``--seeds``, they must also be statistically clear. Returns '' if
+        there is no set to list.
         """
         others = [each for each in self.sure_losers if each is not self.losers[0] and each.run == self.losers[0].run]
         has_seeds = self._outcome.seed_count > 0

@@ -17,10 +17,10 @@ from gangsched.traces.times import SECOND
 
 
 def whole_job(row: Row, queued: str, lost: str, *, has_failed: bool = False, is_stopped: bool = False) -> WholeJob:
-    """Convert one job's row of a replay's result table to a ``WholeJob``, from which metrics are computed.
+    """Convert one job's row of a replay's job table to a ``WholeJob``, the record from which metrics are computed.
 
     ``queued`` and ``lost`` name the row's columns for the time queued and the lost GPU time. The row's times are in
-    seconds, and those of the result are in nanoseconds.
+    seconds, and those of the ``WholeJob`` are in nanoseconds.
     """
     times = (row[column] for column in ("wait", queued, "completion", "duration"))
     wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)

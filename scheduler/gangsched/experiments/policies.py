@@ -59,8 +59,8 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
     if common.policy and all(each.policy != common.policy for each in named.values()):
         common.note(
             as_warning(
-                f"policy {common.policy} is not replayed, as each of the policies names its own preset; to replay it "
-                "too, add it to the policies that are compared"
+                f"policy {common.policy} is not replayed, because it is only the default, and each compared policy "
+                f"overrides it; to replay {common.policy} too, add it to the compared policies"
             )
         )
     return named

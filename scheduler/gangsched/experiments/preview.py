@@ -135,16 +135,16 @@ class Preview:
         if arrivals is None:
             tell(
                 as_warning(
-                    "only the jobs of a table or a list can be resampled, and this trace is neither a job table nor "
-                    f"a list from kubectl, so the seeds vary {outages_or_chance}"
+                    "the seeds cannot vary this trace's jobs, because the trace is neither a job table, such as a "
+                    f"CSV file, nor a list of objects from kubectl, so the seeds vary {outages_or_chance}"
                 )
             )
             return instead
         if resample == "jobs" and has_outages and isinstance(self._source, JobList):
             tell(
                 as_warning(
-                    "the trace is a list from kubectl, and with --mtbf, the jobs of a list are not drawn at random "
-                    "for each seed, so the seeds vary only the outages"
+                    "--resample jobs cannot be combined with --mtbf if the trace is a list of objects from kubectl, "
+                    "so the seeds vary only the outages"
                 )
             )
             return "none"
@@ -166,8 +166,8 @@ class Preview:
         if (orders := math.factorial(min(periods, 10))) < seeds:
             tell(
                 as_warning(
-                    f"the trace's {periods} whole {resample} have only {orders} orders, which is fewer than the "
-                    "number of seeds, so some resamples are equal"
+                    f"each seed shuffles the trace's {periods} whole {resample}, but there are only {orders} possible "
+                    "orders, so some seeds replay the same order"
                 )
             )
         return resample

@@ -78,10 +78,11 @@ class _History:
     def completing(self, queues: QueueSet, given_kinds: Container[str]) -> QueueSet:
         """Return the user's ``queues``, together with the trace's queue objects that the user's files do not replace.
 
-        ``given_kinds`` holds the Kueue kinds that the user's files define. If ``queues`` has any Kueue object, the
-        trace's Kueue objects of all other kinds are added, because the cluster would still have those objects. The
-        trace's Volcano Queues are added only if the trace was written by hand or generated, and not recorded from a
-        cluster.
+        If the user's files define Kueue objects, ``given_kinds`` holds their kinds, such as ClusterQueue. The trace's
+        Kueue objects of all other kinds are then added, because the cluster would still have those objects.
+
+        The trace's Volcano Queues are added if the trace was written by hand or generated. They are not added if the
+        trace was recorded from a cluster.
         """
         own = self.queues
         if not self._is_recorded:  # the author of a trace may add Queues to the given ones

@@ -36,8 +36,9 @@ class _Keys(NamedTuple):
 def with_removed_objects(runs: Sequence[ReplayOptions]) -> list[ReplayOptions]:
     """Return the runs' options, with ``removed_objects`` listing the Kueue objects that each run's queue file removes.
 
-    An object counts as removed if the run's file lacks it, while the file of a run that it is compared with has it. The
-    list is stored in the options so that it becomes part of a sweep's cache key.
+    Each run of a comparison may have its own file of queue objects. If an earlier run's file defines a ClusterQueue,
+    for example, and a later run's file does not, the later file removes that ClusterQueue. The list is stored in the
+    options so that it becomes part of a sweep's cache key.
     """
     files = {identity_of(run.queues): run.queues for run in runs if _takes_kueues_objects(run)}
     if len(files) < 2:
@@ -74,13 +75,14 @@ def _keys_in(queues: Any) -> _Keys:
 
 
 def _removed(own: _Keys, earlier: Sequence[_Keys], every: Sequence[_Keys]) -> list[str]:
-    """Return the keys of the Kueue objects that the queue file ``own`` removes, compared with other runs' files.
+    """Return the keys of the Kueue objects that one run's queue file removes, compared with the other runs' files.
 
-    Each run of a comparison may have its own queue file. ``earlier`` holds the files of the runs before this run. An
-    object counts as removed if one of those files has the object and ``own`` does not.
+    Each run of a comparison may have its own queue file. ``own`` holds the keys in this run's file, and ``earlier``
+    holds those in the files of the runs before it. An object counts as removed if an earlier file has the object and
+    this run's file does not.
 
-    ``every`` holds the files of all runs. It is used only if ``own`` has no LocalQueue at all. The LocalQueues of all
-    those files then count as removed, so that the replay does not assume that they still exist.
+    ``every`` holds the keys in the files of all runs, including later ones. If this run's file has no LocalQueue at
+    all, every LocalQueue in ``every`` counts as removed, so that the replay does not assume that it exists.
     """
     removed = {key for other in earlier for key in other.cluster_wide - own.cluster_wide}
     if own.local_queues:

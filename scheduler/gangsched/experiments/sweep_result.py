@@ -273,8 +273,11 @@ class Sweep(ShownAsText):
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:
     """Map each setting of a sweep to its baseline, which is the setting that it is compared with.
 
-    A setting is a tuple of trace, policy, nodes and load factor. Its baseline is normally the same tuple with the
-    sweep's first policy. A setting that is its own baseline is not a key of the result.
+    A setting is a tuple of trace, policy, nodes and load factor. Its baseline is the same tuple with the sweep's first
+    policy. If that policy did not run on these nodes, the baseline is the first setting with the same trace and load.
+    If the sweep has only one policy, the baseline is the first setting with the same trace.
+
+    A setting that is its own baseline is not a key of the result.
     """
     first_policy = settings[0][1] if settings else None
     has_one_policy = all(policy == first_policy for _, policy, _, _ in settings)
@@ -297,7 +300,10 @@ def setting_of(row: Row) -> Setting:
 
 
 def _label(value: object) -> str:
-    """Return a setting's value as a table cell. None, which means the trace's own cluster, becomes ``-``."""
+    """Return the trace, policy, cluster or load of a sweep's run as a table cell.
+
+    The cluster is None if the run uses the nodes that the trace defines. None becomes ``-``.
+    """
     return "-" if value is None else str(value)
 
 

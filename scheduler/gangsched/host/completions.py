@@ -153,10 +153,11 @@ class Completions(Observer):
                 run.remove(pod)
 
     def _are_unchanged(self, old: Sequence[ClusterObject], new: Sequence[ClusterObject]) -> bool:
-        """Return whether the workload's ``old`` groups all still exist and equal its newly built ``new`` groups.
+        """Return whether a workload's existing pod groups (``old``) all still exist and equal the rebuilt ones
+        (``new``).
 
-        To save time, the caller builds the new groups from only one sample pod of each Job. A group whose size depends
-        on the number of pods therefore comes out differently, and counts as changed.
+        To save time, the caller rebuilds the groups from one sample pod of each Job, not from all the pods. If a
+        group's size depends on the number of pods, the rebuilt group has another size, so the result is False.
         """
         if not len(old) == len(new) == len(self._workloads.existing(old)):
             return False

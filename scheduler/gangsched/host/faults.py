@@ -62,7 +62,7 @@ def _running_pods(api: ApiServer, call: str, target: Target) -> list[Pod]:
         raise GangschedError(f"{call}: {name} has no pod left, because it has ended")
     if any(pod.node_name for pod in pods):
         raise GangschedError(f"{call}: {name} is terminating already; delete() ends it at once")
-    raise GangschedError(f"{call}: {name} is not running; run() schedules it, and delete() removes it")
+    raise GangschedError(f"{call}: {name} is not running; call run() first to schedule it, or delete() to remove it")
 
 
 def _warn_of_budgets(api: ApiServer, evicted: Iterable[Pod]) -> None:

@@ -75,6 +75,9 @@ class IdlePlugins(Controller):
 
 
 def watch_users_plugins(api: ApiServer, config: SchedulerConfig, registry: Registry) -> None:
-    """Register the controller that warns about uncalled plugin methods, if a third-party plugin is in use."""
+    """Register the controller ``IdlePlugins`` if a scheduler profile uses a third-party plugin.
+
+    That controller warns if the scheduler never calls one of the plugin's methods for the jobs in the input.
+    """
     if any(registry.is_third_party(name) for profile in config.profiles for name in profile.plugin_names()):
         api.lifecycle.add_controller(IdlePlugins(api, config, registry))

@@ -49,7 +49,10 @@ def _pods_by_top_owner(batch: Batch) -> dict[str, list[Pod]]:
 
 
 def _stand_ins_to_delete(known: Iterable[Pod], given: Iterable[Pod]) -> list[Pod]:
-    """Return the stand-ins among a workload's ``known`` pods that the batch does not bring again in ``given``."""
+    """Return the stand-in pods that a workload has now (in ``known``), but that are not among its new pods (``given``).
+
+    A stand-in is a pending pod that gangsched adds for a workload whose controller has not created pods yet.
+    """
     renewed = {pod.key for pod in given if not stands_for_dumped(pod)}
     return [pod for pod in known if not stands_for_dumped(pod) and pod.key not in renewed]
 

@@ -15,8 +15,9 @@ from gangsched_framework.status import Code
 def wait_of(pod_key: str) -> EntityKey:
     """Return a key that identifies this pod's wait at the Permit extension point.
 
-    The engine normally keeps running until a waiting pod is allowed or rejected. If a pod has waited too often, this
-    key is added to the ``Tried`` set. The engine may then stop although the pod still waits.
+    The engine normally keeps running until each waiting pod is allowed or rejected. But a pod could wait, be rejected
+    and wait again for ever. After too many waits, this key is therefore added to ``Tried``, the set of keys that need
+    no further scheduling attempt. The engine may then stop although the pod still waits.
     """
     return EntityKey(f"permit/{pod_key}")
 
@@ -66,9 +67,10 @@ class Tried:
     def note_waits(self, report: CycleReport, waiting: WaitingPods) -> None:
         """Record which pods began or ended a wait at Permit in the scheduling cycle that ``report`` describes.
 
-        Such a pod has reserved or released a node, so the jobs that did not fit get another scheduling attempt. A pod
-        that has already waited more often than the limit causes no new attempts. Call this method after calling ``add``
-        or ``clear`` for the same cycle.
+        Such a pod has reserved or released a node, so the jobs that did not fit get another scheduling attempt. So that
+        the attempts end, each pod causes new ones only during its first few waits (the constructor's ``waits``).
+
+        Call this method after calling ``add`` or ``clear`` for the same cycle.
         """
         if self._waits and any(isinstance(each, Bind | Evict) for each in report.decisions):
             self.forget_waits()

@@ -38,8 +38,8 @@ def resampled(trace, asked=None, seeds=2, has_outages=False, **options):
             dict(seeds=3),
             (
                 "days",
-                "the trace's 2 whole days have only 2 orders, which is fewer than the number of seeds, so some "
-                "resamples are equal",
+                "each seed shuffles the trace's 2 whole days, but there are only 2 possible orders, so some seeds "
+                "replay the same order",
             ),
         ),
         (1, {}, ("chance", f"the trace has fewer than two whole days to reorder, {CHANCE}")),
@@ -61,8 +61,8 @@ def test_seeds_shuffle_the_days_of_a_table_that_has_enough(days, options, want):
 def test_the_seeds_of_a_native_trace_move_no_job():
     trace = native((0, pod("a")))
     warning = (
-        "only the jobs of a table or a list can be resampled, and this trace is neither a job table nor a list from "
-        f"kubectl, {OUTAGES}"
+        "the seeds cannot vary this trace's jobs, because the trace is neither a job table, such as a CSV file, nor "
+        f"a list of objects from kubectl, {OUTAGES}"
     )
     assert resampled(trace, "jobs", has_outages=True) == ("none", warning)
     assert [resampled(trace, asked) for asked in ("none", "chance")] == [("none",), ("chance",)]
@@ -77,8 +77,8 @@ def test_the_seeds_of_a_native_trace_move_no_job():
             True,
             (
                 "none",
-                "the trace is a list from kubectl, and with --mtbf, the jobs of a list are not drawn at random for "
-                f"each seed, {OUTAGES}",
+                "--resample jobs cannot be combined with --mtbf if the trace is a list of objects from kubectl, "
+                f"{OUTAGES}",
             ),
         ),
         (None, True, ("none", f"the trace has fewer than two whole days to reorder, {OUTAGES}")),

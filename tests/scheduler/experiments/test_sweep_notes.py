@@ -98,7 +98,7 @@ def test_a_policy_with_its_own_nodes_names_them_in_its_rows():
         (dict(nodes="1..1001x8gpu", seeds=100), "found too many runs, but expected 1 to 100,000"),
         (
             dict(policies={"p": ReplayOptions(seed=1, out="run")}),
-            "a sweep sets this replay option itself, so remove the option seed; use the arguments",
+            "a policy has the replay option seed, which a sweep sets itself for each run; remove the option, and use",
         ),
     ],
 )

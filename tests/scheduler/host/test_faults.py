@@ -181,7 +181,7 @@ def test_a_disruption_budget_causes_a_warning(evict):
     ("request_", "message"),
     [
         (lambda engine: engine.fail("a-000000"), 'did you mean "a-00000"'),
-        (lambda engine: engine.fail("a-00001"), r"fail: a-00001 is not running; run\(\) schedules it"),
+        (lambda engine: engine.fail("a-00001"), r"fail: a-00001 is not running; call run\(\) first to schedule it"),
         (lambda engine: engine.evict("a-00001"), "evict: a-00001 is not running"),
         (lambda engine: engine.evict("n0"), "n0 is a Node; only a pod or a job can be evicted"),
         (lambda engine: engine.fail(None), "fail takes a pod, a group or a name, not a NoneType"),

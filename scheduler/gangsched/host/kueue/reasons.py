@@ -108,11 +108,11 @@ def shortage_in(
 ) -> Shortage | None:
     """Return a ``Shortage`` that says how much quota the Workload lacks in ``flavor``.
 
-    A Workload that may be admitted with fewer pods is measured at its minimum number of pods. Return None if none of
-    the Workload's pod sets can use the flavor.
+    If the Workload allows partial admission, its minimum number of pods is used. Return None if none of the Workload's
+    pod sets can use the flavor.
 
-    The caller sets ``lacks_place`` if the Workload fits no topology domain. The Workload's whole request in the flavor
-    then counts as lacking.
+    The caller sets ``lacks_place`` if the Workload's pods fit in no topology domain, such as a rack. The Workload's
+    whole request in the flavor then counts as lacking, even if the quota is free.
     """
     sizes = [(pod_set, workload.smallest_size(pod_set)) for pod_set in workload.pod_sets]
     chosen, usage = _closest(assigner, queue, sizes, flavor)

@@ -131,7 +131,7 @@ class UserController(Gate):
         elif self._timers_alone >= MOST_TIMERS:
             raise PluginError(
                 f'controller "{self.name}" never settles: its timer has kept the run going {MOST_TIMERS:,} times; '
-                "call requeue_after only while something waits for it, or end the run with --until or run_until"
+                "call requeue_after only while the controller has work left, or end the run with --until or run_until"
             )
 
     # --- calls and state ----------------------------------------------------------------------------------------------

@@ -28,8 +28,8 @@ _LISTED_FOR_SELECTORS = ("Service", "Namespace")
 def is_about_scheduling(event: Manifest) -> bool:
     """Return whether a Kubernetes Event is relevant to scheduling, so that a snapshot of the cluster keeps the Event.
 
-    Relevant Events tell of a lost pod, explain why a pod waits, or concern a PodGroup or a Workload. Any warning about
-    an object other than a pod is relevant too.
+    An Event is relevant if it helps to explain why a pod waits, or why a pod was stopped, as by an eviction. So is any
+    Event about a PodGroup or a Workload, and any warning about an object other than a pod.
     """
     kind = text_at(event, "involvedObject", "kind")
     reason, message = text_at(event, "reason"), text_at(event, "message")

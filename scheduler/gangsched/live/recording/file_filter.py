@@ -57,7 +57,7 @@ class FileFilter:
         return kept
 
     def warnings(self) -> Iterator[str]:
-        """Yield a warning for each pattern of ``keep`` that has matched nothing so far."""
+        """Yield a warning for each of the user's ``--keep`` patterns that has matched no annotation or field so far."""
         for pattern in self._keep:
             if pattern not in self._matched:
                 yield (
@@ -85,8 +85,8 @@ class FileFilter:
     def _built_in(self, value: Any, field: str = "") -> Any:
         """Return a part of a built-in Kubernetes object without the free text that may hold a secret.
 
-        Logs are cut out of messages, annotations and volume handles are filtered, and opaque device parameters are
-        emptied. ``field`` is the name of the field that holds ``value``.
+        ``value`` is that part, and ``field`` is the name of the field that holds it. Status messages lose any program
+        log that they quote. Annotations and volume handles are filtered. Opaque device parameters are emptied.
         """
         if isinstance(value, str):
             if field == "volumeHandle":
@@ -105,10 +105,11 @@ class FileFilter:
         return {name: self._built_in(each, name) for name, each in value.items()}
 
     def _volume_handle(self, handle: str) -> str:
-        """Return a CSI volume's handle, or a numbered placeholder if the handle may hold a secret, as a URL may.
+        """Return a CSI volume's handle, or a numbered placeholder if the handle may hold a secret.
 
-        Equal handles get equal numbers, because a node's attach limit counts distinct handles. A hash would do that
-        too, but would let a reader of the file test guesses of the password.
+        For example, a handle may be a URL that contains a password. Equal handles get equal numbers, because a node's
+        attach limit counts distinct handles. A hash of the handle is not used, because a reader of the dump could test
+        guessed passwords against the hash.
         """
         if is_setting(handle):
             return handle
@@ -173,7 +174,10 @@ def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
 
 
 def _is_always_kept(name: str, value: Any) -> bool:
-    """Return whether a field is null, a number, a resource quantity or a set of labels, or contains a pod spec."""
+    """Return whether a field of a custom resource stays in a cluster dump even if its name suggests a secret.
+
+    Such a field is null, a number, a resource quantity or a set of labels, or it contains a pod spec.
+    """
     is_resource = "/" in name and is_number(value)
     return bool(
         value is None or isinstance(value, int | float) or is_resource or _LABELS.search(name) or _has_pods(value)
@@ -195,8 +199,8 @@ def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
 def _has_free_text(value: Any) -> bool:
     """Return whether the value is free text, or is a list that contains free text.
 
-    Free text is a string that does not look like a short, harmless setting: a script, a URL or JSON, for example. A
-    mapping gives False, because the caller checks each field of a mapping separately.
+    Free text is a string such as a script, a URL or JSON. A short, harmless setting is not free text. A mapping gives
+    False, because the caller checks each field of a mapping separately.
     """
     if isinstance(value, list):
         return any(map(_has_free_text, value))
@@ -206,7 +210,8 @@ def _has_free_text(value: Any) -> bool:
 def _has_pods(value: Any) -> bool:
     """Return whether the value contains a pod spec at any depth.
 
-    The filter keeps such a field even if the field's name suggests a secret, as the role name ``token-server`` does.
+    A cluster dump keeps a field with such a value even if the field's name suggests a secret. For example, a custom
+    resource may hold the pod template of its token server in a field named ``token-server``.
     """
     if isinstance(value, dict):
         return is_pod_spec(value) or any(map(_has_pods, value.values()))

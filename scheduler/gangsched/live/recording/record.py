@@ -96,7 +96,7 @@ def record(
             recorder.write(change, 0)
         del present
         informer.start(inbox, lambda change: recorder.write(change, clock.now() // 10**6 + 1))
-        tell(f"{client.name}: recording to {path}, from {recorder.events:,} objects; Ctrl-C ends it")
+        tell(f"{client.name}: recording to {path}, starting with {recorder.events:,} existing objects; Ctrl-C stops it")
         while not stop.is_set() and (limit is None or clock.now() < limit):
             inbox.run(0.1)
         inbox.run(0)

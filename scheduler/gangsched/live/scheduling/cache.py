@@ -220,8 +220,8 @@ class Cache:
         self._skipped.add(self.refs[key_of(entity)].uid)
         self._tell(
             as_warning(
-                f"{entity} made a plugin fail; it is skipped until it is created again, because "
-                "it would make the plugin fail again"
+                f"{entity} made a plugin fail; to avoid another failure, gangsched does not schedule {entity} until "
+                "you delete and recreate it"
             )
         )
 

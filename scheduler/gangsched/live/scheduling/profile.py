@@ -24,7 +24,8 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
         )
     if config.queues_in_kueue:
         raise ConfigurationError(
-            "gangsched schedule does not simulate Kueue; run it beside the real one, without --policy kueue"
+            "gangsched schedule does not simulate Kueue; remove --policy kueue, and let the cluster's real Kueue "
+            "admit the jobs"
         )
     if config.group_scheduling.victim_ranking:
         raise ConfigurationError(

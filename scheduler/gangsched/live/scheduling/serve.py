@@ -107,7 +107,8 @@ def _lead(
             if writer.stopped:
                 setup.tell(
                     as_warning(
-                        "the Lease could not be renewed; nothing is written until it is held again by this replica"
+                        "the Lease could not be renewed; this replica writes nothing to the cluster until it holds "
+                        "the Lease again"
                     )
                 )
                 return

@@ -54,7 +54,7 @@ def _warn_of_incomplete_pools(context: Context, slices: Sequence[ResourceSlice])
             )
             context.warn_once(
                 "incomplete pool",
-                f"{why}; the pool's devices are not allocated until the number of its ResourceSlices equals that value",
+                f"{why}; the pool's devices are not allocated until it has exactly resourceSliceCount ResourceSlices",
             )
 
 

@@ -204,8 +204,8 @@ def warn_of_edit(context: Context, manifest: Raw, old: Raw | None = None) -> Non
     if old and manifest.get("kind") != "LimitRange" and dig(old, *version) == dig(manifest, *version):
         if old.get("spec") != manifest.get("spec"):
             context.tell(
-                f"{key}: the edit changes no pod, because the object still looks like part of a dump; remove its uid, "
-                "resourceVersion and managedFields to apply it"
+                f"{key}: the edit changes no pod, because gangsched creates no pods for a workload that was dumped "
+                "from a cluster; to apply the edit, remove the workload's uid, resourceVersion and managedFields"
             )
 
 

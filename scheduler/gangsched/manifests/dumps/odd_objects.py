@@ -89,7 +89,10 @@ def summable(context: Context, pod: Pod, manifest: Raw) -> Raw | None:
 
 def _warn(context: Context, error: InputError, outcome: str) -> None:
     field = path_text(error.path)
-    context.warn_once(f"invalid {field} {outcome}", f"{field}: {error.message} ({outcome}, since a server accepted it)")
+    context.warn_once(
+        f"invalid {field} {outcome}",
+        f"{field}: {error.message} ({outcome}; this is only a warning, since a server accepted it)",
+    )
 
 
 def _has_shape(context: Context, kind: Kind, manifest: Raw) -> bool:

@@ -41,7 +41,10 @@ class OpenState(NamedTuple):
 
 
 def open_states(manifest: Raw) -> Iterator[OpenState]:
-    """Yield each phase, and then each condition, in the workload's status that shows it is not running normally."""
+    """Yield the entries of a workload's status that show that the workload is not running normally.
+
+    Phases, such as ``Failed``, come first, and conditions follow.
+    """
     status = manifest.get("status")
     for holder, name in (*places_of_phase(status), (status, "jobStatus")):
         word = text_at(holder, name)
@@ -71,7 +74,7 @@ def times_of_changes(manifest: Raw) -> list[str]:
 
 
 def why_down(containers: Sequence[Raw]) -> str:
-    """Describe the first container of a pod that is waiting or has exited with an error. Return '' if there is none.
+    """Describe the first container that is waiting or has exited with an error. Return '' if there is none.
 
     ``containers`` holds a pod's container statuses. An example result is ``container main waits (ImagePullBackOff)``.
     """
@@ -84,9 +87,10 @@ def why_down(containers: Sequence[Raw]) -> str:
 
 
 def has_completed_container(pod: Pod, containers: Sequence[Raw]) -> bool:
-    """Return whether one of the pod's containers has completed for good. ``containers`` holds their statuses.
+    """Return whether one of the pod's containers has exited with code 0 and will not be restarted.
 
-    Such a pod never becomes ready again although it is healthy, as happens after the first step of a Tekton task.
+    ``containers`` holds the containers' statuses. A pod with such a container never becomes ready again, although the
+    pod is healthy. This happens after the first step of a Tekton task, for example.
     """
     completed = {text_at(each, "name") for each in containers if dig(each, "state", "terminated", "exitCode") == 0}
     return pod.spec.restart_policy != "Always" and any(each.name in completed for each in pod.spec.containers)
