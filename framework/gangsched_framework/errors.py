@@ -105,7 +105,7 @@ def whole(what: str, found: object, unit: str) -> int:
     if not isinstance(found, SupportsIndex) and isinstance(found, Real) and float(found).is_integer():
         found = int(float(found))
     if not isinstance(found, SupportsIndex) or index(found) < 0:
-        raise GangschedError(f"{what}: found {found!r}, but expected a whole number of {unit}, not negative")
+        raise GangschedError(f"{what}: found {found!r}, but expected a whole number of {unit} that is not negative")
     return index(found)
 
 

@@ -13,7 +13,10 @@ _NEED = re.compile(r"([^,=]*)=([0-9]{1,9})")
 
 
 def needs_text(pods_by_task: Mapping[str, int]) -> str:
-    """Format the number of pods that each task needs as the annotation ``gangsched.dev/needs``: ``ps=1,worker=4``."""
+    """Return the value of the annotation ``gangsched.dev/needs``, such as ``ps=1,worker=4``.
+
+    ``pods_by_task`` maps each task of a job (a role, such as ``worker``) to its minimum number of pods.
+    """
     return ",".join(f"{task}={count}" for task, count in pods_by_task.items())
 
 

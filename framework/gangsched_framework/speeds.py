@@ -58,10 +58,11 @@ class Speeds:
         return speed
 
     def cells_of(self, pod: Pod) -> tuple[str, ...]:
-        """Return the pod's job's values in those columns of the job table that the speed rules use to select jobs.
+        """Return the values by which the user's speed rules select this pod's job.
 
-        For example, if the rules select jobs by the column ``model``, the result holds the job's model. Two pods with
-        equal values run at the same speed on any given node.
+        A speed rule says how fast certain jobs run on certain GPUs. It selects jobs by columns of the trace, such as
+        ``team``, and the result has one value for each such column. Two pods with equal values run at the same speed on
+        any given node.
         """
         return tuple([cell_of(pod, column) for column in self.columns])
 
@@ -115,8 +116,9 @@ def models_of(node: Node) -> tuple[str, ...]:
 def cell_of(pod: Pod, column: str) -> str:
     """Return the value that the pod's job has in this column of the job table, or '' if there is none.
 
-    A pod from a real cluster has no row in a job table. For such a pod, the label with the column's name is used.
-    Without that label, the columns ``queue`` and ``namespace`` give the pod's queue and namespace.
+    The job table is a replayed trace with one row for each job, such as a CSV file. A pod from a real cluster has no
+    such row, so its label with the column's name is used. If that label is missing too, the columns ``queue`` and
+    ``namespace`` give the pod's queue and namespace.
     """
     if text := pod.annotations.get(COLUMN + column) or pod.labels.get(column):
         return text.removesuffix(".0")
@@ -126,10 +128,10 @@ def cell_of(pod: Pod, column: str) -> str:
 
 
 def runs_with(pod: Pod, forest: Forest) -> EntityKey | None:
-    """Return the key of the pod group whose pods all run at the same speed as this pod, or None if there is none.
+    """Return the key of the pod group that must run at one common speed with this pod, or None if there is none.
 
-    The root of the pod's group hierarchy is tried first. It qualifies if it is a gang or has a duration annotation. The
-    pod's own group is tried next, and qualifies only if it is a gang.
+    The result is the root of the pod's group hierarchy, if that root is a gang or has a duration annotation. Failing
+    that, it is the pod's own group, if that group is a gang.
     """
     if pod.group_key is None:
         return None

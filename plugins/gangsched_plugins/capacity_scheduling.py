@@ -116,9 +116,11 @@ class CapacityScheduling(Preemption):
     def _requests_with_nominated(self, pods: Sequence[Pod]) -> tuple[Resources, Resources]:
         """Return two sums of resource requests that count against the ElasticQuotas when these pods are scheduled.
 
-        The first sum covers ``pods``, plus the nominated pods of other jobs in the same namespace that have at least
-        the same priority. The second sum covers the nominated pods of other namespaces that have a quota and use no
-        more than its minimum.
+        The first sum is for the namespace of ``pods``. It covers ``pods`` and the nominated pods of other jobs there. A
+        nominated pod counts only if its priority is at least that of ``pods``.
+
+        The second sum covers the nominated pods of the other namespaces. A namespace counts only if it has a quota and
+        its usage is within the quota's minimum.
         """
         own, of_others = [pod.incoming.requested for pod in pods], list[Resources]()
         pod, nominations = pods[0], self.handle.nominations
@@ -196,8 +198,8 @@ class CapacityScheduling(Preemption):
 
         The engine calls ``powerless`` to ask whether a preemptor of this priority certainly has nothing to evict.
 
-        The method is defined although it never returns True, because a plugin that has it also promises to decide alike
-        for equal pods in an unchanged cluster. A trace replay can then skip retries until the cluster changes.
+        Defining the method also tells the engine that the plugin gives equal pods the same answer while the cluster is
+        unchanged. That is why it exists here: a trace replay can then skip retries until the cluster changes.
         """
         return False
 

@@ -28,7 +28,7 @@ def export_queue(queue: SchedulingQueue, at_permit: Container[str] = ()) -> Stat
     ``at_permit`` holds the UIDs of the pods that wait at Permit.
     """
     if any(uid not in at_permit for uid in queue.in_flight.marks):
-        raise GangschedError("an engine cannot be copied from inside a cycle")
+        raise GangschedError("an engine cannot be copied from inside a cycle; copy it between scheduling cycles")
     entities = []
     for entity, place in queue.waiting.entities():
         record = export_pod(entity) if isinstance(entity, QueuedPodInfo) else _export_tree(entity)

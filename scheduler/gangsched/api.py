@@ -544,7 +544,8 @@ class Engine:
         self.core.require_closed(call)
         if self.host.is_carrying_out:
             raise GangschedError(
-                f"{call}: the cycle's decisions are only half applied; call it from an on_report callback instead"
+                f"{call}: the current scheduling cycle's decisions are only half applied; {call} can be used in an "
+                "on_report callback, which runs after they are applied"
             )
         return {
             "config": self.config,

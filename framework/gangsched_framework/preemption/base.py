@@ -106,10 +106,12 @@ class LowerPriorityPreemption(Preemption):
     def powerless(self, priority: int) -> bool:
         """Return True if a preemptor of this priority certainly has nothing to evict. The check takes constant time.
 
-        The result is True when no pod or group has a lower priority. There are two exceptions, because the engine must
-        not skip an attempt that could fail with a different message. The result is False while a pod is bound to a node
-        that does not exist, which can end the search for victims with an error. It is also False if a subclass
-        overrides ``why_not_eligible``, which may give a different reason at each attempt.
+        The result is True when no pod or group has a lower priority. The engine may then skip a repeated scheduling
+        attempt, because the attempt would fail with the same message.
+
+        In two cases the message could differ, so the result is False. One is a pod that is bound to a missing node,
+        which can end the search for victims with an error. The other is a subclass that overrides ``why_not_eligible``,
+        which may give a different reason each time.
         """
         if type(self).why_not_eligible is not Preemption.why_not_eligible:
             return False
@@ -203,9 +205,9 @@ def _not_eligible(prefix: str, reason: str) -> str:
 
 
 def may_read_clock(plugin: object) -> bool:
-    """Return whether the plugin is a ``LowerPriorityPreemption`` whose own choice of victims may depend on the time.
+    """Return whether the plugin is a ``LowerPriorityPreemption`` whose choice of victims may depend on the time.
 
-    While some pod has a lower priority than the preemptor, such a plugin may give a different answer although nothing
-    but the time has changed.
+    For example, a plugin may protect pods for their first ten minutes. A preemption that fails now can then succeed
+    later, although the cluster has not changed.
     """
     return isinstance(plugin, LowerPriorityPreemption) and plugin._may_read_clock

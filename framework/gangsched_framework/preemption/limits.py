@@ -35,19 +35,21 @@ class Limits:
     def clear(self, pod: Pod) -> bool:
         """Return whether the pod's whole job is certain to stay within every node-independent limit, such as a quota.
 
-        Limits that another preempting plugin enforces are not checked.
+        A limit is skipped if it is enforced by a preemption plugin other than the one that is preempting now.
         """
         return not self._own or all(judge.clears(pod) for judge in self._own)
 
     def refuse(self, state: CycleState, pod: Pod, node: NodeInfo) -> bool:
         """Return whether the pod exceeds a node-independent limit, such as a quota, in the current snapshot.
 
-        Limits that another preempting plugin enforces are not checked.
+        A limit is skipped if it is enforced by a preemption plugin other than the one that is preempting now.
         """
         return bool(_first_refusing(self._own, state, pod, (node,)))
 
     def foreign_refusal(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> str:
-        """Return a reason to refuse preemption if the pod exceeds a limit of another preemption plugin, or else ''.
+        """Return a reason to refuse preemption if the pod exceeds a foreign limit, or '' if it exceeds none.
+
+        A limit is foreign if it is enforced by a preemption plugin other than the one that is preempting now.
 
         For example, DefaultPreemption must not evict pods to get a pod within a quota of CapacityScheduling, because
         only CapacityScheduling knows which pods the quota protects. The reason names the plugin that enforces the

@@ -229,7 +229,10 @@ class Guard:
         try:
             return new_class(cls.__name__, (cls,), {}, lambda namespace: namespace.update(body))
         except Exception as refusal:
-            raise ConfigurationError(f'plugin "{self.name}": its class cannot be subclassed: {refusal}') from None
+            raise ConfigurationError(
+                f'plugin "{self.name}": its class cannot be subclassed: {refusal}; allow subclasses, because gangsched '
+                "creates one to catch the plugin's errors"
+            ) from None
 
     def _method(self, method: str, call: Callable[..., Any]) -> Callable[..., Any]:
         contract = CONTRACT[method]

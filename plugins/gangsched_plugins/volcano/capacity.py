@@ -243,7 +243,7 @@ class Capacity(InTreePlugin):
                 session.warn(
                     by.job,
                     "below deserved",
-                    f"{text}; move capacity into the tier of gang in the plugin list of Volcano's configuration",
+                    f"{text}; in Volcano's configuration, put the plugins capacity and gang in the same tier",
                 )
 
 

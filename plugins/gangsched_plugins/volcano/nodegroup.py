@@ -113,7 +113,9 @@ class NodeGroup(InTreePlugin):
                 session.warn(job, text, text)
             elif affinity != _NO_AFFINITY and not affinity.required and not affinity.preferred:
                 text = f"{queue} has only an anti-affinity, but nodegroup refuses every node group that is not named"
-                session.warn(job, text, f"{text}; list the others in its nodeGroupAffinity to allow those node groups")
+                session.warn(
+                    job, text, f"{text}; to allow the other node groups, list them in the queue's nodeGroupAffinity"
+                )
             elif affinity != _NO_AFFINITY and not affinity.required:
                 text = f"nodegroup confines {queue} to the node groups that it only prefers; list the others too"
                 session.warn(job, text, text)

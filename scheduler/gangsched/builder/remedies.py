@@ -29,7 +29,10 @@ def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str
         # `why` tested the remedy at the end of the scenario, but an edited field applies from the start. So test it
         # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
-            raise GangschedError("this remedy works on the running cluster, but not as an edit of the scenario")
+            raise GangschedError(
+                "this change helps if it is made at the end of the scenario, but not as an edit of the form, because "
+                "an edited field applies from the start"
+            )
     except GangschedError as obstacle:
         return {"text": remedy.text, "obstacle": str(obstacle)}
     return {"text": remedy.text, "rows": rows}
@@ -73,7 +76,7 @@ def _index(entries: Sequence[Entry], reference: Mapping[str, str]) -> int:
         if entry.key == key:
             return at
     raise GangschedError(
-        "the builder's form cannot apply this remedy; make this change in the YAML of "
+        "the builder's form cannot apply this suggested change; make it in the YAML of "
         f"{reference.get('workload') or reference['name']}"
     )
 
@@ -86,6 +89,6 @@ def _new_member(entries: Sequence[Entry], pod: Mapping[str, str]) -> Manifest:
                 copy = put(copy, path, value)
             return copy
     raise GangschedError(
-        "the builder's form cannot apply this remedy; make this change in the YAML of "
+        "the builder's form cannot apply this suggested change; make it in the YAML of "
         f"{pod.get('workload') or pod['podGroup']}"
     )

@@ -56,7 +56,7 @@ def picklable_attributes(attributes: Mapping[str, Any], engine: object) -> dict[
 
 def _warn_of_loss(name: str, problem: Exception) -> None:
     warn(
-        f"the copy of the engine starts without its attribute {name}, which cannot be copied: {problem}",
+        f"the engine was copied without its attribute {name}, because that attribute cannot be copied: {problem}",
         GangschedWarning,
         stacklevel=5,
     )

@@ -172,8 +172,8 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
         if typed and not traces and option.name in asked.keys() - {"processes", "by", "require", "causes"}:
             raise click.UsageError(
-                f"{option.opts[-1]} needs a TRACE, as run folders are not replayed; "
-                "they hold the results of finished replays"
+                f"{option.opts[-1]} needs a TRACE, because it changes how a trace is replayed, and run folders hold "
+                "only finished results; give a trace, or leave the option out"
             )
     if context.get_parameter_source("resample") is ParameterSource.DEFAULT:
         del asked["resample"]  # --seeds has a default of its own

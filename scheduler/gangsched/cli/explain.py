@@ -72,7 +72,8 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     admission = engine.api_server.admission
     if key in engine.evicted and admission.pod(key) is None:
         raise GangschedError(
-            f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that eviction"
+            f"pod {key} was evicted for {engine.evicted[key]}; add --no-run to explain the pod as it was before "
+            "that eviction"
         )
     if key in admission.held and (obstacle := admission.rules().obstacle(admission.held[key])) is not None:
         if not obstacle.waits_for:

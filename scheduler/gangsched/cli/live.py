@@ -189,7 +189,8 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     enabled = config.profiles[0].plugin_names()
     if controller := next(filter(engine.registry.is_controller, enabled), None):
         raise ConfigurationError(
-            f'the plugin "{controller}" is also a Controller, and gangsched schedule runs no controllers'
+            f'the plugin "{controller}" is also a Controller, and gangsched schedule runs no controllers; '
+            "run the command without that plugin"
         )
     setup = Setup(config, partial(_show, output, dry_run), log, plugins, allow_preemption, selector)
     setup.custom_kinds = engine.registry.custom_kinds(enabled)

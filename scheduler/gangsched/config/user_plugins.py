@@ -129,8 +129,9 @@ def _enable(profile: Profile, added: Sequence[str], registry: Registry) -> Profi
 def _check_one_order(sorts: Sequence[str], registry: Registry) -> None:
     if len(sorts) > 1 and not all(map(registry.sorts_dynamically, sorts)):
         raise ConfigurationError(
-            f"queueSort plugins {', '.join(sorts)} cannot be combined: a plugin with sort_key orders the queue alone; "
-            "to order jobs within fair sharing, define job_key instead"
+            f"queueSort plugins {', '.join(sorts)} cannot be combined: a plugin that defines sort_key must be the only "
+            "queueSort plugin; to order jobs together with a fair-sharing plugin such as DRF, define job_key instead "
+            "of sort_key"
         )
 
 

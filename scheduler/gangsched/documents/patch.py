@@ -23,7 +23,7 @@ def _merged(document: Any, patch: Any, depth: int) -> Any:
     if not isinstance(patch, Mapping):
         return patch
     if depth > MAX_DEPTH:
-        raise invalid(f"found a patch nested more than {MAX_DEPTH} deep, which is the limit for levels of nesting")
+        raise invalid(f"found a patch nested more than {MAX_DEPTH} deep, but at most {MAX_DEPTH} levels are allowed")
     result: dict[str, Any] = dict(document) if isinstance(document, Mapping) else {}
     for key, value in patch.items():
         if value is None:

@@ -176,8 +176,8 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
         for ref in framework.profile.points.get("backfill", ()):
             if backlog is None:
                 raise ConfigurationError(
-                    f"the backfill plugin {ref.name} needs retry on-release, found backoff; "
-                    "choose that retry mode with --retry on-release"
+                    f"the backfill plugin {ref.name} needs retry on-release, but the retry mode is backoff; "
+                    "use --retry on-release"
                 )
             if name in backlog.backfill:
                 raise ConfigurationError(

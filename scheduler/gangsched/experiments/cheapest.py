@@ -38,10 +38,10 @@ class Candidate:
 
     @property
     def demand(self) -> tuple[str, float]:
-        """The trace that was replayed, and the load factor, which says how many times faster its jobs arrived.
+        """The pair (trace, load factor) of this replay. At a load factor of 2, the jobs arrive twice as fast.
 
-        A sweep compares costs only between replays with the same pair, because a lighter load is always cheaper to
-        serve.
+        A sweep compares costs only between replays with the same trace and load factor, because a lighter load is
+        always cheaper to serve.
         """
         return self.labels["trace"], self.labels["load"]
 
@@ -105,8 +105,9 @@ class Choice:
     def judged(self) -> list[Judged]:
         """Every setting that the sweep tried, with the results of checking it against the user's goals.
 
-        A goal can be relative, such as ``queued_p90<=1.2x``. The factor then multiplies the value measured for the
-        sweep's first setting with the same trace and load.
+        A setting is one combination of trace, policy, cluster and load. A goal is a limit on a metric, and can be
+        relative. For example, ``queued_p90<=1.2x`` allows 1.2 times the value of the sweep's first setting with the
+        same trace and load.
         """
         firsts: dict[object, Candidate] = {}
         return [self._judge(each, firsts.setdefault(each.demand, each)) for each in self.candidates]
@@ -129,18 +130,18 @@ class Choice:
             yield from goal.verdicts(ours, theirs, by_rows=self.by is not None)
 
     def by_cost(self, judged: Sequence[Judged]) -> list[Judged]:
-        """Return these settings of a sweep sorted by cost, the cheapest first.
+        """Return these settings of a sweep (combinations of trace, policy, cluster and load), the cheapest first.
 
-        Among settings of equal cost, the setting that meets the goals on more resampled traces comes first. Remaining
-        ties keep their order.
+        With ``--seeds``, each setting is also replayed on random variations of the trace. If costs are equal, the
+        setting that meets the user's goals on more variations comes first. Remaining ties keep their order.
         """
         return sorted(judged, key=lambda each: (round(self.cost_of(each), 6), -each.met_in))
 
     @cached_property
     def rivals(self) -> list[list[Judged]]:
-        """Return the settings of the sweep, grouped so that the settings within a group can be compared by cost.
+        """Return the sweep's results in one list for each combination of trace and load, each sorted cheapest first.
 
-        There is one list for each combination of trace and load, and each list starts with its cheapest setting.
+        The results in one list differ only in cluster and policy, so their costs can be compared.
         """
         groups: dict[object, list[Judged]] = {}
         for each in self.judged:

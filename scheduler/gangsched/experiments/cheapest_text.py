@@ -37,7 +37,7 @@ class Names:
         return {"trace": labels["trace"], "policy": labels["policy"], **own}
 
     def counts(self, candidate: Candidate) -> dict[str, int]:
-        """Return how many nodes of each type a sweep setting adds to the cluster, keyed by the type's short name."""
+        """Return how many nodes of each type the candidate adds to the cluster, such as ``{"A100": 2, "H100": 0}``."""
         counts = dict.fromkeys(self.shapes.values(), 0)
         for count, _, shape in (each.partition("x") for each in candidate.added):
             counts[self.shapes[shape]] += int(count)
@@ -56,7 +56,7 @@ class Names:
         return " at ".join(text for axis, text in named.items() if axis in self.axes)
 
     def of(self, candidate: Candidate) -> str:
-        """Return a sweep setting's name for a sentence, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
+        """Name the candidate's cluster and policy in words, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
         parts = self._parts(candidate)
         counts = {name: count for name, count in self.counts(candidate).items() if count}
         words = [candidate.base] if candidate.base and "nodes" in self.axes else []
@@ -119,10 +119,10 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
 
 
 def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: Names) -> Iterator[str]:
-    """Yield a sentence that names the sweep setting that came closest to the user's goals, when none meets them.
+    """Yield a sentence that names the cluster and policy that came closest to the user's goals, when none meets them.
 
-    A second sentence says that the miss may be due to chance, if the setting does meet the goals on enough of the
-    random variations of the trace (``--seeds``).
+    With ``--seeds``, that cluster and policy are also replayed on random variations of the trace. If they meet the
+    goals on enough variations, a second sentence says that the miss may be due to chance.
     """
     if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
         closest = min(replayed, key=_distance)
@@ -133,9 +133,9 @@ def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: N
 
 
 def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:
-    """Yield a sentence for each distinct set of errors in the queue configurations of a sweep's settings.
+    """Yield a sentence for each distinct set of errors in the queue configurations that a sweep tried.
 
-    Each sentence lists the errors, and names the cheapest setting that has them.
+    Each sentence lists the errors, and names the cheapest pair of cluster and policy that has them.
     """
     by_failures = {each.candidate.queue_check.failures: each.candidate for each in reversed(rivals)}
     for failures, candidate in by_failures.items():
@@ -179,10 +179,10 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
 
 
 def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
-    """Return the cost of the sweep setting ``own`` as text: money per day, or node hours if there are no prices.
+    """Return the cost of the sweep result ``own`` as text: money per day, or node hours if there are no prices.
 
-    If ``own`` adds nodes to a cluster, the sweep may also have tried that cluster and policy with no nodes added. A
-    cost in money is then compared with that setting's, as in ``936 more a day, 2,952 in all``.
+    If ``own`` adds nodes to a cluster, the sweep may also have tried the same cluster and policy without those nodes. A
+    cost in money then shows the difference too, as in ``936 more a day, 2,952 in all``.
     """
 
     def rest_of(each: Judged) -> tuple[object, ...]:
@@ -200,10 +200,10 @@ def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
 
 
 def _distance(judged: Judged) -> tuple[int, int, float]:
-    """Return a key that sorts the settings of a sweep by how far they are from meeting the goals, closest first.
+    """Return a key that sorts a sweep's results by how far they miss the user's goals, such as ``queued_p90<=2h``.
 
     The key holds the number of jobs that never start, fail or get stuck, then the number of missed goal checks, and
-    then the largest relative gap between a measured value and its goal's limit.
+    then the largest relative gap between a measured value and its goal's limit. The closest result sorts first.
     """
     missed = [each for each in judged.verdicts if not each["met"]]
     gaps = (abs((each["measured"] or 0) - (each["limit"] or 0)) / abs(each["limit"] or 1) for each in missed)
@@ -220,10 +220,11 @@ def _why_missed(judged: Judged, choice: Choice) -> str:
 
 
 def measured(judged: Judged, goal: Goal) -> float | None:
-    """Return one sweep setting's value for the metric that a goal limits, such as the p90 in ``queued_p90<=2h``.
+    """Return one sweep result's value for the metric that a goal limits, such as the p90 in ``queued_p90<=2h``.
 
-    The value comes from the setting's main replay, not from the random variations that ``--seeds`` adds. If ``--by``
-    splits the jobs, for example by queue, the worst queue's value is returned. Returns None if the value is unknown.
+    The value comes from the replay of the original trace, not from the random variations that ``--seeds`` adds. If
+    ``--by`` splits the jobs, for example by queue, the worst queue's value is returned. Returns None if the value is
+    unknown.
     """
     values = [each["measured"] for each in judged.verdicts if each["goal"] == goal.text]
     return (max if goal.is_upper_bound else min)((each for each in values if each is not None), default=None)
@@ -238,10 +239,10 @@ def title_of(goal: Goal, choice: Choice) -> str:
 
 
 def table(choice: Choice, most: int | None = None) -> Cells:
-    """Return the cells of a table with a header and one row for each setting of a sweep.
+    """Return the cells of a sweep's table: a header, and a row for each combination of trace, load, cluster and policy.
 
-    Within each trace and load, the cheapest setting comes first. If ``most`` is given, the table keeps only about that
-    many rows, around the cheapest setting that meets the goals.
+    Among rows with the same trace and load, the cheapest comes first. If ``most`` is given, the table keeps only about
+    that many rows, around the cheapest row that meets the user's goals.
     """
     names, cost = Names(choice.candidates), METRICS[choice.cost_metric]
     goals = list(

@@ -424,8 +424,8 @@ def compare(
             raise not_one_of(by, run.jobs[0], "--by")
     if seeds is not None and finished:
         raise invalid(
-            "finished runs cannot be resampled, because each seed needs a new replay; give only a trace and its "
-            "policies, and no run folder",
+            "each seed needs a new replay of a random variation of the trace, so finished runs cannot be resampled; "
+            "give a trace and its policies instead of run folders",
             "--seeds",
         )
     resamples, queue_checks = None, list[QueueCheck]()
@@ -456,8 +456,8 @@ def _seeds(given: int | Iterable[int] | None, named: Mapping[str, ReplayOptions]
         raise found("too many runs" if seeds else "no seed", f"1 to {MOST_RUNS:,}", "--seeds")
     if any(options.seed is not None for options in named.values()):
         raise invalid(
-            "--seed cannot be combined with --seeds; leave out --seed, since the figures and the goals are those of "
-            "the unchanged trace, and not of one resample",
+            "--seed cannot be combined with --seeds; leave out --seed, because the main results must come from the "
+            "original trace, and --seed would replace it with one random variation",
             "--seeds",
         )
     return seeds

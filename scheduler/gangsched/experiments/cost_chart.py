@@ -25,9 +25,10 @@ _STYLES: dict[str, Any] = {
 
 
 def cost_against_goal(choice: Choice) -> Chart:
-    """Return a chart that plots the cost of each setting of a sweep against the metric of the user's first goal.
+    """Return a chart that plots the cost of each cluster and policy of a sweep against one metric.
 
-    The chart has one panel for each combination of trace and load, up to six panels.
+    The metric is that of the user's first goal that is not about cost, such as the p90 in ``queued_p90<=2h``. Without
+    such a goal, it is ``queued_p90``. The chart has one panel for each combination of trace and load, up to six panels.
     """
     groups, names = choice.rivals[:_MOST_PANELS], Names(choice.candidates)
     figure = Chart((9, 0.4 + 3.4 * len(groups)), layout="constrained")
@@ -73,10 +74,10 @@ def _limit(rivals: Sequence[Judged], goal: Goal | None) -> float | None:
 
 
 def _mark(axes: Any, points: Mapping[Judged, tuple[float, float]], choice: Choice, names: Names) -> None:
-    """Plot one point for each setting of a sweep, and label the cheapest setting that meets the goals.
+    """Plot a point for each cluster and policy of a sweep, and label the cheapest that meets the user's goals.
 
-    If no setting meets the goals, every point is labelled, provided that there are at most 12 points. ``points`` maps
-    each setting to its coordinates, and must be sorted by cost.
+    If none meets the goals, every point is labelled, provided that there are at most 12 points. ``points`` maps each
+    sweep result to its coordinates, and must be sorted by cost.
     """
     for label, style in _STYLES.items():
         if own := [point for each, point in points.items() if _state(each, choice) == label]:

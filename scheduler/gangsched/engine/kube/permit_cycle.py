@@ -82,9 +82,10 @@ class Permits:
     # --- verdicts -----------------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
-        """Return the key of the pod or root pod group that the next report on an ended wait at Permit will cover.
+        """Return the key of the pod or root pod group that will be reported next, or None if there is none.
 
-        Returns None if there is no ended wait to report.
+        When a wait at Permit ends, the engine reports the result in a ``CycleReport``. Each report covers one ungrouped
+        pod or one root group.
         """
         if self._unreported:
             return self._unreported[0][1].entity

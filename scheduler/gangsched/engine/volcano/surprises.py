@@ -92,7 +92,9 @@ def warn_of_evictions(session: Session, first: int) -> None:
             warn_of_crossing(session, job, "the evictions may be in vain, so use the action gangreclaim instead")
         elif by.pod.preemption_policy == "Never":
             session.warn(
-                job, "never", f"Volcano's action {action} evicts for it although its preemptionPolicy is Never"
+                job,
+                "never",
+                f"Volcano's action {action} evicts pods for this job although the job's preemptionPolicy is Never",
             )
     for part, by in {victim.sub_job: by for victim, by in evictions}.items():
         if part is not None and part.name and part.job.is_ready and not part.is_ready:

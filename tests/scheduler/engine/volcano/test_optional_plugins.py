@@ -117,7 +117,7 @@ def test_an_anti_affinity_alone_allows_no_node_group():
     own = queue("default", affinity={"nodeGroupAntiAffinity": {REQUIRED: ["a"]}})
     engine = after([*racks(a=1, b=1), own, vcjob(1)], config=with_plugin("nodegroup"))
     assert racks_of(engine) == ""
-    assert "list the others in its nodeGroupAffinity" in warned(engine)
+    assert "to allow the other node groups, list them in the queue's nodeGroupAffinity" in warned(engine)
 
 
 @pytest.mark.parametrize("name", ["deviceclass/gpu.nvidia.com", "cores.deviceclass/gpu.nvidia.com"])

@@ -35,12 +35,14 @@ def plugin_key(
 ) -> PluginKey | None:
     """Return the plugins' part of the key under which the engine caches a failed scheduling attempt.
 
-    This part covers the plugins that have no vectorised form, which the engine calls once for each node. Returns None
-    if a failure must not be cached, so that every scheduling attempt has to run.
+    Most plugins check all nodes at once, with arrays. This part of the key covers the remaining plugins, which the
+    engine calls once for each node. Returns None if the failure must not be cached.
 
     ``pods`` are the pods of one group hierarchy, and ``columns`` holds the cached per-node results for each pod.
-    ``is_plain_gang`` is True if the pods form a single group that sets neither a topology key nor Coscheduling's
-    ``minResources``, and the scheduler searches every node for them.
+    ``may_preempt`` says whether the attempt may preempt, and ``nominated`` whether any pod has a nominated node.
+
+    ``is_plain_gang`` is True if the pods form a single group for which the scheduler searches every node. That group
+    must also set neither a topology key nor Coscheduling's ``minResources``.
     """
 
     def signature(plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
