@@ -122,10 +122,11 @@ class Registry:
         self._add(name, cls)
         self._guests.add(name)
 
-    def defer(self, name: str, path: str, *, replaceable: bool = False) -> None:
-        """Add a trusted kube plugin as ``"module:Class"``. It is imported on first use, and not checked.
+    def defer(self, name: str, path: str | type[Any], *, replaceable: bool = False) -> None:
+        """Add a trusted kube plugin without checking it, as its class or as ``"module:Class"``.
 
-        A ``replaceable`` one gives way to a user's plugin of the same name.
+        A plugin that is given as text is imported on first use. A ``replaceable`` plugin gives way to a user's plugin
+        of the same name.
         """
         self._classes[name] = path
         if replaceable:

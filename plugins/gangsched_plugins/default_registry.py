@@ -110,7 +110,9 @@ _VOLCANO = {
 
 def default_registry() -> Registry:
     """A new registry of every in-tree plugin; third parties' are added by ``load_entry_points``."""
-    registry = Registry({plugin.name: plugin for plugin in _PLUGINS})
+    registry = Registry()
+    for plugin in _PLUGINS:  # a test checks their signatures, which would be slow to repeat for every engine
+        registry.defer(plugin.name, plugin)
     for name, module in (_FAIR_SHARE | _BATCH | _DEVICES).items():
         registry.defer(name, f"gangsched_plugins.{module}:{name}")
     for name, module in _SCHEDULER_PLUGINS.items():

@@ -98,3 +98,9 @@ def test_a_default_engine_imports_no_optional_plugin() -> None:
     modules = set(subprocess.check_output([sys.executable, "-c", program], text=True).split())
     ported = ("capacity_scheduling", "node_resources_allocatable", "preemption_toleration")
     assert not modules & {f"gangsched_plugins.{name}" for name in ("volcano", "fairshare", "backfill", *ported)}
+
+
+def test_every_in_tree_plugin_passes_the_checks_that_the_default_registry_skips():
+    trusted = default_registry()
+    checked = Registry({name: trusted.class_of(name) for name in trusted})
+    assert list(checked) == list(trusted)
