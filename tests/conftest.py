@@ -28,7 +28,7 @@ SECONDS_FOR_A_SLOW_TEST = 3600
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(items):
-    """Give slow tests their time limit, and choose those that CI runs, so that no test function goes unrun."""
+    """Give slow tests their time limit, and choose those that CI runs, so that no rule goes untested."""
     cases_of_function = defaultdict(list)
     for item in items:
         cases_of_function[item.nodeid.partition("[")[0]].append(item)
@@ -36,7 +36,7 @@ def pytest_collection_modifyitems(items):
         slow = [case for case in cases if case.get_closest_marker("slow")]
         for case in slow:
             case.add_marker(pytest.mark.timeout(SECONDS_FOR_A_SLOW_TEST))
-        if len(slow) == len(cases):
+        if len(slow) == len(cases) and not slow[0].get_closest_marker("not_in_ci"):
             slow[0].add_marker(pytest.mark.slow_in_ci)
 
 

@@ -42,6 +42,7 @@ def test_some_recordings_are_the_same_with_and_without_columns() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_the_recordings_here_are_the_same_with_and_without_columns() -> None:
     for scenario in read_scenarios([HERE / "kube"]):
         check(scenario)

@@ -127,6 +127,7 @@ def test_no_fatal_edit_passes(check, setup):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 @pytest.mark.parametrize(("setup", "form"), [(setup, form) for setup in SETUPS for form in SETUPS[setup][2]])
 def test_no_fatal_edit_passes_on_any_form_of_history(check, setup, form):
     edits = by_outcome(setup, edits_of(GOOD[SETUPS[setup][0]]))

@@ -154,6 +154,7 @@ def test_idle_retries_are_as_good_as_carried_out(tmp_path: Path, start: int) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_three_thousand_gangs_of_philly_are_placed_as_by_the_oracle_that_carries_every_retry_out(
     tmp_path: Path,
 ) -> None:

@@ -144,7 +144,7 @@ def test_load_config_knows_installed_plugins(folder):
 
 def test_bench_calls_the_plugin(folder):
     (folder / "refusing.py").write_text(REFUSES.replace("return", "return 1 / 0 and"))
-    line = "bench SchedulingBasic --nodes 2 --plugin refusing.py:Refuses"
+    line = "bench GangScheduling/20Nodes_10x3 --plugin refusing.py:Refuses"
     assert "plugin Refuses: filter raised ZeroDivisionError" in CliRunner().invoke(main, line.split()).stderr
 
 
