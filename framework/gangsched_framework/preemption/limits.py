@@ -40,9 +40,10 @@ class Limits:
         return not self._own or all(judge.clears(pod) for judge in self._own)
 
     def refuse(self, state: CycleState, pod: Pod, node: NodeInfo) -> bool:
-        """Return whether the pod exceeds a node-independent limit, such as a quota, in the current snapshot.
+        """Return whether the pod would exceed a limit such as its namespace's quota, given the pods that run now.
 
-        A limit is skipped if it is enforced by a preemption plugin other than the one that is preempting now.
+        The limits are those of PreFilter plugins. A limit whose plugin has its own preemption is checked only when that
+        plugin is the one that preempts. ``node`` may be any node, because no such limit depends on the node.
         """
         return bool(_first_refusing(self._own, state, pod, (node,)))
 

@@ -110,9 +110,8 @@ def _count_stopped_rounds_in_full(benchmark: Any, outcomes: Sequence[Outcome], l
                 times[index] *= max(1 / outcome.progress, LEAST_OVERRUN)
     stopped = sum(not outcome.complete for outcome in outcomes)
     warnings.warn(
-        f"{stopped} of {len(outcomes)} rounds reached the limit of {limit:g} s. They were stopped early, so the "
-        "time reported for each is an estimate for the whole round, and is at least twice the limit. Raise limit= to "
-        "measure them in full.",
+        f"{stopped} of {len(outcomes)} rounds reached the limit of {limit:g} s. They were stopped early, so their "
+        "times are extrapolated, and never set below twice the limit. Raise limit= to measure them in full.",
         GangschedWarning,
         stacklevel=4,
     )

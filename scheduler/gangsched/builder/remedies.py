@@ -30,8 +30,8 @@ def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str
         # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
             raise GangschedError(
-                "this change helps if it is made at the end of the scenario, but not as an edit of the form, because "
-                "an edited field applies from the start"
+                "this change helps only once the scenario has run, and the form can set only the scenario's starting "
+                "state"
             )
     except GangschedError as obstacle:
         return {"text": remedy.text, "obstacle": str(obstacle)}

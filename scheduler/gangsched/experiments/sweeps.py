@@ -397,7 +397,7 @@ class _Cache:
         counts = Counter("; ".join(run.packed.uncovered) for run in runs if run.packed.uncovered)
         return [
             as_warning(
-                f"{counted(count, '[run is|runs are]')} not cached, because the cache would miss a change to "
+                f"{counted(count, '[run is|runs are]')} not cached, because the cache would not notice a change to "
                 f"{untracked_code}"
             )
             for untracked_code, count in counts.items()

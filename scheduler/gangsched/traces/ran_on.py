@@ -44,11 +44,9 @@ def convert_jobs(
     A node's speed is the factor that ``--speed`` gives to its GPU model. For example, one recorded hour on nodes of
     speed 2 becomes two hours.
 
-    A job is converted only if the speed of the nodes on which it really ran is known. That speed comes from
-    ``speed_of``, or from a column of node names such as sacct's NodeList.
-
-    ``has_other_speeds`` is True if the cluster, apart from the nodes of ``--add-nodes``, has a node whose speed is not
-    1. The recorded duration of an unconverted job may then be wrong for speed 1, so ``tell`` is given a warning.
+    The speed at which a job really ran comes from ``speed_of``, or from a column of node names such as sacct's
+    NodeList. If neither gives it, the job keeps its duration. ``tell`` then gets a warning if ``has_other_speeds`` is
+    True, which means that the job may have run on a node whose speed is not 1.
     """
     jobs = table.jobs()
     speed_of = speed_of or _by_node_column(table, speeds)

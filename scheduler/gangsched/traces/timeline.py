@@ -108,8 +108,9 @@ class Timeline:
     def ran(self, *, resumes: bool) -> int:
         """Return how much work the job has done, as a run time in nanoseconds.
 
-        If ``resumes`` is True, the result is the sum of all the job's runs. Otherwise the result is the length of a
-        single run, because the job lost its progress at each restart.
+        If ``resumes`` is True, the result is the sum of all the job's runs. Otherwise the job lost its progress at
+        each restart, so the result is the length of its last run. If that run has not ended, the result is at least
+        the mean length of the earlier runs.
         """
         end = self.seen_until if self.ended is None else self.ended
         last, earlier = 0 if self.started is None else max(0, end - self.started), self.earlier_runs or 0

@@ -162,7 +162,7 @@ def test_a_worker_forgets_the_modules_of_a_plugin_after_its_run(waits):
 def not_cached(monkeypatch, plugin):
     """The longest wait, and what keeps the run out of the cache."""
     result, notes = sweep_here(monkeypatch, THREE, "3x8gpu", plugins=[plugin], cache="cache")
-    start = "1 run is not cached, because the cache would miss a change to "
+    start = "1 run is not cached, because the cache would not notice a change to "
     assert all(f"warning: {text}" in notes for text in result.warnings)
     return result.runs[0].get("wait_max"), [text.removeprefix(start) for text in result.warnings]
 

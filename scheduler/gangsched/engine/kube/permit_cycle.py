@@ -93,9 +93,10 @@ class Permits:
         return None if first is None else self._entity_of(first)
 
     def next_cycle(self, number: int) -> PermitCycle:
-        """Return a ``PermitCycle``, which reports the results of the next pods whose wait at Permit has ended.
+        """Return a cycle for the next pod or pod group whose wait at Permit has ended.
 
-        ``number`` is the cycle's position in the engine's sequence of scheduling cycles.
+        The cycle reports which of those pods were bound and which were rejected. ``number`` is the cycle's position in
+        the engine's sequence of scheduling cycles.
         """
         first = self._unreported[0][0] if self._unreported else next(iter(self._waiting.decided.values())).outcome.info
         return PermitCycle(self, first, number)

@@ -151,8 +151,9 @@ class OldTraceClient(Client):
     def _expanded(self, event: TraceEvent, content: Raw) -> list[ClusterObject]:
         """Return the pods and groups that the workload's manifest creates.
 
-        If the current release rejects the manifest, the method warns and treats the manifest as gangsched 0.1.0 did:
-        the manifest is skipped, or only the fields known to 0.1.0 are read. If neither helps, the InputError is raised.
+        A manifest that this release rejects causes only a warning if gangsched 0.1.0 would have accepted it. If 0.1.0
+        skipped its kind, it is skipped again. Otherwise only the fields that 0.1.0 knew are read, and an InputError is
+        raised if one of those is invalid.
         """
         try:
             return super()._expanded(event, content)
@@ -170,11 +171,10 @@ class OldTraceClient(Client):
     def _takes(self, event: TraceEvent, content: Raw, obj: ClusterObject) -> bool:
         """Return whether the replay should apply ``obj``, a pod or group that was created from a workload's manifest.
 
-        gangsched 0.1.0 created fewer objects for a workload, so traces written for that release add the others
-        explicitly. If the trace has already added such an object, the trace's object stays and the result is False.
+        The result is False if the trace has already added that object itself. Traces for gangsched 0.1.0 do so, because
+        that release created fewer objects for a workload.
 
-        An object of the same name may also be left over from a deleted workload that the trace now adds again. The
-        method removes that leftover, so that ``obj`` can replace it.
+        As a side effect, this deletes an object of the same name that remains from an earlier, deleted workload.
         """
         identity, is_optional = Identity.of(obj), not was_created(obj, content)
         if self._api.admission.known(obj) is None:
