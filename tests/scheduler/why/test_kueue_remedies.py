@@ -284,6 +284,19 @@ def test_it_waits_for_a_job_that_runs_rather_than_for_one_that_only_the_model_ha
     assert offered(engine, "wait-for-jobs") == [f"wait for job/default/{running} to end"]
 
 
+def test_it_waits_for_a_job_that_kueue_has_admitted_and_whose_pod_fits_but_is_not_bound_yet():
+    jobs = *admitted_job("urgent", 1, on=""), *pending_job("j", 1, at(5))
+    remedies = loaded(node(), flavor(), *queue("x", 1), *jobs).why("j").remedies
+    assert "wait for job/default/urgent to end" in [each.text for each in remedies]
+    assert "delete-jobs" not in [each.kind for each in remedies]
+
+
+def test_a_job_that_only_the_model_has_admitted_is_not_deleted_if_it_would_run_and_end():
+    engine = loaded(node(), flavor(), *queue("x", 0), *pending_job("m", 1), *pending_job("j", 1, at(5)))
+    engine.apply(*queue("x", 1))
+    assert [each.kind for each in engine.why("j").remedies] == ["raise-nominal-quota"]
+
+
 def test_a_terminating_replica_is_not_counted():
     web = dump.dumped(deployment("j", 2), replicas=2)
     replica_set = dump.dumped(obj("apps/v1", "ReplicaSet", "j-1", spec=web["spec"]), owner=web)
