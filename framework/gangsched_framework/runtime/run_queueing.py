@@ -54,6 +54,11 @@ def registrations_of(plugins: Sequence[Plugin]) -> dict[str, tuple[ClusterEventW
     found: dict[str, tuple[ClusterEventWithHint, ...]] = {}
     for plugin in plugins:
         if (events_to_register := getattr(plugin, "events_to_register", None)) is not None:
+            if not callable(events_to_register):
+                raise ConfigurationError(
+                    f'plugin "{plugin.name}": events_to_register is a {type(events_to_register).__name__}; '
+                    "make it a method that returns the events"
+                )
             found[plugin.name] = tuple(events_to_register())
         elif _can_reject(plugin):
             of_own_kinds = (ClusterEventWithHint(ClusterEvent(kind, Action.ALL)) for kind in declared_kinds([plugin]))

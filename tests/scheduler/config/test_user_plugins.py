@@ -11,7 +11,7 @@ from gangsched import Engine, GangschedError, load_config
 from gangsched.cli.main import main
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.conform.core import Setup
-from gangsched_framework.errors import GangschedWarning
+from gangsched_framework.errors import ConfigurationError, GangschedWarning
 from gangsched_framework.testing import make_node, make_pod
 
 NODES = [make_node(name).capacity(cpu=4, pods=110).obj() for name in ("n1", "n2", "n3")]
@@ -171,3 +171,14 @@ def test_the_option(line, text, folder):
     pod = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}}"
     (folder / "pod.yaml").write_text(f"---\n{pod}")
     assert text in CliRunner().invoke(main, [*line.split(), "--plugin", "refusing.py:Refuses"]).stdout
+
+
+def test_events_that_are_given_as_a_list_and_not_by_a_method_are_refused():
+    class Listed:
+        events_to_register = ()
+
+        def filter(self, state, pod, node):
+            return None
+
+    with pytest.raises(ConfigurationError, match='plugin "Listed": events_to_register is a tuple; make it a method'):
+        Engine(plugins=[Listed])

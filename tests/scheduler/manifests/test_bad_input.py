@@ -99,7 +99,12 @@ def alias_bomb() -> str:
 TEXTS = [
     Case("broken YAML", "a: [1, 2\nb: 3\n", "in.yaml:2: did not find expected ',' or ']'"),
     Case("broken JSON", '{"a": \n }', "in.json:2: found broken JSON: expecting value", "in.json"),
-    Case("JSON cut short", '{"kind": "Pod", "metada', "in.json:1: found broken JSON: unterminated string", "in.json"),
+    Case(
+        "JSON cut short",
+        '{"kind": "Pod", "metada',
+        "in.json:1: found broken JSON: unterminated string starting at column 17",
+        "in.json",
+    ),
     Case("JSON with a trailing comma", '{"a": 1,}', "in.json:1: found broken JSON: ", "in.json"),
     Case("two JSON values without meaning", '{"kind":"X"} x', "in.json:1: found broken JSON: ", "in.json"),
     Case(

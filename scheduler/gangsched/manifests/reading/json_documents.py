@@ -143,6 +143,8 @@ class JsonReader:
             value, end = self._decode(start)
         except json.JSONDecodeError as error:
             message = f"found broken JSON: {error.msg[:1].lower()}{error.msg[1:]}"
+            if message.endswith(" at"):  # Python's message leads up to a position
+                message += f" column {error.colno}"
             raise _at(name, text, error.pos, invalid(message)) from None
         except _Fault as fault:
             path, position = _place_of_fault(text, start, _FAST)
