@@ -7,7 +7,9 @@ import pytest
 
 from gangsched.host.kueue.preemption import Protection
 from gangsched.host.kueue.reasons import shortages
+from tests.dump_manifests import pod
 from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, job, node, priority_class, queue
+from tests.scheduler.why.loss_records import at
 from tests.scheduler.why.manifests import dumped, loaded
 from tests.scheduler.why.test_kueue_waits import PENDING, answer, condition, held, holding, member, workload
 
@@ -215,6 +217,20 @@ def test_a_job_that_kueue_admits_by_preempting_is_offered_no_quota_and_told_if_t
     found = loaded(node(), flavor(), *lent(4, **policies("Any")), holding("old", 8, "y"), *waiting).why("j")
     assert found.remedies == ()
     assert ("Kueue has begun that preemption" in found.details[0]) == bool(message)
+
+
+@pytest.mark.parametrize(("evicted", "is_named"), [("09:00:00", True), ("11:59:50", False)])
+def test_a_victim_that_has_not_stopped_for_minutes_is_named_to_its_preemptor(evicted, is_named):
+    waiting = held(condition("QuotaReserved", "False", "Pending the preemption of 1 workload(s)"))
+    present = node()
+    present["status"]["conditions"] = [{"type": "Ready", "status": "True", "lastHeartbeatTime": at("12:00:00")}]
+    victim = holding("old", 8, "y")
+    victim["status"]["conditions"].append(condition("Evicted") | {"lastTransitionTime": at(evicted)})
+    owner = dumped(job("old", "y", gpus=8))
+    running = owner, victim, pod("old-0", None, owner, "n")
+    found = loaded(dumped(present), flavor(), *lent(4, **policies("Any")), *running, *waiting).why("j")
+    line = f"Kueue evicted job/default/old at {at(evicted)}, but it has not stopped; ask why about that job."
+    assert (line in found.details) == is_named
 
 
 def test_a_dumped_job_is_not_promised_the_quota_that_a_job_ahead_of_it_would_take():

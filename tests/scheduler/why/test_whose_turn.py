@@ -94,6 +94,21 @@ def test_any_other_init_container_is_stuck_after_hours(status, spec):
     assert [state for _, state, _ in steps(initializing(WholeJob("Job"), status, **spec))] == ["stuck"]
 
 
+def test_an_earlier_init_container_that_restarted_and_completed_does_not_make_the_running_one_stuck():
+    job = initializing(WholeJob("Job"))
+    completed = {"name": "waitdb", "restartCount": 1, "state": {"terminated": {"exitCode": 0}}}
+    job.pods[0]["status"]["initContainerStatuses"].insert(0, completed)
+    assert [state for _, state, _ in steps(job)] == ["waiting"]
+
+
+def test_an_init_container_on_an_unreachable_node_is_not_said_to_run():
+    job = initializing(WholeJob("Job"))
+    job.node["spec"] = {"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]}
+    answer = job.engine().why(job.name)
+    assert "healthy" not in answer.text()
+    assert "its node is not ready or unreachable" in answer.steps[0].line()
+
+
 def test_a_pod_that_cannot_start_is_named_before_one_that_runs_its_init_container():
     job = initializing(initializing(WholeJob("Job")), {"state": {"waiting": {"reason": "ErrImagePull"}}}, index=1)
     summary = job.engine().why(job.name).summary

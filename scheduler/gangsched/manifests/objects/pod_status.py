@@ -55,7 +55,7 @@ def read_status(
 
 
 def _note_running_init(facts: Facts, pod: Raw) -> None:
-    """Note the init container that a Pending pod is running, unless an init container has restarted or cannot start.
+    """Note the init container that a Pending pod is running, unless it has restarted or another one cannot start.
 
     A sidecar does not count, because it runs for the pod's whole life.
     """
@@ -63,7 +63,7 @@ def _note_running_init(facts: Facts, pod: Raw) -> None:
     sidecars = [each.get("name") for each in items_at(pod, "spec", "initContainers") if each.get("restartPolicy")]
     running = [each for each in statuses if dig(each, "state", "running") and each.get("name") not in sidecars]
     reasons = {text_at(each, "state", "waiting", "reason") for each in statuses}
-    has_fault = any(each.get("restartCount") for each in statuses) or not reasons <= {"", "PodInitializing"}
+    has_fault = any(each.get("restartCount") for each in running) or not reasons <= {"", "PodInitializing"}
     status = running[0] if running and not has_fault else None
     started = text_at(status, "state", "running", "startedAt")
     facts.note_running_init(key_of_manifest(pod), text_at(status, "name"), started)

@@ -16,13 +16,13 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
-from gangsched.why.causes.not_started import PATIENCE, bound_at, running_init, stuck_pods
+from gangsched.why.causes.not_started import bound_at, running_init, stuck_pods
 from gangsched.why.evidence.kueue import condition_of
 from gangsched.why.evidence.observed import is_starting
-from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched.why.model import Cause, OpenStep
 from gangsched.why.state.jobs import name_of_key
+from gangsched.why.state.times import PATIENCE, age, of_engine, parsed, written
 from gangsched.why.wording import listed
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Group, Pod

@@ -7,17 +7,15 @@ from contextlib import suppress
 
 from gangsched.manifests.dumps.facts import keys_of, text_at
 from gangsched.manifests.dumps.server import is_from_server
+from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.evidence.reports import fault_of
 from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.times import PATIENCE
 from gangsched.why.wording import counted, listed
-from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
-
-PATIENCE = 300 * SECOND
-"""A large image takes minutes to pull, so a start counts as stuck only after this long, or with a fault."""
 
 
 def stuck_pods(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
@@ -54,8 +52,14 @@ def stuck_in_kubelet(given: Cluster, pods: Sequence[Pod]) -> Finding | None:
 
 
 def running_init(given: Cluster, pod: Pod) -> tuple[str, str]:
-    """Return the name and the start time of the init container that the pod is running, or two empty strings."""
-    return given.facts.running_init(f"Pod/{pod.key}") if pod.status.phase == "Pending" else ("", "")
+    """Return the name and the start time of the init container that the pod is running, or two empty strings.
+
+    The strings are also empty if the pod's node is down, because the pod's status is then stale.
+    """
+    node = given.view.nodes.get(pod.node_name)
+    if pod.status.phase != "Pending" or (node is not None and is_down(node)):
+        return "", ""
+    return given.facts.running_init(f"Pod/{pod.key}")
 
 
 def _initializing(given: Cluster, pods: Sequence[Pod]) -> Finding:

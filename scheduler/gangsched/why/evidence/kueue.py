@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
@@ -16,6 +16,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
+from gangsched.why.state.times import PATIENCE, age, parsed
 from gangsched.why.wording import capitalized, counted
 from gangsched_framework.objects import Pod, Taint
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
@@ -261,9 +262,18 @@ class Queued:
             message = text_at(condition_of(self.workload, "QuotaReserved", "False"), "message")
             if self.needs_no_change and _PREEMPTING in message:
                 text += " Kueue has begun that preemption, and admits the job once the preempted jobs have stopped."
+                return [text, *self._slow_victims(self._retried[0].preempted.get(workload.key, ()))]
             return [text]
         is_admitted_here = workload.admitted_by and not workload.is_dumped
         return [f"Kueue admits it {kueue_decision.admission_text(kueue, workload)}."] if is_admitted_here else []
+
+    def _slow_victims(self, names: Iterable[str]) -> Iterator[str]:
+        """Yield a sentence for each of these preempted jobs that has not stopped minutes after Kueue evicted it."""
+        cluster = self._cluster
+        for job in filter(None, map(cluster.jobs.by_name.get, names)):
+            evicted = text_at(condition_of(Queued.of(cluster, job).workload, "Evicted", "True"), "lastTransitionTime")
+            if (age(cluster, parsed(evicted)) or 0) >= PATIENCE:
+                yield f"Kueue evicted {job.name} at {evicted}, but it has not stopped; ask why about that job."
 
     def preemption_text(self) -> str:
         """Why Kueue preempts no job for it, or ''."""

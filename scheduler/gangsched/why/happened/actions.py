@@ -8,8 +8,8 @@ from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.losses import tells_of_action
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.happened.removers import sentence
-from gangsched.why.happened.times import parsed
 from gangsched.why.happened.traces import Traces
+from gangsched.why.state.times import parsed
 
 _MOST_ACTIONS = 2
 

@@ -15,9 +15,9 @@ from gangsched.why.happened.actions import actions_on
 from gangsched.why.happened.kueue import DELETES, SUSPENDS, KueueEvictions
 from gangsched.why.happened.removers import Removal, removal_of, sentence, suspected
 from gangsched.why.happened.rules import Lost, Ruling, ruling_on, spent_retries
-from gangsched.why.happened.times import age, of_engine, parsed, written
 from gangsched.why.happened.traces import Traces
 from gangsched.why.model import Happened
+from gangsched.why.state.times import age, of_engine, parsed, written
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Pod
 

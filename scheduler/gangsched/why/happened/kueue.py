@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.why.happened.removers import Removal, eviction_by_kueue, is_kueues_preemption
-from gangsched.why.happened.times import parsed
 from gangsched.why.happened.traces import Traces
+from gangsched.why.state.times import parsed
 
 SUSPENDS = "Kueue stops all its pods. That uses none of the job's retries."
 DELETES = "Kueue deletes the pod, since it cannot suspend one."

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from gangsched.why.happened.dumped import Dumped
-from gangsched.why.happened.times import age, parsed
 from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.times import age, parsed
 from gangsched_framework.durations import SECOND
 
 RECENT = 24 * 3600 * SECOND

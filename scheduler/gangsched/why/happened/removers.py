@@ -12,10 +12,10 @@ from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.losses import DESCHEDULED
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
 from gangsched.why.evidence.protections import how_to_protect, vain_protection
-from gangsched.why.happened.times import of_engine, parsed, written
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched.why.model import Loss, LossCause
 from gangsched.why.state.jobs import name_of_key
+from gangsched.why.state.times import of_engine, parsed, written
 from gangsched.why.wording import counted
 from gangsched_framework.durations import SECOND
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from gangsched.host.eviction_effects import EVICTION_API, Removal
 from gangsched.host.pod_failure import EXIT
 from gangsched.why.happened.kueue import SUSPENDS
-from gangsched.why.happened.times import of_engine, written
 from gangsched.why.model import Happened, Loss, LossCause
 from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.times import of_engine, written
 
 
 def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened | None:

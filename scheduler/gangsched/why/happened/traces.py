@@ -16,9 +16,9 @@ from gangsched.manifests.dumps.losses import Event
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
 from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.keys import kind_name, real_kind
-from gangsched.why.happened.times import of_engine, parsed
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import name_of_key
+from gangsched.why.state.times import of_engine, parsed
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 

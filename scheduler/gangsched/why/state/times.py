@@ -7,6 +7,8 @@ from gangsched.why.state.cluster import Cluster
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 
+PATIENCE = 300 * SECOND
+"""A step without a fault is overdue only after this long, because a large image, for example, takes minutes to pull."""
 _YEAR_9999 = epoch_nanoseconds("9999-01-01T00:00:00Z")
 
 
