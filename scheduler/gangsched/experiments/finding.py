@@ -126,7 +126,8 @@ def _opposite_maximum(outcome: Outcome, index: int) -> str:
     if min(changes) >= -NEGLIGIBLE_SECONDS or max(changes) <= NEGLIGIBLE_SECONDS:
         return ""
     times = f"from {shown(before, 'seconds')} to {shown(after, 'seconds')}{_percent(before, after)}"
-    return f"Under {outcome.labels[index]}, the maximum moves the other way, {times}."
+    scope = ", if jobs that are stuck in both runs are left out" if pair.stuck_in_both else ""
+    return f"Under {outcome.labels[index]}, the maximum moves the other way, {times}{scope}."
 
 
 def _who_loses(outcome: Outcome, rows: RowChanges) -> Iterator[_Sentence]:

@@ -4,7 +4,7 @@ import pytest
 
 from gangsched.experiments.effect_text import advice, change_text, evidence_text
 from gangsched.experiments.effects import Values, paired_effect
-from gangsched.experiments.figures import Figures, Measured
+from gangsched.experiments.figures import Figures, Measured, Unserved
 from gangsched.experiments.finding import finding
 from gangsched.experiments.goals import parse_goals
 from gangsched.experiments.intervals import critical_t, parts_needed
@@ -183,6 +183,18 @@ def test_a_run_without_jobs_in_its_resamples_has_no_effect():
 def test_the_maximum_is_named_only_if_it_moves_against_the_mean(longest, is_named):
     before, after = run({"queued_mean": 100, "queued_max": 200}), run({"queued_mean": 50, "queued_max": longest})
     assert bool(containing("the maximum moves the other way", before, after)) == is_named
+
+
+def test_a_maximum_that_differs_from_the_table_says_that_it_leaves_out_stuck_jobs():
+    def with_a_stuck_job(mean, longest):
+        of_all_jobs = measured(times(mean=999, longest=9999, never_placed=1))
+        stuck = [Unserved("default/wide", "wide", is_stopped=False)]
+        return run(of_all_jobs._replace(unserved_jobs=stuck, served=times(mean=mean, longest=longest)))
+
+    assert containing("the maximum moves", with_a_stuck_job(100, 200), with_a_stuck_job(50, 400)) == [
+        "Under b, the maximum moves the other way, from 3m 20s to 6m 40s (100% more), if jobs that are stuck in both"
+        " runs are left out."
+    ]
 
 
 @pytest.mark.parametrize(
