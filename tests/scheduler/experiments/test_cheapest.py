@@ -193,7 +193,7 @@ def test_under_kueue_new_nodes_bring_no_quota():
         ({"add_nodes": "2..1x8gpu"}, "a rising range"),
         ({"add_nodes": "0..2x8gpus"}, "--add-nodes"),
         ({"add_nodes": ["0..1x8gpu", "0..2x8gpu"]}, "given twice"),
-        ({"by": "team"}, "add --require"),
+        ({"by": "team"}, "the option needs --require"),
         ({"by": "tean", "require": "queued_max<=1"}, "team"),
         ({"require": "queued_max<=2x"}, "there is only one"),
     ],

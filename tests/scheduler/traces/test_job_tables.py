@@ -262,4 +262,4 @@ def test_a_frame_in_another_json_orient_is_told_which_one_to_use(replay, orient)
 )
 def test_waiting_times_in_the_column_queue_draw_a_warning(replay, capsys, queue, columns, warned):
     replay(f"submit_time,duration,gpu_num,queue\n0,60,1,{queue}\n", columns=columns)
-    assert ("if they are waiting times" in capsys.readouterr().err) == warned
+    assert ("if these are waiting times" in capsys.readouterr().err) == warned

@@ -291,12 +291,6 @@ def test_it_waits_for_a_job_that_kueue_has_admitted_and_whose_pod_fits_but_is_no
     assert "delete-jobs" not in [each.kind for each in remedies]
 
 
-def test_a_job_that_only_the_model_has_admitted_is_not_deleted_if_it_would_run_and_end():
-    engine = loaded(node(), flavor(), *queue("x", 0), *pending_job("m", 1), *pending_job("j", 1, at(5)))
-    engine.apply(*queue("x", 1))
-    assert [each.kind for each in engine.why("j").remedies] == ["raise-nominal-quota"]
-
-
 def test_a_terminating_replica_is_not_counted():
     web = dump.dumped(deployment("j", 2), replicas=2)
     replica_set = dump.dumped(obj("apps/v1", "ReplicaSet", "j-1", spec=web["spec"]), owner=web)

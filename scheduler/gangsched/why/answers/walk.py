@@ -17,7 +17,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
 from gangsched.why.causes.not_started import bound_at, running_init, stuck_pods
-from gangsched.why.evidence.kueue import condition_of
+from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched.why.model import Cause, OpenStep

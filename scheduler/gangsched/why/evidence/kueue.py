@@ -13,6 +13,7 @@ from gangsched.manifests.dumps.facts import dig, items_at, key_of, keys_of, text
 from gangsched.manifests.dumps.observations import KUEUE_API
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
@@ -327,11 +328,6 @@ def is_held(workload: Raw | None) -> bool:
 
 def _holds(workload: Raw | None, condition: str) -> bool:
     return condition_of(workload, condition, "True") is not None
-
-
-def condition_of(manifest: Raw | None, name: str, status: str | None = None) -> Raw | None:
-    of_type = (each for each in items_at(manifest, "status", "conditions") if each.get("type") == name)
-    return next((each for each in of_type if status in (None, each.get("status"))), None)
 
 
 def _not_ready(cluster: Cluster) -> Iterator[str]:

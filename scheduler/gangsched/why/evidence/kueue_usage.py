@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from gangsched.manifests.dumps.facts import Facts, text_at
 from gangsched.manifests.dumps.server import final_status
-from gangsched.why.evidence.kueue import condition_of
+from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.wording import amount, listed
 

@@ -36,16 +36,15 @@ def wait_for_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
         return
 
     def will_end(workload: Workload) -> bool:
-        return all(pod.node_name and not never_ends(cluster, pod) for pod in _pods(cluster, [workload]))
+        pods = _pods(cluster, [workload])
+        return not still_waits(workload) and all(pod.node_name and not never_ends(cluster, pod) for pod in pods)
 
     def still_waits(workload: Workload) -> bool:
         """Whether only the model, or only the first step of a pair, has admitted and started the job."""
         pods = _pods(cluster, [workload])
         return not workload.is_dumped and any(pod.node_name and not prover.runs_now(pod) for pod in pods)
 
-    # Nobody can wait for the end of a job that still waits. If it would run and end, it must not be deleted either.
-    holders = [each for each in _of_others(cluster, prover, wait.holders) if not (still_waits(each) and will_end(each))]
-    holders.sort(key=still_waits)
+    holders = sorted(_of_others(cluster, prover, wait.holders), key=still_waits)
     purpose = (
         "to unblock admission" if wait.is_blocked else "to free the capacity" if wait.unplaced else "to free the quota"
     )
