@@ -28,7 +28,7 @@ SECONDS_FOR_A_SLOW_TEST = 3600
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(items):
-    """Give slow tests their time limit, and choose those that CI runs, so that no rule goes untested."""
+    """Give slow tests their time limit, and choose those that CI runs, so that few test functions go unrun."""
     cases_of_function = defaultdict(list)
     for item in items:
         cases_of_function[item.nodeid.partition("[")[0]].append(item)

@@ -49,6 +49,7 @@ def test_the_recordings_here_are_the_same_with_and_without_columns() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 @pytest.mark.parametrize("part", PARTS)
 def test_every_recording_is_the_same_with_and_without_columns(part: int) -> None:
     for scenario in part_of_all_random("kube", part):

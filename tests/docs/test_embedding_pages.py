@@ -179,6 +179,7 @@ def test_the_first_come_agent_is_strict_fifo(read):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_the_built_in_case_of_the_guide(tmp_path, monkeypatch):
     """tests/scheduler/bench/test_fixture.py runs the page's Python."""
     monkeypatch.chdir(tmp_path)

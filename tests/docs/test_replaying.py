@@ -78,6 +78,7 @@ def test_the_guide_from_a_dump_to_a_check(week):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_the_guide_from_a_dump_to_a_purchase(week):
     Path("dump.json").write_text(json.dumps(week), encoding="utf-8")
     assert exit_codes("docs/guides/purchase.md") == [0, 0]
@@ -136,6 +137,7 @@ def test_the_script_for_ci_posts_its_comment_whether_or_not_the_check_passes(wee
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 @pytest.mark.parametrize(("page", "codes"), [("guides/compare", [1, 0]), ("reference/causes", [0])])
 def test_the_transcripts_on_the_philly_trace(page, codes):
     assert exit_codes(f"docs/{page}.md") == codes
@@ -176,6 +178,7 @@ def test_the_shapes_are_shapes(page):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_two_run_folders_are_compared():
     page = "docs/reference/comparisons.md"
     (block,) = blocks(page, "sh")

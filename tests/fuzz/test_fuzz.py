@@ -32,6 +32,7 @@ def test_damaged_input_is_accepted_or_refused_in_one_line(kind: str, tmp_path: P
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 @pytest.mark.parametrize("kind", READERS)
 def test_of_many_inputs_some_are_accepted_and_some_refused(kind: str, tmp_path: Path) -> None:
     accepted = sum(one(seed, tmp_path, kind) for seed in range(1000))

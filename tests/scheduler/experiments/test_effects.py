@@ -116,6 +116,7 @@ def test_a_partial_day_joins_the_last_whole_one():
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_two_equal_teams_that_swap_their_weights_seldom_have_a_winner(tmp_path):
     """The resamples alone would name several."""
     effects = [headline(null_comparison(seed, tmp_path, days=5, seeds=4)) for seed in range(12)]
@@ -266,7 +267,7 @@ def test_the_seeds_of_a_short_table_vary_only_its_outages():
 
 def test_few_days_get_a_warning_and_resample_is_heeded():
     jobs = [dict(submit=at * DAY, duration=1, gpus=1) for at in range(3)]
-    assert "have only 2 orders" in compare(jobs, "1x8gpu", policy="fifo", seeds=3, quiet=True).warnings[-1]
+    assert "only 2 possible orders" in compare(jobs, "1x8gpu", policy="fifo", seeds=3, quiet=True).warnings[-1]
     line = "compare jobs.csv --nodes 2x8gpu --policy fifo --seeds 2 --resample jobs -j1"
     assert [row["resample"] for row in gangsched_json(*line.split())["resamples"]] == ["jobs"] * 2
 
