@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import cast
 
 from gangsched_framework.custom_objects import CustomKind, declared_kinds, not_declared
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Resource
-from gangsched_framework.interface import Plugin, PreEnqueuePlugin
+from gangsched_framework.interface import EnqueueExtensions, Plugin, PreEnqueuePlugin
 from gangsched_framework.objects import Pod
 from gangsched_framework.profile import POINTS
 from gangsched_framework.status import Code, Status
@@ -59,7 +60,7 @@ def registrations_of(plugins: Sequence[Plugin]) -> dict[str, tuple[ClusterEventW
                     f'plugin "{plugin.name}": events_to_register is a {type(events_to_register).__name__}; '
                     "make it a method that returns the events"
                 )
-            found[plugin.name] = tuple(events_to_register())
+            found[plugin.name] = tuple(cast(EnqueueExtensions, plugin).events_to_register())
         elif _can_reject(plugin):
             of_own_kinds = (ClusterEventWithHint(ClusterEvent(kind, Action.ALL)) for kind in declared_kinds([plugin]))
             found[plugin.name] = (*_EVERYTHING, *of_own_kinds)
