@@ -6,9 +6,10 @@ from gangsched.host.pools.simulation import LOWEST_PRIORITY
 from gangsched.manifests.dumps.autoscalers import REQUEST
 from gangsched.manifests.dumps.facts import has_server_uid, items_at, text_at, workload_key
 from gangsched.manifests.reading.fields import Raw
-from gangsched.why.evidence.autoscaler_claims import POOL_LABEL, Launch, NodeClaims, condition_of, quoted
+from gangsched.why.evidence.autoscaler_claims import POOL_LABEL, Launch, NodeClaims, quoted
 from gangsched.why.evidence.autoscaler_demand import Demand
 from gangsched.why.evidence.autoscaler_groups import NodeGroups, ScaleUp, short_name
+from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.model import Autoscaling, Cause
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
@@ -49,7 +50,7 @@ class Autoscalers:
         if not demand.visible:
             if any(demand.is_recent(event.time) for event in demand.events):
                 return None  # it has seen the pods, and their conditions have changed since
-            is_held = admission is not None and condition_of(admission, "Admitted").get("status") != "True"
+            is_held = admission is not None and not condition_of(admission, "Admitted", "True")
             return None if request is not None else _unseen(self._why_invisible(demand, cause, by_kueue=is_held))
         if self._groups.by_name and not demand.events and all(pod.priority < LOWEST_PRIORITY for pod in demand.visible):
             return _unseen(f"by default it ignores pods with a priority below {LOWEST_PRIORITY}.")
@@ -107,7 +108,7 @@ def _unseen(reason: str) -> Autoscaling:
 
 def _failure_of(request: Raw) -> Autoscaling | None:
     for name, bad in (("Failed", "True"), ("Provisioned", "False")):
-        if (condition := condition_of(request, name)).get("status") == bad:
+        if condition := condition_of(request, name, bad):
             text = f"Its ProvisioningRequest {text_at(request, 'metadata', 'name')} gets no nodes: {quoted(condition)}"
             return Autoscaling("failing", "", text)
     return None

@@ -9,6 +9,7 @@ from gangsched.manifests.dumps.autoscalers import NODE_CLAIM, NOMINATED, OF_CLUS
 from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.evidence.autoscaler_demand import Demand, Event
+from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.model import Autoscaling
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import broken_rules, requests_of
@@ -27,10 +28,6 @@ _AT_LIMIT = re.compile(
 )
 
 
-def condition_of(manifest: Raw | None, name: str) -> Raw:
-    return next((each for each in items_at(manifest, "status", "conditions") if each.get("type") == name), {})
-
-
 def quoted(condition: Raw) -> str:
     return ": ".join(filter(None, (text_at(condition, "reason"), text_at(condition, "message"))))
 
@@ -43,8 +40,7 @@ class NodeClaims:
         self.unfinished = {
             name: claim
             for name, claim in self.by_name.items()
-            if condition_of(claim, "Initialized").get("status") != "True"
-            and not dig(claim, "metadata", "deletionTimestamp")
+            if not condition_of(claim, "Initialized", "True") and not dig(claim, "metadata", "deletionTimestamp")
         }
 
     def pool_of(self, name: str) -> str:
@@ -95,11 +91,11 @@ class Launch:
             return next((text for text in warnings if text.startswith(("InsufficientCapacity", "NodeClassNot"))), "")
         if (claim := self._claims.unfinished.get(name)) is None:
             return ""
-        launched = condition_of(claim, "Launched")
+        launched = condition_of(claim, "Launched") or {}
         if launched.get("status", "True") != "True" and launched.get("reason") != "AwaitingReconciliation":
             return quoted(launched) or "it is not launched"
         if self._demand.is_overdue(text_at(claim, "metadata", "creationTimestamp")):
-            steps = (condition_of(claim, step) for step in ("Registered", "Initialized"))
+            steps = (condition_of(claim, step) or {} for step in ("Registered", "Initialized"))
             said = next((quoted(step) for step in steps if step.get("status") != "True"), "")
             return ": ".join(filter(None, ("its node is not ready after 15 minutes", said)))
         return ""
