@@ -58,11 +58,10 @@ class Speeds:
         return speed
 
     def cells_of(self, pod: Pod) -> tuple[str, ...]:
-        """Return the values by which the user's speed rules select this pod's job.
+        """Return the job's values in the trace columns that the user's speed rules test, such as ``team``.
 
-        A speed rule says how fast certain jobs run on certain GPUs. It selects jobs by columns of the trace, such as
-        ``team``, and the result has one value for each such column. Two pods with equal values run at the same speed on
-        any given node.
+        A speed rule says how fast certain jobs run on certain GPUs. Two pods with equal values match the same rules, so
+        they run at the same speed on any given node.
         """
         return tuple([cell_of(pod, column) for column in self.columns])
 

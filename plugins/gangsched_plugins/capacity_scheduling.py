@@ -194,12 +194,11 @@ class CapacityScheduling(Preemption):
         return tuple(pod.key for pod in pods), self._lister.version, repr(amounts)
 
     def powerless(self, priority: int) -> bool:
-        """Return False, because this plugin can evict pods of any priority and so may always find victims.
+        """Return False, which tells the engine that this plugin may find victims for a preemptor of any priority.
 
-        The engine calls ``powerless`` to ask whether a preemptor of this priority certainly has nothing to evict.
-
-        Defining the method also tells the engine that the plugin gives equal pods the same answer while the cluster is
-        unchanged. That is why it exists here: a trace replay can then skip retries until the cluster changes.
+        The method exists to speed up trace replays. The engine assumes that a preemption plugin with this method is
+        repeatable: it preempts in the same way until the cluster changes. A replay can then skip the retries in
+        between.
         """
         return False
 

@@ -184,7 +184,7 @@ class Story(RuleBasedStateMachine):
     def a_cycle_ends(self, data: st.DataObject, root: Status) -> None:
         assert self.naive.popped is not None
         names = [member.pod.name for member in self.naive.popped.members]
-        self.tell("finish", {name: data.draw(OUTCOMES, name) for name in names}, root)
+        self.tell("finish", {name: data.draw(OUTCOMES, label=name) for name in names}, root)
 
     @precondition(lambda self: bool(self.naive.binding) and self.naive.popped is None)
     @rule(data=st.data(), good=st.booleans())

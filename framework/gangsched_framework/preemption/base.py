@@ -106,12 +106,10 @@ class LowerPriorityPreemption(Preemption):
     def powerless(self, priority: int) -> bool:
         """Return True if a preemptor of this priority certainly has nothing to evict. The check takes constant time.
 
-        The result is True when no pod or group has a lower priority. The engine may then skip a repeated scheduling
-        attempt, because the attempt would fail with the same message.
-
-        In two cases the message could differ, so the result is False. One is a pod that is bound to a missing node,
-        which can end the search for victims with an error. The other is a subclass that overrides ``why_not_eligible``,
-        which may give a different reason each time.
+        The engine uses True to skip a scheduling retry, because the retry would fail with the same message. So True
+        needs three things. No pod or group has a lower priority. No pod is bound to a missing node, which could end the
+        search for victims with an error. And no subclass overrides ``why_not_eligible``, which could give a different
+        reason each time.
         """
         if type(self).why_not_eligible is not Preemption.why_not_eligible:
             return False

@@ -33,28 +33,30 @@ class Limits:
         return bool(self._foreign)
 
     def clear(self, pod: Pod) -> bool:
-        """Return whether the pod's whole job is certain to stay within every node-independent limit, such as a quota.
+        """Return whether a preemptor's whole job is certain to stay within limits such as its namespace's quota.
 
-        A limit is skipped if it is enforced by a preemption plugin other than the one that is preempting now.
+        Some preemption plugins, such as CapacityScheduling, enforce limits of their own. While a different plugin
+        preempts, ``foreign_refusal`` checks those limits instead.
         """
         return not self._own or all(judge.clears(pod) for judge in self._own)
 
     def refuse(self, state: CycleState, pod: Pod, node: NodeInfo) -> bool:
-        """Return whether the pod would exceed a limit such as its namespace's quota, given the pods that run now.
+        """Return whether a preemptor would exceed a limit such as its namespace's quota, given the pods that run now.
 
-        The limits are those of PreFilter plugins. A limit whose plugin has its own preemption is checked only when that
-        plugin is the one that preempts. ``node`` may be any node, because no such limit depends on the node.
+        Some preemption plugins, such as CapacityScheduling, enforce limits of their own. While a different plugin
+        preempts, ``foreign_refusal`` checks those limits instead.
+
+        ``node`` may be any node, because no limit depends on the node.
         """
         return bool(_first_refusing(self._own, state, pod, (node,)))
 
     def foreign_refusal(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> str:
-        """Return a reason to refuse preemption if the pod exceeds a foreign limit, or '' if it exceeds none.
+        """Return a reason to refuse preemption if the pod exceeds another preemption plugin's limit, or else ''.
 
-        A limit is foreign if it is enforced by a preemption plugin other than the one that is preempting now.
+        For example, CapacityScheduling enforces quotas and has its own preemption. DefaultPreemption must not evict
+        pods for a pod that is over such a quota, because only CapacityScheduling knows which pods the quota protects.
 
-        For example, DefaultPreemption must not evict pods to get a pod within a quota of CapacityScheduling, because
-        only CapacityScheduling knows which pods the quota protects. The reason names the plugin that enforces the
-        limit, and is worded to end a status message.
+        The reason names the plugin that enforces the limit, and is worded to end a status message.
         """
         name = _first_refusing(self._foreign, state, pod, nodes)
         return name and f"not eligible, as it exceeds a limit of {name}."

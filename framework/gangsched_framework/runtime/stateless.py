@@ -40,9 +40,9 @@ def prepares_state(each: NodePlugin) -> bool:
 
 
 def hears_every_attempt(each: NodePlugin) -> bool:
-    """Return whether a scheduling attempt may call the plugin even if its Filter and Score run for no node.
+    """Return whether the plugin implements PreEnqueue, QueueSort, PreFilter or Reserve.
 
-    This is the case if the plugin implements PreEnqueue, QueueSort, PreFilter or Reserve.
+    Any scheduling attempt may call such a plugin, even an attempt that skips Filter and Score.
     """
     return any(hasattr(each.plugin, method) for method in _CALLED_IN_EVERY_ATTEMPT)
 
@@ -50,7 +50,7 @@ def hears_every_attempt(each: NodePlugin) -> bool:
 def only_ranks_nodes(each: NodePlugin) -> bool:
     """Return whether the plugin does nothing but score nodes, with scores that the engine may cache.
 
-    Such a plugin can change which node a pod gets, but not whether the pod gets a node. It also keeps no state, so
-    skipping a call to it changes nothing. The engine may therefore skip an attempt that it knows would fail.
+    Such a plugin keeps no state, and cannot change whether a pod fits. So it does not stop the engine from skipping a
+    scheduling retry that is certain to fail.
     """
     return not each.filters and is_cacheable(each) and not prepares_state(each) and not hears_every_attempt(each)

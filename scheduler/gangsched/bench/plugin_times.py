@@ -79,7 +79,7 @@ class PluginTimer:
         return tuple(sorted(rows, key=lambda row: -row.cpu_seconds))
 
     def registry(self, registry: Registry) -> Registry:
-        """Return a copy of the plugin registry that builds plugins whose calls this timer measures."""
+        """Return a copy of the plugin registry. This timer measures the calls of every plugin that the copy builds."""
         return _TimingRegistry(registry, self)
 
     def engine(self, *arguments: Any, **options: Any) -> Engine:

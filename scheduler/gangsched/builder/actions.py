@@ -26,7 +26,8 @@ def _import(request: Document) -> Document:
     files = request.get("files")
     if not isinstance(files, list) or not all(isinstance(get(file, "text"), str) for file in files):
         raise GangschedError(
-            "the request's field files must be a list of names and texts, with one name and one text for each file"
+            'the request needs the field "files", a list with one object for each file; each object has a name and a '
+            "text"
         )
     return import_sources(source_of(str(file.get("name")), file["text"]) for file in files)
 

@@ -30,8 +30,8 @@ def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str
         # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
             raise GangschedError(
-                "this change helps only once the scenario has run, and the form can set only the scenario's starting "
-                "state"
+                "the builder cannot apply this remedy: an edit of the form takes effect at the start of the "
+                "scenario, but the remedy helps only at its end"
             )
     except GangschedError as obstacle:
         return {"text": remedy.text, "obstacle": str(obstacle)}

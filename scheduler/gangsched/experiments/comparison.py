@@ -424,8 +424,8 @@ def compare(
             raise not_one_of(by, run.jobs[0], "--by")
     if seeds is not None and finished:
         raise invalid(
-            "each seed needs a new replay of a random variation of the trace, so finished runs cannot be resampled; "
-            "give a trace and its policies instead of run folders",
+            "finished runs cannot be resampled, because each seed needs a new replay; give a trace and its policies "
+            "instead of run folders",
             "--seeds",
         )
     resamples, queue_checks = None, list[QueueCheck]()

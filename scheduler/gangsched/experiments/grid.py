@@ -52,8 +52,8 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
     nodes_of = _by_name(nodes, "nodes") or {None: None}
     if len(nodes_of) > 1 and any(options.nodes is not None for options in policies.values()):
         raise invalid(
-            "the clusters of the sweep are given in two ways; give several clusters with --nodes, or one to each "
-            "policy with +nodes=, but not both",
+            "the clusters of the sweep are given in two ways; either list several clusters with --nodes, or give "
+            "each policy its own cluster, as in fifo+nodes=4x8gpu",
             "sweep",
         )
     distinct_loads = dict.fromkeys(Variation(load=load).load for load in listed(loads))

@@ -48,10 +48,10 @@ class RowChange(NamedTuple):
         return before - after
 
     def moved(self, direction: str) -> list[str]:
-        """Return the names of the statistics of time queued that changed noticeably from the first run to the later
-        run.
+        """Return the names of the queue-time statistics, such as the mean, that differ noticeably between the two runs.
 
-        ``direction`` is ``"more"`` to select the increases, or ``"less"`` to select the decreases.
+        ``direction`` is ``"more"`` to select those that are higher in the later run, or ``"less"`` for those that are
+        lower.
         """
         sign = 1 if direction == "more" else -1
         return [name for name, (before, after) in self.times.items() if sign * (after - before) > NEGLIGIBLE_SECONDS]
@@ -93,10 +93,10 @@ class RowChanges:
 
     @cached_property
     def sure_losers(self) -> Sequence[RowChange]:
-        """The sets of jobs, such as queues, whose increase in time queued over the first run is statistically clear.
+        """The sets of jobs, such as queues, that wait longer than in the first run by a statistically clear margin.
 
-        The test needs replays of random variations of the trace, which ``--seeds`` adds. Without them, every set with
-        an increase is returned.
+        The test needs replays of random variations of the trace, which ``--seeds`` adds. Without them, every set that
+        waits longer is returned.
         """
         if not self._outcome.seed_count:
             return self.losers
@@ -130,11 +130,11 @@ class RowChanges:
         return as_sentence(among + self._facts(best, "gains", "less") + self._on_other_days(best, "less"))
 
     def other_losers_sentence(self) -> str:
-        """Return a sentence that lists the sets of jobs, such as queues, whose time queued grows, except the worst one.
+        """Return a sentence such as "Time queued also grows for queue ads.", or '' if there is no queue to name.
 
-        The set with the largest increase is omitted, because another sentence already names it. Only increases in the
-        same run as that largest one are listed. With ``--seeds``, they must also be statistically clear. Returns '' if
-        there is no set to list.
+        A comparison has already named the queue whose waiting grows most, and the run in which that happens. This
+        sentence names the other queues that wait longer in that run. With ``--seeds``, it names only those whose
+        increase is statistically clear. The same applies if the jobs are grouped by another column, such as the user.
         """
         others = [each for each in self.sure_losers if each is not self.losers[0] and each.run == self.losers[0].run]
         has_seeds = self._outcome.seed_count > 0

@@ -89,10 +89,10 @@ def _what_is_met(outcome: Outcome) -> str:
 
 
 def _reservations(outcome: Outcome, rows: RowChanges) -> str:
-    """Return caveats to append to the sentence that says that a run passes its check, or '' if there are none.
+    """Return caveats to a passing check, such as "this may be luck", or '' if there are none.
 
-    The check tests only the user's goals, such as ``queued_p90<=2h``. One caveat therefore names harm that no goal
-    limits, such as more lost GPU time. Another warns that the pass may be luck, if a goal is met on only a few of the
+    The check tests only the user's goals, such as ``queued_p90<=2h``. So one caveat reports harm that the goals do not
+    cover, such as more lost GPU time. Another warns that the pass may be luck, if a goal is met on only a few of the
     random variations of the trace (``--seeds``).
     """
     goals, harms = outcome.goals, []

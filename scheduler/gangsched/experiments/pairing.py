@@ -59,9 +59,9 @@ class Pair:
     def values(self, metric: str) -> tuple[float | None, float | None]:
         """Return the metric's value in the first run and in the later run. An unknown value is None.
 
-        A job is unserved if it never starts, fails or gets stuck. Such a job may stay queued until the replay ends, and
-        that long time could hide or fake a change for the other jobs. So if some job is unserved in both runs, a metric
-        such as the mean time queued is computed from the served jobs only.
+        The same job may never start, fail or get stuck in both runs. Its long wait says nothing about the change
+        between the runs, and could drown out the other jobs. In that case, metrics such as the mean time queued cover
+        only the jobs that ran normally.
         """
         is_skewed = self.stuck_in_both and metric_named(metric).needs_served_jobs
         before, after = (

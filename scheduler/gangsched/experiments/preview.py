@@ -135,16 +135,16 @@ class Preview:
         if arrivals is None:
             tell(
                 as_warning(
-                    "the seeds cannot vary this trace's jobs, because the trace is neither a job table, such as a "
-                    f"CSV file, nor a list of objects from kubectl, so the seeds vary {outages_or_chance}"
+                    f"the seeds cannot vary this trace's jobs, so the seeds vary {outages_or_chance} instead; to vary "
+                    "the jobs, give a job table, such as a CSV file, or a list of objects from kubectl"
                 )
             )
             return instead
         if resample == "jobs" and has_outages and isinstance(self._source, JobList):
             tell(
                 as_warning(
-                    "--resample jobs cannot be combined with --mtbf if the trace is a list of objects from kubectl, "
-                    "so the seeds vary only the outages"
+                    "the seeds vary only the outages and leave the jobs unchanged, because --resample jobs cannot be "
+                    "combined with --mtbf if the trace is a list of objects from kubectl"
                 )
             )
             return "none"

@@ -75,14 +75,13 @@ def _keys_in(queues: Any) -> _Keys:
 
 
 def _removed(own: _Keys, earlier: Sequence[_Keys], every: Sequence[_Keys]) -> list[str]:
-    """Return the keys of the Kueue objects that one run's queue file removes, compared with the other runs' files.
+    """Return the keys of the Kueue objects that an earlier run's queue file has, but this run's file lacks.
 
-    Each run of a comparison may have its own queue file. ``own`` holds the keys in this run's file, and ``earlier``
-    holds those in the files of the runs before it. An object counts as removed if an earlier file has the object and
-    this run's file does not.
+    Each run of a comparison may have its own queue file. ``own`` holds the keys in this run's file, ``earlier`` those
+    of the runs before it, and ``every`` those of all runs.
 
-    ``every`` holds the keys in the files of all runs, including later ones. If this run's file has no LocalQueue at
-    all, every LocalQueue in ``every`` counts as removed, so that the replay does not assume that it exists.
+    A file without any LocalQueue is a special case, because the replay would normally create LocalQueues for it. To
+    prevent that, the result then also includes the LocalQueues of later runs.
     """
     removed = {key for other in earlier for key in other.cluster_wide - own.cluster_wide}
     if own.local_queues:

@@ -65,10 +65,10 @@ def percentile(percent: int) -> Statistic:
 
 
 def total(sample: Sample) -> float | None:
-    """Return the sum of the sample's values.
+    """Return the sum of the sample's values, scaled up if the sample omits one day of the trace.
 
-    To estimate a metric's variance, the caller recomputes the metric with one day left out at a time. The sum of such a
-    sample is scaled up to all days, for example by 7/6 for a week. Return None if no day remains.
+    The caller omits one day at a time to estimate a metric's variance. For a week, the sum of the other six days is
+    multiplied by 7/6. Return None if no day remains.
     """
     if not sample.left_out:
         return sample.total

@@ -273,9 +273,11 @@ class Sweep(ShownAsText):
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:
     """Map each setting of a sweep to its baseline, which is the setting that it is compared with.
 
-    A setting is a tuple of trace, policy, nodes and load factor. Its baseline is the same tuple with the sweep's first
-    policy. If that policy did not run on these nodes, the baseline is the first setting with the same trace and load.
-    If the sweep has only one policy, the baseline is the first setting with the same trace.
+    A setting is a tuple of trace, policy, nodes and load factor. A sweep of one policy compares each setting with the
+    first setting of the same trace.
+
+    A sweep of several policies compares each policy with the first policy, on the same trace, nodes and load. If the
+    first policy did not run on those nodes, only the trace and the load must match.
 
     A setting that is its own baseline is not a key of the result.
     """

@@ -182,8 +182,8 @@ def _check_goals(goals: Sequence[Goal], by: object, points: Sequence[Point]) -> 
         raise found(describe(by), "the name of one column", "by")
     if by is not None and not goals:
         raise invalid(
-            "the option needs --require, because a sweep uses --by only to judge goals; add a goal such as --require "
-            "'queued_p90<=2h', or use gangsched compare --by to see the figures of each queue or other set of jobs",
+            "the option needs --require, which sets a goal such as 'queued_p90<=2h', because a sweep uses --by only "
+            "to judge goals; to see the figures of each queue without a goal, use gangsched compare --by",
             "--by",
         )
     check_baseline(goals, len({(point.labels["policy"], point.labels["nodes"]) for point in points}))

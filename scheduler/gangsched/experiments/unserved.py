@@ -31,7 +31,7 @@ def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
 def newly_served_sentence(outcome: Outcome) -> str:
     """Return a sentence that counts the jobs served in the last run of a comparison but not in the first run.
 
-    A job is not served if it never starts, fails or gets stuck. Return '' if there is no such job.
+    Return '' if the count is zero. A job is served unless it never starts, fails or gets stuck.
     """
     pair = outcome.pair(-1).reversed()
     if len(outcome.runs) < 2 or not pair.newly_unserved:
@@ -54,11 +54,10 @@ def always_unserved_sentence(outcome: Outcome) -> str:
 
 
 def resamples_sentence(outcome: Outcome) -> str:
-    """Return a warning if the compared runs differ in their number of unserved jobs only when the input is varied.
+    """Return a warning that the compared runs leave different numbers of jobs unserved in the resamples, or ''.
 
-    A job is unserved if it never starts, fails or gets stuck. Each run is replayed on the original job history, and
-    then on random variations of that history, called resamples. The warning is returned if the runs' numbers are equal
-    on the original history but differ on the resamples. In all other cases, the result is ''.
+    A job is unserved if it never starts, fails or gets stuck. Resamples are random variations of the original trace.
+    There is no warning if the runs already differ in that number on the original trace.
     """
     in_resamples = {outcome.unserved(index) for index in range(len(outcome.runs))}
     if len(in_resamples) > 1 and len({run.whole.unserved for run in outcome.runs}) == 1:

@@ -153,11 +153,10 @@ class Completions(Observer):
                 run.remove(pod)
 
     def _are_unchanged(self, old: Sequence[ClusterObject], new: Sequence[ClusterObject]) -> bool:
-        """Return whether a workload's existing pod groups (``old``) all still exist and equal the rebuilt ones
-        (``new``).
+        """Return whether a workload's pod groups (``old``) all still exist, and equal the rebuilt groups (``new``).
 
-        To save time, the caller rebuilds the groups from one sample pod of each Job, not from all the pods. If a
-        group's size depends on the number of pods, the rebuilt group has another size, so the result is False.
+        To save time, the caller first rebuilds the groups from one sample pod of each Job. That gives a wrong size to a
+        group whose size depends on the number of pods. The result False makes the caller start again with all the pods.
         """
         if not len(old) == len(new) == len(self._workloads.existing(old)):
             return False

@@ -60,15 +60,19 @@ class Tried:
         self.out_of_waits.clear()
 
     def count_present_waits(self, waiting: WaitingPods) -> None:
-        """Add one to the count of waits of each pod that is already waiting at Permit when the engine starts to run."""
+        """Count the wait of each pod that is already waiting at Permit when the engine starts to run.
+
+        The class counts each pod's waits, so that a pod which waits again and again cannot keep the run going for ever.
+        """
         for each in waiting:
             self._waits[each.pod.key] = self._waits.get(each.pod.key, 0) + 1
 
     def note_waits(self, report: CycleReport, waiting: WaitingPods) -> None:
         """Record which pods began or ended a wait at Permit in the scheduling cycle that ``report`` describes.
 
-        Such a pod has reserved or released a node, so the jobs that did not fit get another scheduling attempt. So that
-        the attempts end, each pod causes new ones only during its first few waits (the constructor's ``waits``).
+        Such a pod has reserved or released a node, so the jobs that did not fit get another scheduling attempt. Only a
+        pod's first few waits have this effect, because the run might otherwise never end. The constructor's ``waits``
+        sets that limit.
 
         Call this method after calling ``add`` or ``clear`` for the same cycle.
         """

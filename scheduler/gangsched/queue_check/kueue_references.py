@@ -81,11 +81,11 @@ def _of_dangling(
 ) -> Iterator[Problem]:
     """Yield a problem for a Kueue queue that refers to an object, such as a ResourceFlavor, that ``after`` lacks.
 
-    The problem is normally a failure. But the user's files may describe only a part of the cluster. So the problem is
-    only a warning if the files seem to omit all objects of that kind.
+    The problem normally fails the check. It is a mere warning if the user's files seem to omit all objects of that
+    kind, because the files may describe only a part of the cluster.
 
-    Nothing is yielded if the object evidently exists in the cluster, outside the files. For example, ``before`` lacks
-    the ResourceFlavor too, but a queue in ``before`` uses that flavor and has the status Active.
+    Nothing is yielded if the object evidently exists in the cluster. For example, a queue was already Active in
+    ``before`` with a ResourceFlavor that the files do not list.
     """
     kind, target = reference.kind, title_of(reference.target)
     users = [each.queue for each in earlier if each.target == reference.target]

@@ -190,8 +190,8 @@ class Fleet:
                 flag_with_values = "--speed MODEL=FACTOR" if label.lower() == "speed" else "--price MODEL=AMOUNT"
                 self._tell(
                     as_advice(
-                        f"the nodes' column {label} is only a label; to use it, give {flag_with_values}, because the "
-                        "replay takes no speeds or prices from node labels"
+                        f"the replay takes no speeds or prices from the table of nodes, so the nodes' column {label} "
+                        f"is only a label; to use it, give {flag_with_values}"
                     )
                 )
 

@@ -429,7 +429,8 @@ class ReplayOptions:
                 nanoseconds(time, name)
         if self.evicted not in (None, "resume") and nanoseconds(self.restart_cost, "restart_cost"):
             raise invalid(
-                f"this option applies only to pods that resume after an eviction; leave out --evicted {self.evicted}",
+                "a restart cost applies only to pods that resume after an eviction; leave out --evicted "
+                f"{self.evicted}, so that they resume",
                 "--restart-cost",
             )
         self._check_failures()
@@ -446,8 +447,8 @@ class ReplayOptions:
                 raise found(repr(time), "a time above 0", f"--{name}")
         if self.evicted not in (None, "resume") and self.checkpoint is not None:
             raise invalid(
-                "this option applies only to jobs that resume after an eviction or a failure; leave out --evicted "
-                f"{self.evicted}",
+                "a checkpoint interval applies only to jobs that resume after an eviction or a failure; leave out "
+                f"--evicted {self.evicted}, so that they resume",
                 "--checkpoint",
             )
 

@@ -162,9 +162,9 @@ class ReplayQueues:
             kinds = ", ".join(sorted({obj.kind for obj in self._given.custom if obj.namespace}))
             self._tell(
                 as_warning(
-                    f"no {kinds} of --queues applies, because the replay matches a job's queue name with such an "
-                    "object's namespace, and no job matches; use --columns queue=NAME to take the queues from a "
-                    "column that holds namespaces"
+                    f"no {kinds} of --queues applies to any job: a job table has no namespaces, so the replay uses "
+                    "each job's queue name as its namespace, and none of those names matches; use --columns "
+                    "queue=NAME to take the queues from a column that holds namespaces"
                 )
             )
 
@@ -231,13 +231,12 @@ class ReplayQueues:
 
     @property
     def _has_lost_its_queues(self) -> bool:
-        """Return whether this replay's ``--queues`` file removes LocalQueues, compared with another replay's file.
+        """Return whether the replay must not create default queues, because its ``--queues`` file removes LocalQueues.
 
-        A user may compare two replays to test a change to the queues. If the change removes LocalQueues, the caller
-        creates no default queues, because those would hide the effect of the removal.
+        A user may compare two replays to test the removal of LocalQueues, and default queues would hide the effect.
 
-        The result is False if the file has Volcano Queues or a Topology object. A file with only a Topology is how a
-        user asks for default queues that share the cluster equally.
+        A file with Volcano Queues or a Topology gives False, because such a file asks the replay to create Kueue's
+        queues.
         """
         return removes_local_queues(self._removed) and not self._given.volcano and "Topology" not in self._given.kinds
 
@@ -310,15 +309,16 @@ class ReplayQueues:
         self._tell(
             as_warning(
                 f"--queues has no Queue {printable(queue.name)}, so the replay assumes that the trace's Queue of that "
-                "name still exists"
+                "name still exists; it uses that Queue as the trace defines it"
             )
         )
         return True
 
     def warnings(self) -> Iterator[str]:
-        """Yield warnings about Volcano Queue fields that Kueue ignores, and about objects missing from ``--queues``.
+        """Yield warnings about the queues. Call this method after the replay has finished.
 
-        Call this method after the replay has finished.
+        One kind of warning names the fields that were lost when Volcano Queues were converted to Kueue's ClusterQueues.
+        The other names objects, such as a ResourceFlavor, that the queues refer to but the ``--queues`` file lacks.
         """
         kueue = self._engine.api_server.kueue
         if kueue is not None and kueue.catalog.shares_by_weight:

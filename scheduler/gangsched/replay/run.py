@@ -406,8 +406,8 @@ def _vary(source: EventSource, options: ReplayOptions) -> None:
         source.variation = evolve(variation, resample="none")  # released programs get only other outages from this
         options.note(
             as_advice(
-                "with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder the jobs too, "
-                "because this trace is a list from kubectl, whose jobs otherwise keep their order"
+                "with --mtbf, a seed varies only the outages, and the jobs of a list from kubectl keep their order; "
+                "add --resample days or weeks to reorder the jobs too"
             )
         )
     elif isinstance(source, TableTrace | JobList):

@@ -135,8 +135,8 @@ def check_dates(result: ReplayResult, options: ReplayOptions) -> None:
     if outages and options.seed is None and options.until is None:
         if all(outage.is_dated and outage.begin > result.end for outage in outages):
             raise invalid(
-                f"every outage begins after the replay has ended, at {duration(result.end)}; give the dates of a "
-                "similar day within the trace, so that the outages hit recorded jobs",
+                f"every outage begins after the replay has ended, at {duration(result.end)}; move the outages to a "
+                "similar day within the trace, such as the same weekday, so that they hit recorded jobs",
                 "--failures",
             )
 

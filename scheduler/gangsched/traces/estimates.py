@@ -72,11 +72,11 @@ class _Peers:
         return len(self.ended) >= _ENOUGH_EXAMPLES or between <= max(0, own_between)
 
     def duration_beyond(self, ran: int) -> int:
-        """Pick a job of this group that ran longer than ``ran``, and return that job's duration in nanoseconds.
+        """Estimate the total duration of an unfinished job that has run for ``ran`` nanoseconds so far.
 
-        The picked job may itself be unfinished. It then already has an estimated duration, because the caller estimates
-        the longest-running jobs first. Picking only finished jobs would give estimates that are too low, because short
-        jobs finish first.
+        The estimate is the duration of a similar job that ran longer than ``ran``. That job may be unfinished too. Its
+        own estimate is then used, which exists because the caller estimates the longest-running jobs first. Using only
+        finished jobs would give estimates that are too low, because short jobs finish first.
 
         In statistics this method is called Efron's redistribution to the right, and equals the Kaplan-Meier estimate.
         """

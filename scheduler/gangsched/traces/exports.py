@@ -66,8 +66,8 @@ class Joined(NamedTuple):
 
         Such a pod's job was evicted or restarted, so replaying both pods would double the job's requests.
 
-        The keys of ``gone`` are the ``id`` values of the unfinished pods that a later export lacks. The function
-        ``place`` must return the same key for a pod and for its replacement.
+        ``gone`` maps the ``id`` of each vanished, unfinished pod to the time when it was last seen. ``place`` is a
+        function that gives equal results for a pod and its replacement.
         """
         unreplaced: defaultdict[Hashable, list[tuple[int, int, int]]] = defaultdict(list)
         replaced = set()

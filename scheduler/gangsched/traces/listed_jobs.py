@@ -137,9 +137,10 @@ class ListedJobs:
     def earlier_runs_of(self, manifest: Raw) -> Timeline:
         """Return a ``Timeline`` that says how often a pod or job was evicted, and how long it ran before the evictions.
 
-        The evicted pods no longer exist, so both facts come from the job's Kueue Workload. If no Workload records an
-        eviction, the method looks at the Job's ``status.failed``. A count above the number of the Job's failed pods in
-        the input is taken as one eviction, after a run of unknown length.
+        The evicted pods no longer exist, so both facts come from the job's Kueue Workload.
+
+        If no Workload records an eviction, the Job may still show one: its ``status.failed`` counts more failed pods
+        than the input contains. The method takes that as one eviction, after a run of unknown length.
         """
         if (workload := self.workload_of(manifest)) is not None:
             line = self.status_of(workload).timeline

@@ -147,13 +147,13 @@ def _estimate(jobs: Iterable[Sequence[PodWork]], queues: _Queues, end: int, assu
 
 
 def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
-    """Estimate the durations of a Job's unfinished pods from its finished pods, and return the pods with no estimate.
+    """Estimate how long a Job's unfinished pods run, where possible, and return the pods that still need an estimate.
 
-    A Job with more completions than parallelism creates further pods as its earlier pods end. Only these later pods get
-    an estimate here, which is stored on the pod.
+    The estimate is the median duration of the Job's finished pods that ran longer than the unfinished pod has so far.
+    It is stored on the pod.
 
-    The estimate is the median duration of the finished pods that ran longer than the unfinished pod has so far. If no
-    finished pod ran longer, the pod gets no estimate.
+    A pod gets this estimate only if there is such a finished pod, and if the Job created the pod after an earlier pod
+    had ended. That happens in a Job with more completions than parallelism.
     """
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []

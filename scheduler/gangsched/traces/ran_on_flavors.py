@@ -46,10 +46,12 @@ class FlavorSpeeds:
             self._admitted_in_queue.setdefault((workload.namespace, workload.queue), {}).setdefault(flavors, workload)
 
     def of_job(self, job: Job) -> Fraction | None:
-        """Return the ``--speed`` factor of the nodes on which the job ran, or None if its flavors do not show it.
+        """Return the ``--speed`` factor of the nodes on which the job ran, or None if that speed is unknown.
 
-        A job that Kueue never admitted ran nowhere, and its duration is estimated from the admitted jobs of its queue.
-        It therefore gets the speed of those jobs, or None if their speeds differ.
+        The ResourceFlavors that Kueue assigned to the job identify those nodes.
+
+        A job that Kueue never admitted takes its estimated duration from the admitted jobs of its queue. So it takes
+        their speed too, if they all have the same speed.
         """
         workload, pod = self._source.workload_of(job), first_pod(self._source, job)
         if _was_admitted(workload):
@@ -80,12 +82,12 @@ class FlavorSpeeds:
     def _selected(self, labels: frozenset[tuple[str, str]]) -> list[Node]:
         """Return the nodes on which a pod set may have run, given the ``labels`` of its flavors and node selector.
 
-        The first rule that applies gives the result:
+        The best evidence is a Node that has all the labels and was exported together with the Workloads. Without such
+        Nodes, the method searches the replay's nodes. It matches them by GPU model if the labels name one, and
+        otherwise by all the labels.
 
-        - If Nodes that were exported together with the Workloads have all the labels, return those.
-        - If the labels name a GPU model, return the replay's nodes of that model.
-        - Otherwise, return the replay's nodes that have all the labels, except those of ``--add-nodes``. If ``labels``
-          is empty, return no nodes, because even nodes that the real cluster never had would match.
+        That last search skips the nodes of ``--add-nodes``, which the real cluster never had. It finds nothing if
+        ``labels`` is empty, because empty labels identify no node.
         """
         if listed := [node for node in self._listed_nodes if labels <= node.labels.items()]:
             return listed

@@ -106,11 +106,11 @@ class Timeline:
     """The start of the first of them."""
 
     def ran(self, *, resumes: bool) -> int:
-        """Return how much work the job has done, as a run time in nanoseconds.
+        """Return the run time, in nanoseconds, that the job is known to need at least.
 
-        If ``resumes`` is True, the result is the sum of all the job's runs. Otherwise the job lost its progress at
-        each restart, so the result is the length of its last run. If that run has not ended, the result is at least
-        the mean length of the earlier runs.
+        If the job ``resumes`` after a restart, that is the sum of all its runs. Otherwise each run starts from zero, so
+        it is the length of the last run. If the last run has not ended, the mean length of the earlier runs is used
+        when it is greater, because the job did not finish in those runs either.
         """
         end = self.seen_until if self.ended is None else self.ended
         last, earlier = 0 if self.started is None else max(0, end - self.started), self.earlier_runs or 0

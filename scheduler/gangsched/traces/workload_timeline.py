@@ -53,7 +53,7 @@ class Status(NamedTuple):
 
     @property
     def never_ran(self) -> bool:
-        """Whether the Workload has finished or was deactivated without ever running."""
+        """Whether the Workload never ran before it finished or was deactivated."""
         line = self.timeline
         return line.ended is not None and line.started is None and not line.earlier_runs
 
@@ -125,8 +125,10 @@ def _start(ready: _Condition | None, admitted: int, ended: int | None) -> tuple[
     """Return a pair: the time at which a Kueue Workload's last run started, and whether that time is certain.
 
     The run normally starts when the condition PodsReady (``ready``) becomes True, because an admitted job may still
-    wait for nodes. If that took only a few seconds, or if the Workload does not show when it happened, the run starts
-    at the time ``admitted``. The start is None if the Workload still waits for its pods to become ready.
+    wait for nodes. The start is None while the Workload still waits for that condition.
+
+    The start is the time ``admitted`` if the pods became ready within seconds, or if the Workload does not show when
+    they did. It is uncertain if a later change of PodsReady may have overwritten the real start.
     """
     if ready is None:
         return admitted, True

@@ -172,28 +172,28 @@ MISUSES: dict[str, tuple[Callable[[Scheduler], object], str]] = {
         lambda core: _decided(core).decide(),
         (
             "decide: the cycle of pod/default/p is decided; "
-            "call decide() only when it is popped, because a cycle's steps run in a fixed order"
+            "call decide() only when the cycle is popped, because a cycle's steps run in a fixed order"
         ),
     ),
     "submit what is not decided": (
         lambda core: _popped(core).submit(),
         (
             "submit: the cycle of pod/default/p is popped; "
-            "call submit() only when it is decided, because a cycle's steps run in a fixed order"
+            "call submit() only when the cycle is decided, because a cycle's steps run in a fixed order"
         ),
     ),
     "submit twice": (
         lambda core: _submitted(core).submit(),
         (
             "submit: the cycle of pod/default/p is submitted; "
-            "call submit() only when it is decided, because a cycle's steps run in a fixed order"
+            "call submit() only when the cycle is decided, because a cycle's steps run in a fixed order"
         ),
     ),
     "decide what is submitted": (
         lambda core: _submitted(core).decide(),
         (
             "decide: the cycle of pod/default/p is submitted; "
-            "call decide() only when it is popped, because a cycle's steps run in a fixed order"
+            "call decide() only when the cycle is popped, because a cycle's steps run in a fixed order"
         ),
     ),
     "pop while a cycle is popped": (
@@ -250,7 +250,7 @@ def test_what_breaks_off_a_cycle_of_a_host_ends_the_core(monkeypatch: pytest.Mon
         cycle.decide()
     with pytest.raises(
         GangschedError,
-        match=r"submit: the cycle of pod/default/p is broken off; call submit.. only when it is decided",
+        match=r"submit: the cycle of pod/default/p is broken off; call submit.. only when the cycle is decided",
     ):
         cycle.submit()
     with pytest.raises(GangschedError, match=r"this engine failed earlier \(RuntimeError: a bug\); create a new one"):

@@ -61,8 +61,8 @@ def test_seeds_shuffle_the_days_of_a_table_that_has_enough(days, options, want):
 def test_the_seeds_of_a_native_trace_move_no_job():
     trace = native((0, pod("a")))
     warning = (
-        "the seeds cannot vary this trace's jobs, because the trace is neither a job table, such as a CSV file, nor "
-        f"a list of objects from kubectl, {OUTAGES}"
+        f"the seeds cannot vary this trace's jobs, {OUTAGES} instead; to vary the jobs, give a job table, such as a "
+        "CSV file, or a list of objects from kubectl"
     )
     assert resampled(trace, "jobs", has_outages=True) == ("none", warning)
     assert [resampled(trace, asked) for asked in ("none", "chance")] == [("none",), ("chance",)]
@@ -77,8 +77,8 @@ def test_the_seeds_of_a_native_trace_move_no_job():
             True,
             (
                 "none",
-                "--resample jobs cannot be combined with --mtbf if the trace is a list of objects from kubectl, "
-                f"{OUTAGES}",
+                "the seeds vary only the outages and leave the jobs unchanged, because --resample jobs cannot be "
+                "combined with --mtbf if the trace is a list of objects from kubectl",
             ),
         ),
         (None, True, ("none", f"the trace has fewer than two whole days to reorder, {OUTAGES}")),

@@ -86,7 +86,7 @@ def test_a_policy_with_its_own_nodes_names_them_in_its_rows():
     own = {"shape": "2x8gpu", "table": [dict(name="n", gpus=8)], "common": None}
     policies = {name: ReplayOptions(nodes=nodes) for name, nodes in own.items()}
     assert labels("nodes", "1x8gpu", policies) == ["2x8gpu", "<nodes of table>", "1x8gpu"]
-    with pytest.raises(InputError, match="but not both"):
+    with pytest.raises(InputError, match="given in two ways; either list several clusters"):
         labels("nodes", "1..2x8gpu", policies)
 
 
@@ -111,7 +111,7 @@ def test_a_grid_that_cannot_be_run_is_refused(arguments, message):
     "arguments, message",
     [
         (dict(by=["queue"], require="jobs<=9"), "by: found a list, but expected the name of one column"),
-        (dict(by="queue"), "--by: the option needs --require, because a sweep uses --by only to judge goals"),
+        (dict(by="queue"), "--by: the option needs --require, .*, because a sweep uses --by only to judge goals"),
         (dict(require="jobs<=1x", loads=[1, 2]), "compares with the first run, but there is only one"),
         (dict(failures=[dict(node="node-1", down="soon", up=None)]), "soon"),
         (dict(cache="jobs.csv/cache"), "--cache: the sweep cannot write to jobs.csv/cache"),

@@ -34,13 +34,13 @@ SLOWDOWN = "but expected LABEL=FACTOR such as rack=1.5, from 1 to 1000"
         ({"checkpoint": "0s"}, "--checkpoint: found '0s', but expected a time above 0"),
         (
             {"checkpoint": 5, "evicted": "lost"},
-            "--checkpoint: this option applies only to jobs that resume after an eviction or a failure; leave out "
-            "--evicted lost",
+            "--checkpoint: a checkpoint interval applies only to jobs that resume after an eviction or a failure; "
+            "leave out --evicted lost, so that they resume",
         ),
         (
             {"restart_cost": 5, "evicted": "restart"},
-            "--restart-cost: this option applies only to pods that resume after an eviction; leave out --evicted "
-            "restart",
+            "--restart-cost: a restart cost applies only to pods that resume after an eviction; leave out --evicted "
+            "restart, so that they resume",
         ),
     ],
 )
@@ -138,8 +138,8 @@ def test_a_seed_with_drawn_outages_says_that_it_moves_no_job_of_a_list(tmp_path)
     (tmp_path / "list.json").write_text(history("kueue", "jobs"))
     notes = noted(tmp_path / "list.json", policy="fifo", seed=1, mtbf="900d").notes
     assert (
-        "note: with --mtbf, a seed varies only the outages; add --resample days or weeks to reorder "
-        "the jobs too, because this trace is a list from kubectl, whose jobs otherwise keep their order" in notes
+        "note: with --mtbf, a seed varies only the outages, and the jobs of a list from kubectl keep their order; "
+        "add --resample days or weeks to reorder the jobs too" in notes
     )
 
 

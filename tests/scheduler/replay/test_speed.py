@@ -273,8 +273,8 @@ def test_a_recording_without_node_names_is_doubted_only_if_the_clusters_own_node
             [MIXED[0] | {"speed": 2, "price": 3}],
             {"price": "A100=3"},
             [
-                "note: the nodes' column speed is only a label; to use it, give --speed MODEL=FACTOR, because the "
-                "replay takes no speeds or prices from node labels"
+                "note: the replay takes no speeds or prices from the table of nodes, so the nodes' column speed is "
+                "only a label; to use it, give --speed MODEL=FACTOR"
             ],
         ),
     ],

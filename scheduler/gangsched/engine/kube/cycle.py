@@ -82,7 +82,8 @@ class Cycle:
     def _run_stage(self, call: str, at: Stage, then: Stage, step: Callable[[], T]) -> T:
         if self._stage != at:
             raise GangschedError(
-                f"{call}: {self}; call {call}() only when it is {at}, because a cycle's steps run in a fixed order"
+                f"{call}: {self}; call {call}() only when the cycle is {at}, because a cycle's steps run in a fixed "
+                "order"
             )
         self._stage = "broken off"
         try:

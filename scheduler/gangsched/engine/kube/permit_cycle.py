@@ -93,20 +93,20 @@ class Permits:
         return None if first is None else self._entity_of(first)
 
     def next_cycle(self, number: int) -> PermitCycle:
-        """Return a cycle for the next pod or pod group whose wait at Permit has ended.
+        """Return a scheduling cycle that finishes the next pod or pod group whose wait at Permit has ended.
 
-        The cycle reports which of those pods were bound and which were rejected. ``number`` is the cycle's position in
-        the engine's sequence of scheduling cycles.
+        Running the cycle produces a report of the pods that were bound or rejected. ``number`` is the cycle's position
+        in the engine's sequence of scheduling cycles.
         """
         first = self._unreported[0][0] if self._unreported else next(iter(self._waiting.decided.values())).outcome.info
         return PermitCycle(self, first, number)
 
     def take_next(self) -> EndedWaits:
-        """Return the results for the next pod or pod group whose wait at Permit has ended.
+        """Finish the next pod or pod group whose wait at Permit has ended, and return what happened to its pods.
 
-        ``release_rejected`` may already have requeued some pods whose results are not reported yet. Those results come
-        first. If there are none, this method takes the pods that were allowed or rejected earliest, binds or requeues
-        them, and returns their results.
+        Allowed pods are bound, and rejected pods are requeued. The wait that ended earliest is finished first.
+
+        If ``release_rejected`` has already requeued some pods, the call does no new work, and reports those pods.
         """
         if self._unreported:
             return self._unreported.popleft()[1]

@@ -247,8 +247,8 @@ def _built_as_plugin(core: Scheduler, name: str) -> object | None:
 def _built(plugin: Any, name: str, args: Mapping[str, Any]) -> Controller:
     if args and not isinstance(plugin, type):
         raise ConfigurationError(
-            f'controller "{name}": an instance takes no arguments; pass its class instead, so that '
-            "gangsched can construct it with the arguments"
+            f'controller "{name}": an instance takes no arguments from the configuration, because it is already '
+            "constructed; pass its class instead, so that gangsched can construct it with the arguments"
         )
     try:
         own: Controller = plugin(**args) if isinstance(plugin, type) else plugin

@@ -128,7 +128,7 @@ class Informer:
     def _warn_of_version(self, resource: Resource, error: ApiError) -> None:
         if isinstance(error, UnknownVersion) and resource not in self._unknown_versions:
             self._unknown_versions[resource] = str(error)
-            self._tell(as_warning(f"{error}, so it treats the cluster as having no {resource.plural}"))
+            self._tell(as_warning(f"{error}, so gangsched treats the cluster as having no {resource.plural}"))
 
     def _translated(self, changes: Iterable[Change]) -> Iterator[Change]:
         return self._one_group_a_name(self._replica_groups.translate(changes))

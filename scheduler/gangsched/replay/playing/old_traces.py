@@ -100,7 +100,7 @@ class OldTraceClient(Client):
         return is_owned and any(self._was_changed.get((identity.namespace, stem)) for stem in stems)
 
     def _update_pod(self, event: TraceEvent, current: Pod, new: Pod) -> None:
-        """Update a pod. If the trace could not have known the pod's PodGroup, keep the pod in that group and warn.
+        """Update a pod. If an old trace's update omits the pod's PodGroup, keep the pod in that group and warn.
 
         gangsched 0.1.0 created no PodGroup for some workloads that now get one. A trace written for that release
         therefore names no group when it updates such a pod. Applying that update as written would take the pod out of
@@ -151,9 +151,9 @@ class OldTraceClient(Client):
     def _expanded(self, event: TraceEvent, content: Raw) -> list[ClusterObject]:
         """Return the pods and groups that the workload's manifest creates.
 
-        A manifest that this release rejects causes only a warning if gangsched 0.1.0 would have accepted it. If 0.1.0
-        skipped its kind, it is skipped again. Otherwise only the fields that 0.1.0 knew are read, and an InputError is
-        raised if one of those is invalid.
+        Old traces must keep working, so a manifest that this release rejects is read as gangsched 0.1.0 read it, with a
+        warning. That release skipped some kinds altogether, and read fewer fields of the others. Raise InputError if
+        0.1.0 would have rejected the manifest too.
         """
         try:
             return super()._expanded(event, content)
@@ -171,8 +171,8 @@ class OldTraceClient(Client):
     def _takes(self, event: TraceEvent, content: Raw, obj: ClusterObject) -> bool:
         """Return whether the replay should apply ``obj``, a pod or group that was created from a workload's manifest.
 
-        The result is False if the trace has already added that object itself. Traces for gangsched 0.1.0 do so, because
-        that release created fewer objects for a workload.
+        The result is False if an earlier line of the trace has already added the same object. That happens in traces
+        for gangsched 0.1.0. That release did not create some of a workload's objects, so users listed them separately.
 
         As a side effect, this deletes an object of the same name that remains from an earlier, deleted workload.
         """
@@ -186,8 +186,8 @@ class OldTraceClient(Client):
             kept = at(
                 identity,
                 invalid(
-                    "an earlier object of this name has outlived its workload: the replay kept that object because "
-                    "the trace still refers to it"
+                    "an earlier object of this name has outlived its workload: the workload was changed or deleted, "
+                    "but the replay kept the object because a later line names it"
                 ),
             )
             self._complaints.warn(event.line, kept, "this one replaces it")

@@ -65,10 +65,10 @@ def _jobs(pods: dict[int, Pod], kinds: WorkloadKinds) -> dict[int, str]:
 
 
 def _scattered(jobs: dict[int, str], pods: dict[int, Pod], events: Sequence[TraceEvent]) -> dict[int, str]:
-    """Return the entries of ``jobs`` for the jobs that consist of several separately scheduled pods or groups.
+    """Return the pods of those jobs that consist of several separately scheduled pods or groups.
 
-    ``jobs`` maps each pod's position in the trace to the key of the pod's job. The caller annotates the returned pods,
-    so that the replay's results count each job once. A job that is one pod, one PodGroup or one tree of groups is
+    Like ``jobs``, the result maps a pod's position in the trace to the key of the pod's job. The caller annotates these
+    pods, so that the replay's results count each job once. A job that is one pod, one PodGroup or one tree of groups is
     omitted, because the results already count such a job once.
     """
     parents = parents_in(events)

@@ -16,12 +16,12 @@ from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 
 
 def shown_queue(pod: Pod | None, of_scheduler: str) -> str | None:
-    """Return the LocalQueue under which the replay's results list the pod's job, or None to use ``of_scheduler``.
+    """Return the LocalQueue under which the results list a job that the scheduler put in the default queue.
 
-    ``of_scheduler`` is the queue in which the simulated scheduler put the job. A scheduling policy without Kueue
-    ignores LocalQueues, and puts Kueue's jobs in the default queue. The results still list those jobs under their
-    LocalQueues, so that a comparison shows the same queues for policies with and without Kueue. For a job in any other
-    queue than the default one, the function returns None.
+    A scheduling policy without Kueue ignores LocalQueues, and puts Kueue's jobs in the default queue. The results still
+    list those jobs under their LocalQueues, so that a comparison shows the same queues with and without Kueue.
+
+    ``of_scheduler`` is the queue that the scheduler chose. Return None if the results should simply show that queue.
     """
     return pod.annotations.get(SHOWN_QUEUE) if pod is not None and of_scheduler in ("", DEFAULT_QUEUE) else None
 

@@ -67,7 +67,7 @@ class Extras:
         ]
         if relevant:
             yield as_warning(
-                "on a real cluster, these columns can change when jobs start, but are not modelled: "
+                "on a real cluster, these columns can affect the start times of jobs, but are not modelled: "
                 f"{', '.join(relevant)}"
             )
 

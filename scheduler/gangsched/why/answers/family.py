@@ -44,7 +44,7 @@ class Families:
         self._manifest = cache(self._given.manifest)
 
     def of(self, keys: Iterable[str], pods: Sequence[Pod]) -> Family:
-        """Return all objects of the job to which ``pods`` and the workloads named by ``keys`` belong."""
+        """Return all objects of one job, given some of its ``pods`` and the ``keys`` of some of its workloads."""
         # A pod that only the model has created names a controller that may not exist, or that is another job's.
         chains = (owner_chain(pod) if has_server_uid(pod) else owner_keys(pod)[::-1] for pod in one_of_each_owner(pods))
         given, owners = self._given, [*keys, *chain(*chains)]

@@ -144,15 +144,14 @@ class Walk:
         return max(filter(None, (*map(parsed, texts), *map(self._time, times))), default=None)
 
     def _urgency_of_stop(self, since: int | None) -> Urgency:
-        """Return whether the pods of an evicted or suspended job are stopping in time, as an ``Urgency``.
+        """Return how urgent it is that an evicted or suspended job still has pods.
 
-        ``since`` is the time of the eviction or suspension, or None if that time is unknown. The result is one of:
+        The result is "in time" if all pods are terminating and none is stuck. A pod may use its whole grace period, for
+        example to save a checkpoint.
 
-        - "in time": all pods are terminating and none is stuck. A pod may use its whole grace period, for example to
-          save a checkpoint.
-        - "fault": the pods still run and ``since`` is None. The problem is reported at once, because there is no time
-          from which to count a delay.
-        - "due": any other case. The pods should stop within minutes.
+        Otherwise the result is "due": the job is reported as blocked if its pods remain a few minutes after ``since``,
+        the time of the eviction or suspension. If that time is unknown and the pods still run, the result is "fault",
+        which is reported at once.
         """
         pods = self._existing
         if pods and all(pod.deleting and not self._given.is_stuck_terminating(pod) for pod in pods):
@@ -193,8 +192,9 @@ class Walk:
     def _lack_of_quota(self, workload: Raw, *, runs: bool) -> _Lack | None:
         """Describe the state of a Workload to which Kueue has given no quota, and say who must act next.
 
-        ``runs`` is True if the job's pods are running. Pods that run without quota are reported as a fault. But if such
-        a Workload has no status conditions, the input does not prove that it lacks quota, and the result is None.
+        ``runs`` is True if the job's pods are running. Pods that run without quota are reported as a fault. Return None
+        if the pods run but the Workload has no status conditions, because the input then does not prove the lack of
+        quota.
         """
         since = _changed_at(workload, "QuotaReserved")
         if runs:
@@ -235,7 +235,7 @@ class Walk:
                 yield self._step(key, "is suspended", "whoever suspended it", since, "wait")
 
     def _failed_children(self) -> Iterator[OpenStep]:
-        """Yield an outstanding step for each failed child workload of the job, such as a failed Job of a JobSet.
+        """Yield an ``OpenStep``, an item that the job waits for, for each failed child workload such as a JobSet's Job.
 
         A failed child is skipped if its owner has created another child since the failure.
         """
@@ -257,10 +257,9 @@ class Walk:
                 yield self._step(trace.key, text, _controller(key), ended, "fault")
 
     def _is_replaced(self, controller: str, failed: Trace) -> bool:
-        """Return True unless the input shows that ``controller`` still has to replace the ``failed`` pod.
+        """Return False if the input shows that ``controller`` still has to create a replacement for the ``failed`` pod.
 
-        No replacement is needed if, for example, the controller has ended or already has all its pods. An unclear case
-        counts as replaced.
+        Return True in every other case: the replacement exists, the controller needs none, or the input is unclear.
         """
         if self._existing and controller not in self._active:
             return True
@@ -392,9 +391,10 @@ class Walk:
         return self._of_unready_pod(pod, f"its containers and {kubelet}")
 
     def _of_unready_pod(self, pod: Pod, turn: str) -> OpenStep | None:
-        """Return the outstanding step for a started pod that is not ready. ``turn`` names who must act next.
+        """Return an ``OpenStep`` that says that the job waits for this started pod to become ready.
 
-        Return None if the pod is ready, or if it is unready by design, as after one of its containers has completed.
+        ``turn`` names who must act next, such as the pod's containers. Return None if the pod is ready, or if it is
+        unready by design, as after one of its containers has completed.
         """
         if (ready := pod.condition("Ready")) is None or ready.status == "True":
             return None

@@ -37,8 +37,8 @@ def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
 def with_steps(case: Case, answer: Answer) -> Answer:
     """Add to an answer of ``gangsched why`` the steps that the job still has to go through, and return the new answer.
 
-    ``answer`` calls a job running, and names no cause, once all its pods have nodes. Such a job can still be blocked,
-    for example if a kubelet never starts one of the pods. The new answer then has the cause "stalled", and its summary
+    The given answer describes a job as running as soon as all its pods have nodes. Such a job can still be blocked, for
+    example if a kubelet never starts one of the pods. The new answer then has the cause "stalled", and its summary
     describes the first blocking step.
     """
     steps = open_steps(case, answer.cause)

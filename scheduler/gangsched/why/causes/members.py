@@ -37,10 +37,10 @@ class Shortfall(NamedTuple):
 def shortfall(given: Cluster, job: Job) -> Shortfall | None:
     """Return a ``Shortfall`` if the job's pod group has fewer pods than it requires, for example because some failed.
 
-    Pods that have succeeded do not count as missing. The result is also None in two cases where pods are missing:
+    Return None if no pod is missing. Pods that have succeeded do not count as missing.
 
-    - A pod of the group is pending, so the job still waits for scheduling.
-    - The job's controller may have stopped creating pods on purpose.
+    Also return None if a pod of the group still waits for scheduling, or if the job's controller may have stopped
+    creating pods on purpose.
     """
     if not job.pods or (counted_group := _counted_group(given, job)) is None:
         return None

@@ -36,10 +36,10 @@ def actions_on(traces: Traces, key: str, manifest: Raw) -> tuple[str, ...]:
 
 
 def _triggers(job: Raw, words: list[str]) -> Iterator[str]:
-    """Yield the events and exit codes that, by a Volcano Job's policies, trigger an action which its controller took.
+    """Yield the events and exit codes that may have made a Volcano Job's controller act, such as by restarting the job.
 
     ``words`` holds the words of the controller's message about the action. For example, if one word is ``RestartJob``
-    and a policy restarts the job on ``PodFailed``, then ``PodFailed`` is yielded.
+    and a policy of the Job restarts it on ``PodFailed``, then ``PodFailed`` is yielded.
     """
     for holder in (dig(job, "spec"), *items_at(job, "spec", "tasks")):
         where = f" in task {name}" if (name := text_at(holder, "name")) else ""

@@ -73,10 +73,10 @@ def _within_cohort(kueue: Kueue | None, theirs: Queue | None, preemptor: Workloa
 
 
 def _by_policy(theirs: Queue, preemptor: Workload, *, borrows: bool) -> tuple[str, ...]:
-    """Return sentences that name the ClusterQueue policy that allowed a preemption, and a priority that is safe.
+    """Return sentences that name the ClusterQueue policy that allowed a preemption, and a priority that avoids it.
 
-    ``theirs`` is the ClusterQueue of the preempting Workload. A job with the safe priority would not have been
-    preempted. The result is empty if the policy is now Never.
+    ``theirs`` is the ClusterQueue of the preempting Workload. The result is empty if the policy has been changed to
+    Never since the preemption.
     """
     field, policy = "reclaimWithinCohort", theirs.spec.reclaim
     if borrows and theirs.spec.preempts_while_borrowing:

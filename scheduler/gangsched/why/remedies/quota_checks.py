@@ -73,10 +73,10 @@ def _promised_by_volcano(old: Cluster, change: Change) -> Iterator[_Promise]:
 
 
 def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
-    """Yield the total that all ElasticQuotas guarantee of each resource whose ``min`` the change raises.
+    """Yield (node labels, resource name, amount) for each resource whose ElasticQuota ``min`` the change raises.
 
-    Each item is a tuple (node labels, resource name, sum of all quotas' ``min``). The node labels are always empty,
-    because an ElasticQuota applies to all nodes.
+    The amount is the sum of that resource's ``min`` in all ElasticQuotas. The node labels are always empty, because an
+    ElasticQuota applies to all nodes.
     """
     of_quotas = (patch for obj, patch in change.patch if isinstance(obj, CustomObject))
     if raised := [name for patch in of_quotas for name in dig(patch, "spec", "min") or ()]:
@@ -88,12 +88,9 @@ def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
 def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> Iterator[_Promise]:
     """Yield (node labels, resource name, amount) for each Kueue quota that the change edits.
 
-    The labels are those of the quota's ResourceFlavor. The amount is how much of the resource Kueue would let jobs use
-    on the nodes with those labels.
-
-    If the change raises ``nominalQuota``, the amount is the sum of all queues' and cohorts' nominal quotas for those
-    nodes. If it raises a borrowing or lending limit, the amount is the current usage on those nodes, plus all that the
-    edited queue could still take.
+    The labels are those of the quota's ResourceFlavor, and select some nodes. For a raised ``nominalQuota``, the amount
+    is the sum of all queues' and cohorts' nominal quotas on those nodes. For a raised borrowing or lending limit, the
+    amount is the current usage of those nodes, plus what the edited queue may still take.
     """
     was, kueue = before.api_server.kueue, after.api_server.kueue
     if was is None or kueue is None:

@@ -33,16 +33,16 @@ def plugin_key(
     may_preempt: bool,
     nominated: bool,
 ) -> PluginKey | None:
-    """Return the plugins' part of the key under which the engine caches a failed scheduling attempt.
+    """Return the part of a failed scheduling attempt's cache key that covers the plugins called once for each node.
 
-    Most plugins check all nodes at once, with arrays. This part of the key covers the remaining plugins, which the
-    engine calls once for each node. Returns None if the failure must not be cached.
+    That part holds the pod fields that those plugins read, as recorded in ``answers``. Return None if the failure must
+    not be cached.
 
-    ``pods`` are the pods of one group hierarchy, and ``columns`` holds the cached per-node results for each pod.
-    ``may_preempt`` says whether the attempt may preempt, and ``nominated`` whether any pod has a nominated node.
+    ``pods`` are the pods of the attempt, and ``columns`` holds the cached per-node results of each pod. Plugins may
+    read unrecorded fields if the attempt ``may_preempt``, or if a pod is ``nominated`` to a node.
 
-    ``is_plain_gang`` is True if the pods form a single group for which the scheduler searches every node. That group
-    must also set neither a topology key nor Coscheduling's ``minResources``.
+    ``is_plain_gang`` lets the key omit plugins that only score. It is True for a single group that is tried on every
+    node, and that sets neither a topology key nor Coscheduling's ``minResources``.
     """
 
     def signature(plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
