@@ -31,7 +31,11 @@ from gangsched_framework.status import Status, unresolvable
 
 ROUNDS = 3
 LONG_PAIR = 2.0
-"""CPU seconds. A gain whose first pair of runs takes longer is not repeated, so that the page takes five minutes."""
+CLEAR_GAIN = 2.0
+"""A pair of runs is not repeated if it takes more than ``LONG_PAIR`` CPU seconds, and its ratio exceeds ``CLEAR_GAIN``.
+
+Smaller gains are always repeated, because the noise of one pair can hide them.
+"""
 SMALL_JOBS = (1, 1, 1, 1, 2, 4, 8, 16)
 WIDE_JOBS = (*SMALL_JOBS, 32, 64)
 
@@ -105,10 +109,10 @@ def gains() -> Iterator[Gain]:
 
 def gain(of: Gain, scale: float = 1, rounds: int = ROUNDS) -> float:
     """How many times the CPU the case takes without the accelerator. Exits if that changes its decisions."""
-    ratios = []
+    ratios: list[float] = []
     start = process_time()
     for number in range(rounds):
-        if number == 1 and process_time() - start > LONG_PAIR:
+        if number == 1 and process_time() - start > LONG_PAIR and ratios[0] > CLEAR_GAIN:
             break
         fast, found = of.case(scale)
         with OFF[of.accelerator]():
