@@ -40,6 +40,11 @@ def pytest_collection_modifyitems(items):
             slow[0].add_marker(pytest.mark.slow_in_ci)
 
 
+def pytest_sessionfinish():
+    """Exempt the session's objects from the garbage collections at exit, which would take ten seconds."""
+    gc.freeze()
+
+
 @pytest.fixture(scope="session", autouse=True)
 def bytecode_cache_for_subprocesses(tmp_path_factory):
     """Where bytecode must not be written to the checkout, subprocesses share a temporary cache."""
@@ -80,6 +85,14 @@ def installed_plugins_are_looked_up_once():
 def no_full_collections(monkeypatch):
     """A benchmark collects garbage before each round. In a test session, that costs far more than a small case."""
     monkeypatch.setattr(gc, "collect", lambda: 0)
+
+
+@pytest.fixture
+def only_new_objects():
+    """Hide the objects of earlier tests from the garbage collector, because a walk over them takes seconds."""
+    gc.freeze()
+    yield
+    gc.unfreeze()
 
 
 @pytest.fixture(autouse=True)

@@ -12,7 +12,7 @@ import pytest
 import gangsched
 from gangsched import Engine
 from gangsched_framework.testing import make_snapshot
-from tests.test_house import PACKAGES, ROOT, imported_modules, python_files
+from tests.test_house import PACKAGES, ROOT, imported_modules, nodes_of, python_files
 
 RE_EXPORTS = {
     f"gangsched_framework.{name}"
@@ -46,7 +46,9 @@ def circle(graph):
 
 @pytest.fixture(scope="module")
 def graph():
-    return import_graph(ROOT)
+    found = import_graph(ROOT)
+    nodes_of.cache_clear()  # the parsed sources would slow down every later garbage collection
+    return found
 
 
 def instance_attributes(cls):

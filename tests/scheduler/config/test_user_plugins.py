@@ -142,7 +142,7 @@ def test_load_config_knows_installed_plugins(folder):
     assert "Refuses" in load_config(enabling("Refuses")).profiles[0].plugin_names()
 
 
-def test_bench_calls_the_plugin(folder):
+def test_bench_calls_the_plugin(folder, no_full_collections):
     (folder / "refusing.py").write_text(REFUSES.replace("return", "return 1 / 0 and"))
     line = "bench GangScheduling/20Nodes_10x3 --plugin refusing.py:Refuses"
     assert "plugin Refuses: filter raised ZeroDivisionError" in CliRunner().invoke(main, line.split()).stderr

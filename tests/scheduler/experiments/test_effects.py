@@ -23,6 +23,11 @@ from tests.scheduler.experiments.traces import DAY, native, pod, week
 MORE_NODES = ["fifo+nodes=1x8gpu", "fifo+nodes=2x8gpu"]
 
 
+@pytest.fixture(autouse=True)
+def tables_are_replayed_both_ways():
+    """Switch off the fixture of this name, because these tests replay one table hundreds of times for statistics."""
+
+
 def values(on_trace, without_day, resamples):
     return Values(on_trace, dict(enumerate(without_day)), len(without_day), resamples)
 

@@ -141,7 +141,7 @@ def test_a_group_that_is_seen_before_its_priority_class_still_gets_that_priority
     assert (live.settle(), live.evicted) == ({}, [])
 
 
-def test_the_specs_of_deleted_pods_are_freed_while_bindings_and_refusals_are_open(monkeypatch):
+def test_the_specs_of_deleted_pods_are_freed_while_bindings_and_refusals_are_open(monkeypatch, only_new_objects):
     monkeypatch.setattr(cache, "_COMPACT_AFTER", 30)
     live = SteppedHost(*nodes(4), *running(2), *job("open", 2, cpu=4, priority=9), preempt=True)
     live.fault = lambda request: ("open-1/binding" in request.path or "low-1" in request.path) and 403
