@@ -30,8 +30,8 @@ def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str
         # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
             raise GangschedError(
-                "the builder cannot apply this remedy: an edit of the form takes effect at the start of the "
-                "scenario, but the remedy helps only at its end"
+                "the builder cannot apply this remedy: it can edit only the scenario's starting state, and the "
+                "remedy helps only after the scenario has run"
             )
     except GangschedError as obstacle:
         return {"text": remedy.text, "obstacle": str(obstacle)}

@@ -135,7 +135,8 @@ def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: N
 def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:
     """Yield a sentence for each distinct set of errors in the queue configurations that a sweep tried.
 
-    Each sentence lists the errors, and names the cheapest pair of cluster and policy that has them.
+    ``rivals`` are the sweep's pairs of cluster and policy, and each policy may bring its own queues. Several pairs can
+    have the same errors. The sentence then names only the cheapest of those pairs.
     """
     by_failures = {each.candidate.queue_check.failures: each.candidate for each in reversed(rivals)}
     for failures, candidate in by_failures.items():
@@ -202,7 +203,7 @@ def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
 def _distance(judged: Judged) -> tuple[int, int, float]:
     """Return a key that sorts a sweep's results by how far they miss the user's goals, such as ``queued_p90<=2h``.
 
-    The key holds the number of jobs that never start, fail or get stuck, then the number of missed goal checks, and
+    The key holds the number of jobs that fail, get stuck or never start, then the number of missed goal checks, and
     then the largest relative gap between a measured value and its goal's limit. The closest result sorts first.
     """
     missed = [each for each in judged.verdicts if not each["met"]]

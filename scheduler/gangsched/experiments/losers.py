@@ -70,7 +70,7 @@ class RowChanges:
     def _changes(self) -> list[RowChange]:
         """The change in time queued from the first run to each later run, for each set of jobs, such as each queue.
 
-        A set is skipped if one of its jobs runs normally in the first run, but never starts, fails or gets stuck in the
+        A set is skipped if one of its jobs runs normally in the first run, but fails, gets stuck or never starts in the
         later run. The times of the two runs are then not comparable.
         """
         changes = []

@@ -164,7 +164,7 @@ def _no_direction(outcome: Outcome) -> str:
 def _of_many_runs(outcome: Outcome) -> str:
     """Return a sentence that names the run with the least time queued, for a comparison of three or more runs.
 
-    Only the runs with the fewest unserved jobs can win. A job is unserved if it never starts, fails or gets stuck.
+    Only the runs with the fewest unserved jobs can win. A job is unserved if it fails, gets stuck or never starts.
     """
     if outcome.seed_count:
         if (best := outcome.best(HEADLINE)) is None:

@@ -32,7 +32,7 @@ class Pair:
     def stuck_in_both(self) -> Sequence[Unserved]:
         """The later run's records of the jobs that are unserved in both compared runs.
 
-        A job is unserved if it never starts, fails or gets stuck.
+        A job is unserved if it fails, gets stuck or never starts.
         """
         earlier = Counter(job.key for job in self.before.unserved_jobs)  # a later group may reuse a name
         both = []
@@ -59,7 +59,7 @@ class Pair:
     def values(self, metric: str) -> tuple[float | None, float | None]:
         """Return the metric's value in the first run and in the later run. An unknown value is None.
 
-        The same job may never start, fail or get stuck in both runs. Its long wait says nothing about the change
+        The same job may fail, get stuck or never start in both runs. Its long wait says nothing about the change
         between the runs, and could drown out the other jobs. In that case, metrics such as the mean time queued cover
         only the jobs that ran normally.
         """

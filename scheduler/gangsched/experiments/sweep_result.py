@@ -215,8 +215,8 @@ class Sweep(ShownAsText):
     def markdown(self) -> str:
         """Return the sweep's results as Markdown for a comment on a pull request.
 
-        If the argument ``require`` gave goals, such as ``queued_p90<=2h``, the comment first names the cheapest cluster
-        and policy that meet them. Without goals, it first shows the differences in mean time queued, from ``effects``.
+        If the sweep has goals, such as ``queued_p90<=2h``, the comment first names the cheapest cluster and policy that
+        meet them. Without goals, it first shows how the mean time queued differs between the sweep's settings.
         A table of the combinations that the sweep tried comes next. The comment ends with a list of what the replays
         leave out or do not model.
         """

@@ -1,4 +1,4 @@
-"""The sentences about jobs that never start, fail or get stuck.
+"""The sentences about jobs that fail, get stuck or never start.
 
 Such jobs skew a run's times either way: they lighten its load, but one that waits is queued until the replay ends.
 """
@@ -16,7 +16,7 @@ from gangsched.experiments.pairing import Pair
 def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
     """Return a sentence that counts the jobs served in a comparison's first run but not in the run at ``index``.
 
-    A job is not served if it never starts, fails or gets stuck. Return '' if there is no such job. If the results are
+    A job is not served if it fails, gets stuck or never starts. Return '' if there is no such job. If the results are
     grouped, for example by queue, the sentence also gives the count for each group.
     """
     pair = outcome.pair(index)
@@ -31,7 +31,7 @@ def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
 def newly_served_sentence(outcome: Outcome) -> str:
     """Return a sentence that counts the jobs served in the last run of a comparison but not in the first run.
 
-    Return '' if the count is zero. A job is served unless it never starts, fails or gets stuck.
+    Return '' if the count is zero. A job is served unless it fails, gets stuck or never starts.
     """
     pair = outcome.pair(-1).reversed()
     if len(outcome.runs) < 2 or not pair.newly_unserved:
@@ -42,7 +42,7 @@ def newly_served_sentence(outcome: Outcome) -> str:
 def always_unserved_sentence(outcome: Outcome) -> str:
     """Return a sentence that names the jobs served in neither the first nor the last run of a comparison.
 
-    A job is not served if it never starts, fails or gets stuck. Return '' if there is no such job.
+    A job is not served if it fails, gets stuck or never starts. Return '' if there is no such job.
     """
     jobs = outcome.pair(-1).stuck_in_both
     if not jobs:
@@ -56,7 +56,7 @@ def always_unserved_sentence(outcome: Outcome) -> str:
 def resamples_sentence(outcome: Outcome) -> str:
     """Return a warning that the compared runs leave different numbers of jobs unserved in the resamples, or ''.
 
-    A job is unserved if it never starts, fails or gets stuck. Resamples are random variations of the original trace.
+    A job is unserved if it fails, gets stuck or never starts. Resamples are random variations of the original trace.
     There is no warning if the runs already differ in that number on the original trace.
     """
     in_resamples = {outcome.unserved(index) for index in range(len(outcome.runs))}

@@ -75,9 +75,10 @@ class Fleet:
     def _with_columns_of(self, table: TableTrace) -> list[SpeedRow]:
         """Return the rows of the ``--speed`` table, with their column names spelt as in the job table.
 
-        A row of speeds can select jobs by a column of the job table, such as ``team``. The method tells the job table's
-        reader to keep such columns. If a row selects by a column that the job table lacks, the row is dropped with a
-        warning. If no row remains, the method raises InputError.
+        Each row says how fast some jobs run on a GPU model. It may select those jobs by a column such as ``team``. A
+        row is dropped with a warning if the job table has no such column. If no row remains, raise InputError.
+
+        As a side effect, the job table keeps the columns that the rows need when it is parsed.
         """
         spelling = {normal(name): name for name in (*_COLUMNS_OF_EVERY_JOB, *table.reader.header)}
         asked = dict.fromkeys(column for row in self._rows for column, _ in row.cells)

@@ -100,7 +100,8 @@ class Notes(Observer):
         yield from (as_warning(text) for text in engine.surprises)
         yield from (
             as_warning(
-                f"a replay creates the pods that the trace lists, although in a cluster {rule} could block those pods"
+                "a replay creates the pods that the trace lists, although in a real cluster, "
+                f"{rule} could block those pods"
             )
             for rule in self._admission()
         )

@@ -165,7 +165,7 @@ def test_a_slowdown_is_not_doubted_if_no_node_is_left(tmp_path):
 
 LIMITS = core("LimitRange", limits=[{"type": "Container", "max": {"cpu": "2"}}])
 QUOTA = core("ResourceQuota", hard={"pods": 9})
-DESPITE = "a replay creates the pods that the trace lists, although in a cluster "
+DESPITE = "a replay creates the pods that the trace lists, although in a real cluster, "
 
 
 @pytest.mark.parametrize(

@@ -208,7 +208,7 @@ class Walk:
         return _Lack("has no quota", "Kueue", since, "wait")
 
     def _suspension(self) -> Iterator[OpenStep]:
-        """Yield an outstanding step, with who must act next, for each suspended workload of the job.
+        """Yield an ``OpenStep``, an item that the job waits for, for each suspended workload of the job.
 
         A workload is skipped if its owner is suspended too.
         """

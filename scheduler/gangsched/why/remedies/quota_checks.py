@@ -86,11 +86,13 @@ def _guaranteed(new: Cluster, change: Change) -> Iterator[_Promise]:
 
 
 def _promised_by_kueue(before: Simulator, after: Simulator, change: Change) -> Iterator[_Promise]:
-    """Yield (node labels, resource name, amount) for each Kueue quota that the change edits.
+    """Yield how much of a resource Kueue would let jobs use, for each quota that the change raises.
 
-    The labels are those of the quota's ResourceFlavor, and select some nodes. For a raised ``nominalQuota``, the amount
-    is the sum of all queues' and cohorts' nominal quotas on those nodes. For a raised borrowing or lending limit, the
-    amount is the current usage of those nodes, plus what the edited queue may still take.
+    Each item is (node labels, resource name, amount). The labels are those of the quota's ResourceFlavor, and select
+    some nodes.
+
+    After a raise of ``nominalQuota``, the amount is the sum of all nominal quotas for those nodes. After a raise of a
+    borrowing or lending limit, it is the current usage of those nodes, plus what the edited queue may still take.
     """
     was, kueue = before.api_server.kueue, after.api_server.kueue
     if was is None or kueue is None:
