@@ -1,4 +1,4 @@
-"""Draws the chart of the studies from the output of the README's comparison.
+"""Draws the chart of docs/guides/studies.md from the output of that page's study of gangs.
 
 gangsched compare … -o json | python benchmarks/readme_chart.py > docs/resamples.svg
 """

@@ -36,7 +36,7 @@ class Limits:
         """Return whether a preemptor's whole job is certain to stay within limits such as its namespace's quota.
 
         Some preemption plugins, such as CapacityScheduling, enforce limits of their own. While a different plugin
-        preempts, ``foreign_refusal`` checks those limits instead.
+        preempts, this method skips those limits.
         """
         return not self._own or all(judge.clears(pod) for judge in self._own)
 
@@ -44,7 +44,7 @@ class Limits:
         """Return whether a preemptor would exceed a limit such as its namespace's quota, given the pods that run now.
 
         Some preemption plugins, such as CapacityScheduling, enforce limits of their own. While a different plugin
-        preempts, ``foreign_refusal`` checks those limits instead.
+        preempts, this method skips those limits.
 
         ``node`` may be any node, because no limit depends on the node.
         """
@@ -55,6 +55,7 @@ class Limits:
 
         For example, CapacityScheduling enforces quotas and has its own preemption. DefaultPreemption must not evict
         pods for a pod that is over such a quota, because only CapacityScheduling knows which pods the quota protects.
+        The check applies to groups, and to single pods only in a real cluster.
 
         The reason names the plugin that enforces the limit, and is worded to end a status message.
         """

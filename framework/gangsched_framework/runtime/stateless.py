@@ -50,7 +50,7 @@ def hears_every_attempt(each: NodePlugin) -> bool:
 def only_ranks_nodes(each: NodePlugin) -> bool:
     """Return whether the plugin does nothing but score nodes, with scores that the engine may cache.
 
-    Such a plugin keeps no state, and cannot change whether a pod fits. So it does not stop the engine from skipping a
-    scheduling retry that is certain to fail.
+    Such a plugin keeps no state, and cannot change whether a pod fits. So the engine may ignore it when it decides
+    whether a scheduling retry is certain to fail.
     """
     return not each.filters and is_cacheable(each) and not prepares_state(each) and not hears_every_attempt(each)

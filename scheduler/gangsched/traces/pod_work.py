@@ -153,7 +153,7 @@ def _without_own_example(pods: Sequence[PodWork]) -> list[PodWork]:
     It is stored on the pod.
 
     A pod gets this estimate only if there is such a finished pod, and if the Job created the pod after an earlier pod
-    had ended. That happens in a Job with more completions than parallelism.
+    had ended. That happens in a Job with more completions than parallelism, or after a pod has failed.
     """
     own = sorted(each.duration or 0 for each in pods if not each.is_estimated and not each.life.last_run.interruption)
     others = []
