@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine
 from tests.scheduler.why.loss_records import at, condition
 from tests.scheduler.why.manifests import dumped
 from tests.scheduler.why.readings import pod_group
@@ -79,6 +80,14 @@ def test_an_init_container_that_has_run_for_hours_is_named_and_not_called_stuck(
     assert answer.summary.endswith(f"running its init container fetch since {at('06:01:00')}, which may be healthy.")
     assert [(each.state, each.since) for each in answer.steps] == [("waiting", at("06:01:00"))]
     assert "stuck" not in answer.text() + listed.brief
+
+
+def test_a_fork_and_a_checkpoint_know_the_running_init_container(tmp_path):
+    job = initializing(WholeJob("Job"))
+    engine = job.engine()
+    engine.save(tmp_path / "engine.json")
+    for copy in (engine.fork(), Engine.load(tmp_path / "engine.json")):
+        assert f"running its init container fetch since {at('06:01:00')}" in copy.why(job.name).summary
 
 
 @pytest.mark.parametrize(
