@@ -98,8 +98,9 @@ class _Ends:
         if self._given.failed_workload_of(pod):
             return FOREVER
         start = self.start_of(pod)
-        deadline, repeats = self._workload(pod)
-        if repeats:
+        deadline = self.of_workload(pod)
+        # The engine creates the later pods of an applied Job only. Any other Job's pod stays, to hold their place.
+        if self.has_later_pods(pod) and self._given.engine.api_server.workloads.is_listed(pod):
             return deadline
         length = duration_of(pod)
         # Without a duration, use the time limit. It is only an estimate, so the end of a pod that has outlived it is
@@ -123,6 +124,10 @@ class _Ends:
 
     def of_workload(self, pod: Pod) -> int:
         return self._workload(pod)[0]
+
+    def has_later_pods(self, pod: Pod) -> bool:
+        """Whether the pod belongs to a Job that has more completions than it runs at once."""
+        return self._workload(pod)[1]
 
     def _workload(self, pod: Pod) -> tuple[int, bool]:
         """The deadline of the pod's workload, and whether that workload is a Job with more completions than pods.
@@ -190,13 +195,16 @@ class _Run(Observer):
     def freed_by(self) -> tuple[str, ...]:
         """The jobs whose end let this job start: the last ones to end, and those that ran on its nodes.
 
-        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned.
+        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned. A Job that
+        still runs further completions has not ended, so it is left out.
         """
         nodes = {pod.node_name for key in self._own if (pod := self._pods.get(key))}
         limited = all(pod.node_name not in nodes for _, pod in self._ended)
         last = self._ended[-1][0] if self._ended else None
         pods = (pod for time, pod in reversed(self._ended) if limited or time == last or pod.node_name in nodes)
-        return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
+        unfinished = {workload_key(pod) for pod in self._pods.values() if self._ends.has_later_pods(pod)}
+        names = (self._given.jobs.of_pod(pod).name for pod in pods if workload_key(pod) not in unfinished)
+        return tuple(dict.fromkeys(names))
 
     def _plan_end(self, pod: Pod) -> None:
         if self._progress.job_of(pod.key) is not None and not pod.deleting:

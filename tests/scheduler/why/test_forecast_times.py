@@ -5,6 +5,7 @@ import pytest
 from gangsched.why import forecast as forecasting
 from gangsched.why.remedies.proof import settled
 from gangsched.why.state.cluster import Cluster
+from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import QUEUE_NAME
 from tests.scheduler.why.manifests import conf, dumped, job, loaded, node, obj, owned_by, pod, queue, quota, template
 from tests.scheduler.why.readings import at, gang, profile, volcano_group, volcano_pods
@@ -72,9 +73,30 @@ def test_a_pod_that_has_run_for_a_minute_ends_by_its_duration_limit_or_deadline(
         ({"activeDeadlineSeconds": 130}, {}, 10),
     ],
 )
-def test_a_job_with_further_completions_ends_only_at_its_deadline(spec, status, expected):
+def test_a_dumped_job_with_further_completions_ends_only_at_its_deadline(spec, status, expected):
     owner = dumped(plain("old", **spec), active=1, startTime=at("11:58:00"), **status)
     assert outlook(NOON, owner, since("11:59:00", meta=OF_OLD | lasting(duration="90s")), waiting()) == expected
+
+
+@pytest.mark.parametrize("passed", [0, 30], ids=["in its first completion", "in its second completion"])
+def test_an_applied_job_runs_its_further_completions_and_then_ends(passed):
+    array = plain("array", 1, template(meta=lasting(duration="20s"), priority=10), completions=3)
+    engine = loaded(node("n"), node("m"), timed("long", 100, on="m"), array, pod("p"), finish_by_duration=True)
+    engine.run_until(passed * SECOND)
+    found = forecast(engine)
+    assert (found.starts_in_seconds, found.after) == (3 * 20 - passed, ("job/default/array",))
+
+
+@pytest.mark.parametrize(("spec", "expected"), [({}, 60), ({"activeDeadlineSeconds": 50}, 50)])
+def test_an_applied_job_with_further_completions_ends_with_the_last_one_or_at_its_deadline(spec, expected):
+    array = plain("array", 1, template(meta=lasting(duration="20s"), priority=10), completions=3, **spec)
+    assert outlook(array, pod("p")) == expected
+
+
+def test_a_job_that_still_runs_further_completions_is_not_said_to_have_ended():
+    array = plain("array", 1, template(meta=lasting(duration="20s"), priority=10), completions=9)
+    found = forecast(loaded(node("n"), node("m"), timed("long", 100, on="m"), array, pod("p")))
+    assert (found.starts_in_seconds, found.after) == (100, ("pod/default/long",))
 
 
 def test_the_deadline_of_a_run_policy_counts():
