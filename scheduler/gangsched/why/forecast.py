@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import cached_property
 
 from attrs import evolve
 
@@ -56,7 +57,8 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     if start >= min(map(ends.of_workload, goal.pending)):
         return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
     seconds, rest = divmod(start - given.engine.now, SECOND)
-    return evolve(place, starts_in_seconds=seconds + rest / SECOND if rest else seconds, after=run.freed_by())
+    starts_in = seconds + rest / SECOND if rest else seconds
+    return evolve(place, starts_in_seconds=starts_in, after=run.freed_by(), unfinished=run.unfinished())
 
 
 def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
@@ -99,9 +101,8 @@ class _Ends:
             return FOREVER
         start = self.start_of(pod)
         deadline = self.of_workload(pod)
-        # The engine creates the later pods of an applied Job only. Any other Job's pod stays, to hold their place.
-        if self.has_later_pods(pod) and self._given.engine.api_server.workloads.is_listed(pod):
-            return deadline
+        if self.has_later_pods(pod) and not self._can_run_later_pods(pod):
+            return deadline  # the pod stays, to hold the place of the later ones
         length = duration_of(pod)
         # Without a duration, use the time limit. It is only an estimate, so the end of a pod that has outlived it is
         # unknown.
@@ -128,6 +129,24 @@ class _Ends:
     def has_later_pods(self, pod: Pod) -> bool:
         """Whether the pod belongs to a Job that has more completions than it runs at once."""
         return self._workload(pod)[1]
+
+    def _can_run_later_pods(self, pod: Pod) -> bool:
+        """Whether the engine creates the later pods of the pod's Job as a cluster would.
+
+        It does not know how many completions a dumped Job has left. It also counts every pod that ends as a success,
+        so it cannot follow a deadline that fails only one pod, or only one Job of a JobSet.
+        """
+        is_dumped = self._given.engine.api_server.workloads.is_listed(pod) or self._given.facts.is_observed(pod)
+        own_deadline = pod.spec.active_deadline
+        length = estimate_of(pod) if duration_of(pod) == FOREVER else duration_of(pod)
+        fails_at_own_deadline = own_deadline is not None and own_deadline * SECOND < length
+        return not (is_dumped or fails_at_own_deadline or workload_key(pod) in self._with_child_deadlines)
+
+    @cached_property
+    def _with_child_deadlines(self) -> set[str]:
+        """The keys of the workloads, such as JobSets, that have created a Job with a deadline."""
+        of_children = (pod for pod in self._given.pods.values() if len(set(keys_of(pod)[1:])) > 1)
+        return {workload_key(pod) for pod in of_children if self.of_workload(pod) != FOREVER}
 
     def _workload(self, pod: Pod) -> tuple[int, bool]:
         """The deadline of the pod's workload, and whether that workload is a Job with more completions than pods.
@@ -195,16 +214,19 @@ class _Run(Observer):
     def freed_by(self) -> tuple[str, ...]:
         """The jobs whose end let this job start: the last ones to end, and those that ran on its nodes.
 
-        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned. A Job that
-        still runs further completions has not ended, so it is left out.
+        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned.
         """
         nodes = {pod.node_name for key in self._own if (pod := self._pods.get(key))}
         limited = all(pod.node_name not in nodes for _, pod in self._ended)
         last = self._ended[-1][0] if self._ended else None
         pods = (pod for time, pod in reversed(self._ended) if limited or time == last or pod.node_name in nodes)
-        unfinished = {workload_key(pod) for pod in self._pods.values() if self._ends.has_later_pods(pod)}
-        names = (self._given.jobs.of_pod(pod).name for pod in pods if workload_key(pod) not in unfinished)
-        return tuple(dict.fromkeys(names))
+        return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
+
+    def unfinished(self) -> tuple[str, ...]:
+        """The jobs that still run further completions after some of their pods have ended."""
+        running = {workload_key(pod) for pod in self._pods.values() if self._ends.has_later_pods(pod)}
+        pods = (pod for _, pod in self._ended if workload_key(pod) in running)
+        return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
 
     def _plan_end(self, pod: Pod) -> None:
         if self._progress.job_of(pod.key) is not None and not pod.deleting:

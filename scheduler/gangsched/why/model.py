@@ -258,8 +258,9 @@ class Remedy:
 class Forecast:
     """When the job starts if no new job arrives. If that is unknown, ``reason`` says why.
 
-    ``starts_in_seconds`` is None in that case. ``after`` names the jobs whose end lets it start. ``position`` is the
-    job's place, from 1, among the ``waiting`` jobs of its ``queue``. ``queue`` is '' under a scheduler without queues.
+    ``starts_in_seconds`` is None in that case. ``after`` names the jobs whose pods end and so let it start.
+    ``position`` is the job's place, from 1, among the ``waiting`` jobs of its ``queue``. ``queue`` is '' under a
+    scheduler without queues.
     """
 
     starts_in_seconds: float | None = None
@@ -268,6 +269,7 @@ class Forecast:
     queue: str = ""
     position: int | None = None
     waiting: int = 0
+    _unfinished: tuple[str, ...] = field(default=(), alias="unfinished", repr=False, eq=False)
 
     def text(self) -> str:
         """Return the forecast as one line, or '' if there is neither a start time nor another job in the queue."""
@@ -276,7 +278,8 @@ class Forecast:
         place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if has_rivals else ""
         if self.starts_in_seconds is None:
             return place.rstrip()
-        after = f", after the end of {listed(self.after)}" if self.after else ""
+        ended = [f"some pods of {job}" if job in self._unfinished else job for job in self.after]
+        after = f", after the end of {listed(ended)}" if ended else ""
         return f"{place}If no new job arrives, it starts in {duration(round(self.starts_in_seconds * SECOND))}{after}."
 
     def document(self) -> dict[str, Any]:

@@ -96,7 +96,34 @@ def test_an_applied_job_with_further_completions_ends_with_the_last_one_or_at_it
 def test_a_job_that_still_runs_further_completions_is_not_said_to_have_ended():
     array = plain("array", 1, template(meta=lasting(duration="20s"), priority=10), completions=9)
     found = forecast(loaded(node("n"), node("m"), timed("long", 100, on="m"), array, pod("p")))
-    assert (found.starts_in_seconds, found.after) == (100, ("pod/default/long",))
+    assert found.after == ("pod/default/long", "job/default/array")
+    assert found.text().endswith("1m 40s, after the end of pod/default/long, some pods of job/default/array.")
+
+
+@pytest.mark.parametrize(("deadline", "expected"), [(19, NO_END), (20, 60)])
+def test_a_pod_that_fails_at_its_own_deadline_is_no_completion(deadline, expected):
+    each = template(meta=lasting(duration="20s"), priority=10, activeDeadlineSeconds=deadline)
+    assert outlook(plain("array", 1, each, completions=3), pod("p")) == expected
+
+
+@pytest.mark.parametrize(("limit", "expected"), [({}, 60), ({"activeDeadlineSeconds": 10}, STILL)])
+def test_a_job_set_runs_further_completions_unless_one_of_its_jobs_has_a_deadline(limit, expected):
+    each = template(4, meta=lasting(duration="20s"), priority=10)
+    specs = {"once": plain("once", 1, each, **limit), "array": plain("array", 1, each, completions=3)}
+    children = [{"name": name, "template": {"spec": child["spec"]}} for name, child in specs.items()]
+    assert (
+        outlook(obj("jobset.x-k8s.io/v1alpha2", "JobSet", "set", spec={"replicatedJobs": children}), pod("p"))
+        == expected
+    )
+
+
+def test_a_manifest_on_top_of_a_dump_does_not_repeat_the_completions_of_the_dump():
+    meta = lasting(duration="90s")
+    array = plain("old", 1, template(meta=meta), completions=3)
+    owner = dumped(plain("old", 1, template(meta=meta), completions=3), active=1, succeeded=2, startTime=at("11:56:00"))
+    engine = loaded(node("n"), NOON, owner, since("11:59:00", "old-x7k2p", meta=OF_OLD | meta), waiting())
+    engine.apply(array)
+    assert forecast(engine).reason == NO_END
 
 
 def test_the_deadline_of_a_run_policy_counts():
