@@ -198,6 +198,18 @@ def test_no_remedy_removes_the_selector_of_a_flavor(own, is_offered):
     assert (answer.cause, "remove-selector" in [each.kind for each in answer.remedies]) == ("constraint", is_offered)
 
 
+@pytest.mark.parametrize(("own", "is_named"), [({}, True), ({"zone": "z"}, False)], ids=["the flavor's", "its own"])
+def test_the_flavor_is_named_only_if_its_selector_rules_nodes_out(own, is_named):
+    manifest = job("j", "x")
+    manifest["spec"]["template"]["spec"]["nodeSelector"] = own
+    details = loaded(node(pool="a" if own else "b"), flavor(), *X, manifest).why("j").details
+    sentence = (
+        "Kueue has assigned it flavor a, which adds the nodeSelector pool=a."
+        " Kueue does not choose another flavor while the job stays admitted."
+    )
+    assert [line for line in details if "flavor" in line] == [sentence] * is_named
+
+
 # --- the quota tree ---------------------------------------------------------------------------------------------------
 
 

@@ -15,6 +15,7 @@ from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.objects.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.reading.marks import missing_for
 from gangsched.why.documents import fields_of, quantity
+from gangsched.why.evidence.kueue_flavors import labels_of_kueue
 from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.remedies.edits import json_patch
@@ -270,7 +271,7 @@ def _with_specs(prover: Prover, kind: str, text: str, edit: Callable[[PodSpec], 
 
 def relax_node_rules(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     for rule in finding.exclusions[:4]:
-        if rule.kind == "selector" and _labels_of_kueue(cluster, prover.goal.pending[0]).intersection(rule.labels):
+        if rule.kind == "selector" and labels_of_kueue(cluster, prover.goal.pending[0]).intersection(rule.labels):
             continue  # Kueue would add it again
         if rule.kind == "taint":
             if all(may_be_tolerated(taint, prover.goal.pending[0]) for taint in rule.taints):
@@ -278,16 +279,6 @@ def relax_node_rules(cluster: Cluster, finding: Finding, prover: Prover) -> Iter
                 yield _with_specs(prover, "add-toleration", text, partial(_without_rule, rule))
         elif rule.kind != "cordon" and _may_be_removed(rule, prover.goal.pending):
             yield _with_specs(prover, f"remove-{rule.kind}", f"remove the {rule.text}", partial(_without_rule, rule))
-
-
-def _labels_of_kueue(cluster: Cluster, pod: Pod) -> set[str]:
-    """The keys that Kueue puts in the pod's nodeSelector, even if the user has written them too."""
-    kueue = cluster.engine.api_server.kueue
-    if kueue is None or pod.key not in kueue.members.of_pod:
-        return set()
-    added = set(pod.spec.node_selector or ()).difference(kueue.members.as_submitted(pod).spec.node_selector or ())
-    flavors = map(kueue.catalog.flavors.get, kueue.members.of_pod[pod.key][1].flavors.values())
-    return added.union(*(flavor.node_labels for flavor in flavors if flavor))
 
 
 def _may_be_removed(rule: Exclusion, pods: list[Pod]) -> bool:
