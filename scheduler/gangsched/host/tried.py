@@ -16,8 +16,8 @@ def wait_of(pod_key: str) -> EntityKey:
     """Return a key that identifies this pod's wait at the Permit extension point.
 
     The engine normally keeps running until each waiting pod is allowed or rejected. But a pod could wait, be rejected
-    and wait again for ever. After too many waits, this key is therefore added to ``Tried``, the set of keys that need
-    no further scheduling attempt. The engine may then stop although the pod still waits.
+    and wait again for ever. So after too many waits the engine records this key in ``Tried``, and no longer keeps
+    running for that pod's sake.
     """
     return EntityKey(f"permit/{pod_key}")
 

@@ -148,9 +148,9 @@ class Exports:
     def close(self, dump_times: Mapping[int, int], heartbeats: Mapping[int, int]) -> int:
         """Work out when each export of the cluster was made, and return the time of the newest export.
 
-        An export's time is the latest of three: the last change of its objects, its time in ``dump_times``, and its
-        time in ``heartbeats``. Both maps are keyed by the export's number. They hold the time at which ``gangsched
-        dump`` ran, and the time of the nodes' last heartbeat.
+        ``dump_times`` maps an export's number to the time at which ``gangsched dump`` wrote that export.
+        ``heartbeats`` maps it to the time of the nodes' last heartbeat. An export's time is the latest of those two
+        times and the last change of its objects.
         """
         for export, time in (*dump_times.items(), *heartbeats.items()):
             self._times[export] = max(self._times[export], time)

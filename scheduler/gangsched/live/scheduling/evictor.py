@@ -81,9 +81,10 @@ class Evictor:
         if guard.refusal(plan.by_uid) or not guard.protected().isdisjoint(each.pod.uid for each in plan.victims):
             self._tell(
                 as_warning(
-                    f"a plugin's preemption is skipped for one of two reasons. Either {plan.by} may not evict pods at "
-                    "present, for example because it has reached the limit on preemptions. Or the plugin chose a "
-                    "victim that gangsched will not evict, such as a pod that the server refused to delete"
+                    f"a plugin's preemption is skipped for one of two reasons. Either the preemptor {plan.by} is not "
+                    "allowed to evict pods at present, for example because it has reached the limit on preemptions. "
+                    "Or the plugin chose a victim that gangsched will not evict, such as a pod that the server refused "
+                    "to delete"
                 )
             )
             return
