@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from contextlib import suppress
 from functools import cached_property
-from typing import NamedTuple
 
 from attrs import evolve
 
@@ -53,9 +51,7 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     run = _Run(given, ends, goal)
     start = run.play()
     if start is None and run.cycles > MAX_CYCLES:
-        if (retried := _without_later_pods(given, goal, run)) is None:
-            return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles")
-        run, start = retried
+        return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles")
     if start is None:
         return evolve(place, reason="it still waits after all jobs with a known end have ended")
     if start >= min(map(ends.of_workload, goal.pending)):
@@ -63,21 +59,6 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     seconds, rest = divmod(start - given.engine.now, SECOND)
     starts_in = seconds + rest / SECOND if rest else seconds
     return evolve(place, starts_in_seconds=starts_in, after=run.freed_by(), unfinished=run.unfinished())
-
-
-def _without_later_pods(given: Cluster, goal: Goal, cut: _Run) -> tuple[_Run, int] | None:
-    """Forecast again, keeping the pods of each Job that had completions left when ``cut`` ran out of cycles.
-
-    A Job with thousands of short completions uses up the cycles, although the waiting job may not depend on it at all.
-    Returns the new run and the job's start. Returns None if the job does not start, or if one of those Jobs may end
-    before that start, because the job could then start earlier.
-    """
-    earliest_ends = cut.earliest_ends()
-    if not earliest_ends:
-        return None
-    run = _Run(given, _Ends(given, kept=earliest_ends), goal)
-    start = run.play()
-    return None if start is None or start > min(earliest_ends.values()) else (run, start)
 
 
 def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
@@ -102,27 +83,12 @@ def _place(cluster: Cluster, goal: Goal) -> Forecast:
     return Forecast(queue=own[1], position=position, waiting=len(ordered))
 
 
-class _Limits(NamedTuple):
-    """What a workload's manifest says about its end. A workload that is not a Job has no completions."""
-
-    deadline: int
-    completions: int
-    parallelism: int
-
-    @property
-    def has_later_pods(self) -> bool:
-        return self.completions > self.parallelism
-
-
 class _Ends:
-    """When pods end, in engine time. A dump's times are shifted so that it ends when the engine read it.
+    """When pods end, in engine time. A dump's times are shifted so that it ends when the engine read it."""
 
-    ``kept`` holds the keys of Jobs whose pods keep running, in place of the pods of their later completions.
-    """
-
-    def __init__(self, given: Cluster, kept: Collection[str] = ()) -> None:
-        self._given, self._now, self._kept = given, given.engine.now, kept
-        self._workloads: dict[tuple[str, ...], _Limits] = {}
+    def __init__(self, given: Cluster) -> None:
+        self._given, self._now = given, given.engine.now
+        self._workloads: dict[tuple[str, ...], tuple[int, bool]] = {}
         read_at = self._now if given.facts.read_at is None else given.facts.read_at
         self._shift = 0 if given.dump_time is None else read_at - given.dump_time
 
@@ -135,7 +101,7 @@ class _Ends:
             return FOREVER
         start = self.start_of(pod)
         deadline = self.of_workload(pod)
-        if self.has_later_pods(pod) and (workload_key(pod) in self._kept or not self._can_run_later_pods(pod)):
+        if self.has_later_pods(pod) and not self._can_run_later_pods(pod):
             return deadline  # the pod stays, to hold the place of the later ones
         length = duration_of(pod)
         # Without a duration, use the time limit. It is only an estimate, so the end of a pod that has outlived it is
@@ -158,11 +124,11 @@ class _Ends:
         return before is not None and bool(before.node_name) and before.uid == pod.uid and has_server_uid(pod)
 
     def of_workload(self, pod: Pod) -> int:
-        return self.limits_of(pod).deadline
+        return self._workload(pod)[0]
 
     def has_later_pods(self, pod: Pod) -> bool:
         """Whether the pod belongs to a Job that has more completions than it runs at once."""
-        return self.limits_of(pod).has_later_pods
+        return self._workload(pod)[1]
 
     def _can_run_later_pods(self, pod: Pod) -> bool:
         """Whether the engine creates the later pods of the pod's Job as a cluster would.
@@ -182,20 +148,18 @@ class _Ends:
         of_children = (pod for pod in self._given.pods.values() if len(set(keys_of(pod)[1:])) > 1)
         return {workload_key(pod) for pod in of_children if self.of_workload(pod) != FOREVER}
 
-    def limits_of(self, pod: Pod) -> _Limits:
-        """Return the deadline of the pod's workload, and the completions and parallelism of the pod's Job.
+    def _workload(self, pod: Pod) -> tuple[int, bool]:
+        """The deadline of the pod's workload, and whether that workload is a Job with more completions than pods.
 
         A Job that a CronJob or JobSet has created may have a deadline of its own. The earlier deadline counts.
         """
         keys = tuple(keys_of(pod)[1:])
         if keys not in self._workloads:
             found = [self._limits(pod, self._given.manifest(key)) for key in dict.fromkeys(keys)]
-            deadline = min((each.deadline for each in found), default=FOREVER)
-            of_job = next((each for each in found if each.has_later_pods), _Limits(FOREVER, 0, 1))
-            self._workloads[keys] = of_job._replace(deadline=deadline)
+            self._workloads[keys] = min((end for end, _ in found), default=FOREVER), any(more for _, more in found)
         return self._workloads[keys]
 
-    def _limits(self, pod: Pod, manifest: Raw | None) -> _Limits:
+    def _limits(self, pod: Pod, manifest: Raw | None) -> tuple[int, bool]:
         kind = self._given.kinds.of_manifest(manifest)
         spec, start = dig(manifest, "spec"), pod.creation_timestamp
         if self._given.facts.is_observed(pod):
@@ -207,7 +171,7 @@ class _Ends:
         seconds = _count(spec, "activeDeadlineSeconds") or _count(spec, "runPolicy", "activeDeadlineSeconds")
         seconds = 0 if kind.keeps_pods_after_end(manifest) else seconds
         left = _count(spec, "completions") - _count(manifest, "status", "succeeded")
-        return _Limits(start + seconds * SECOND if seconds else FOREVER, left, _count(spec, "parallelism") or 1)
+        return start + seconds * SECOND if seconds else FOREVER, left > (_count(spec, "parallelism") or 1)
 
 
 def _count(value: object, *path: str) -> int:
@@ -263,27 +227,6 @@ class _Run(Observer):
         running = {workload_key(pod) for pod in self._pods.values() if self._ends.has_later_pods(pod)}
         pods = (pod for _, pod in self._ended if workload_key(pod) in running)
         return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
-
-    def earliest_ends(self) -> dict[str, int]:
-        """Map each Job that is working through its completions to the earliest time at which it frees a pod's place.
-
-        The Job runs its remaining completions in rounds of ``parallelism`` pods. The time assumes that no round is
-        shorter than the Job's shortest pod so far, and that the current round ends at once. It is FOREVER if the
-        Job's deadline comes first, because the forecast ends the Job's pods at that deadline anyway.
-        """
-        shortest: dict[str, int] = {}
-        for time, pod in self._ended:
-            key = workload_key(pod)
-            shortest[key] = min(shortest.get(key, FOREVER), time - self._ends.start_of(pod))
-        ends: dict[str, int] = {}
-        for pod in self._pods.values():
-            key, limits = workload_key(pod), self._ends.limits_of(pod)
-            if key in shortest and limits.has_later_pods:
-                left = limits.completions - len(self._api.workloads.done(key))
-                later_rounds = max(0, left // limits.parallelism - 1)
-                end = self._engine.now + later_rounds * shortest[key]
-                ends[key] = min(ends.get(key, FOREVER), FOREVER if limits.deadline <= end else end)
-        return ends
 
     def _plan_end(self, pod: Pod) -> None:
         if self._progress.job_of(pod.key) is not None and not pod.deleting:

@@ -173,62 +173,6 @@ def test_the_forecast_gives_up_after_its_limit_of_cycles(monkeypatch):
     assert outlook(*ahead, pod("p")) == "it does not start within 3 scheduling cycles"
 
 
-def beside_a_long_pod(seconds, completions, parallelism=1, **spec):
-    """An engine in which a Job of 20 s pods fills one node, and a pod that lasts ``seconds`` fills the other."""
-    each = template(8 // parallelism, meta=lasting(duration="20s"), priority=10)
-    array = plain("array", parallelism, each, completions=completions, **spec)
-    return node("n"), node("m"), timed("long", seconds, on="m"), array, pod("p")
-
-
-@pytest.mark.parametrize("by_duration", [False, True])
-@pytest.mark.parametrize("parallelism", [1, 4])
-def test_a_job_with_too_many_completions_to_run_does_not_prevent_a_forecast(monkeypatch, parallelism, by_duration):
-    monkeypatch.setattr(forecasting, "MAX_CYCLES", 30)
-    manifests = beside_a_long_pod(1900, completions=100 * parallelism, parallelism=parallelism)
-    found = forecast(loaded(*manifests, finish_by_duration=by_duration))
-    assert (found.starts_in_seconds, found.after[0]) == (1900, "pod/default/long")
-
-
-@pytest.mark.parametrize("parallelism", [1, 4])
-def test_there_is_no_forecast_if_the_completions_that_were_not_run_may_end_first(monkeypatch, parallelism):
-    manifests = beside_a_long_pod(2001, completions=100 * parallelism, parallelism=parallelism)
-    assert forecast(loaded(*manifests)).starts_in_seconds == 2000
-    monkeypatch.setattr(forecasting, "MAX_CYCLES", 30)
-    assert forecast(loaded(*manifests)).reason == "it does not start within 30 scheduling cycles"
-
-
-def test_completions_that_ended_before_the_question_bring_the_end_of_their_job_closer(monkeypatch):
-    monkeypatch.setattr(forecasting, "MAX_CYCLES", 30)
-    engine = loaded(*beside_a_long_pod(2001, completions=100), finish_by_duration=True)
-    engine.run_until(500 * SECOND)
-    assert forecast(engine).starts_in_seconds is None
-
-
-def test_a_job_with_too_many_completions_to_run_still_ends_at_its_deadline(monkeypatch):
-    monkeypatch.setattr(forecasting, "MAX_CYCLES", 30)
-    found = forecast(loaded(*beside_a_long_pod(5000, completions=100, activeDeadlineSeconds=1500)))
-    assert (found.starts_in_seconds, found.after) == (1500, ("job/default/array",))
-
-
-def test_the_forecast_goes_on_past_the_deadline_of_a_job_with_too_many_completions(monkeypatch):
-    monkeypatch.setattr(forecasting, "MAX_CYCLES", 30)
-    each = template(4, meta=lasting(duration="20s"), priority=10)
-    array = plain("array", 1, each, completions=100, activeDeadlineSeconds=1500)
-    assert outlook(node("small", 4), timed("long", 5000), array, pod("p")) == 5000
-
-
-def test_a_job_with_few_completions_still_runs_them_beside_one_with_too_many(monkeypatch):
-    monkeypatch.setattr(forecasting, "MAX_CYCLES", 40)
-    each = template(meta=lasting(duration="1s"), priority=10)
-    many = plain("many", 1, each, completions=1000)
-    on_m = template(4, meta=lasting(duration="2s"), priority=10, nodeSelector={"pool": "m"})
-    few = plain("few", 1, on_m, completions=2)
-    found = forecast(
-        loaded(node("n"), node("m", labels={"pool": "m"}), timed("long", 500, 4, on="m"), many, few, pod("p"))
-    )
-    assert found.starts_in_seconds == 500
-
-
 def test_the_jobs_on_its_own_nodes_are_named_with_the_last_to_end_first():
     others = timed("a", 10, 4), timed("b", 30, 4), timed("elsewhere", 20, 4, "small")
     found = forecast(loaded(node("n"), node("small", 4), *others, pod("p")))
