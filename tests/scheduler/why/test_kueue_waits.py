@@ -210,6 +210,24 @@ def test_the_flavor_is_named_only_if_its_selector_rules_nodes_out(own, is_named)
     assert [line for line in details if "flavor" in line] == [sentence] * is_named
 
 
+def test_a_flavor_without_nodes_is_named_although_another_selector_rules_the_nodes_out_first():
+    manifest = job("j", "x")
+    manifest["spec"]["template"]["spec"]["nodeSelector"] = {"area": "z"}
+    found = loaded(node(pool="b"), flavor(), *X, manifest).why("j")
+    assert "by nodeSelector area=z" in found.summary
+    assert any("flavor a, which adds the nodeSelector pool=a" in line for line in found.details)
+
+
+@pytest.mark.parametrize(("pool", "is_named"), [("a", True), ("old", False)], ids=["unchanged", "relabelled"])
+def test_a_dumped_jobs_flavor_is_named_only_for_a_selector_that_it_would_add(pool, is_named):
+    spec = template(4)["spec"] | {"nodeSelector": {"pool": pool}}
+    pod = dumped(obj("v1", "Pod", "p", owned_by(*OF_JOB, "j"), spec=spec))
+    admitted = holding("j", 4)
+    found = loaded(dumped(node(pool="b")), flavor(), *X, dumped(job("j", "x", gpus=4)), admitted, pod).why("j")
+    assert f"nodeSelector pool={pool}" in found.summary
+    assert any("Kueue has assigned it flavor a" in line for line in found.details) == is_named
+
+
 # --- the quota tree ---------------------------------------------------------------------------------------------------
 
 

@@ -8,7 +8,7 @@ from gangsched.why.causes.hints import rule_hints
 from gangsched.why.causes.hypernodes import topology_limit
 from gangsched.why.causes.requests import request_hints
 from gangsched.why.causes.shortage import Shortage
-from gangsched.why.evidence.kueue_flavors import flavor_lines
+from gangsched.why.evidence.kueue_flavors import flavor_text
 from gangsched.why.evidence.new_nodes import unlisted_devices
 from gangsched.why.state.nodes import requests_of, total_of
 from gangsched.why.state.queues import borrowers, budget_holders, own_limit, unread_deserved
@@ -22,7 +22,7 @@ def tree(shortage: Shortage) -> Iterator[str]:
 def rules(shortage: Shortage) -> Iterator[str]:
     """Lines on every rule that excludes nodes, even if it is not the main cause."""
     yield shortage.exclusions_text()
-    yield from flavor_lines(shortage.cluster, shortage.pod, shortage.exclusions())
+    yield flavor_text(shortage.cluster, shortage.pod, shortage.exclusions())
     yield shortage.filtered_text()
     yield shortage.domain_text
     yield topology_limit(shortage.cluster, shortage.goal)

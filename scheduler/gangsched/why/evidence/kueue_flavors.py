@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from gangsched.why.state.cluster import Cluster
@@ -23,19 +23,29 @@ def labels_of_kueue(cluster: Cluster, pod: Pod) -> set[str]:
     return added.union(*(flavor.node_labels for flavor in _assigned_flavors(cluster, pod)))
 
 
-def flavor_lines(cluster: Cluster, pod: Pod, exclusions: Iterable[Exclusion]) -> Iterator[str]:
-    """Yield a sentence for each of the pod's ResourceFlavors whose node labels are behind one of the exclusions.
+def flavor_text(cluster: Cluster, pod: Pod, exclusions: Iterable[Exclusion]) -> str:
+    """Return text that names the pod's ResourceFlavors whose labels rule nodes out, or '' if there are none.
 
-    The user needs that sentence because the job's own manifest does not show the nodeSelector that rules nodes out.
+    Kueue adds those labels to the nodeSelector at admission, so the user may not find them in the job's manifest.
     """
-    selectors = (rule for rule in exclusions if rule.kind == "selector")
-    excluding = {label for rule in selectors for label in rule.labels}
-    for flavor in _assigned_flavors(cluster, pod):
-        if labels := listed(f"{key}={value}" for key, value in flavor.node_labels.items() if key in excluding):
-            yield (
-                f"Kueue has assigned it flavor {flavor.name}, which adds the nodeSelector {labels}."
-                " Kueue does not choose another flavor while the job stays admitted."
-            )
+    excluding = {label for rule in exclusions if rule.kind == "selector" for label in rule.labels}
+    selector = pod.spec.node_selector or {}
+
+    def rules_out(key: str, value: str) -> bool:
+        if selector.get(key) != value:  # the flavor has changed since admission, or another flavor has set the key
+            return False
+        # A node counts under one exclusion only, so a label that no node has may be missing from the exclusions.
+        return key in excluding or value not in cluster.nodes.domains(key)
+
+    def clause_on(flavor: Flavor) -> str:
+        labels = listed(f"{key}={value}" for key, value in flavor.node_labels.items() if rules_out(key, value))
+        return labels and f"flavor {flavor.name}, which adds the nodeSelector {labels}"
+
+    clauses = list(filter(None, map(clause_on, _assigned_flavors(cluster, pod))))
+    if not clauses:
+        return ""
+    assigned = ", and ".join(clauses)
+    return f"Kueue has assigned it {assigned}. Kueue does not choose another flavor while the job stays admitted."
 
 
 def _assigned_flavors(cluster: Cluster, pod: Pod) -> list[Flavor]:
