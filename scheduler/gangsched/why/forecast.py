@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property
 
@@ -18,6 +19,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
+from gangsched.why.wording import listed
 from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
@@ -61,6 +63,28 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     return evolve(place, starts_in_seconds=starts_in, after=run.freed_by(), unfinished=run.unfinished())
 
 
+def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal, starts_in_seconds: float) -> Iterator[str]:
+    """Yield sentences that name the other jobs which the forecast does not simulate as a cluster would run them.
+
+    A Job's later completions may take capacity that other jobs free, or leave a gap for the waiting job. A Job without
+    a known run time is not named for its completions, because the forecast ends no such pod.
+    """
+    ends, own = _Ends(given), {workload_key(pod) for pod in goal.job.pods}
+    others = [pod for pod in after_run.view.pods.values() if workload_key(pod) not in own]
+
+    def jobs_of(pods: Iterable[Pod]) -> str:
+        return listed(dict.fromkeys(after_run.jobs.of_pod(pod).name for pod in pods))
+
+    if names := jobs_of(pod for pod in others if estimate_of(pod) != FOREVER and ends.stands_for_later_pods(pod)):
+        yield f"The forecast does not run the later completions of {names}, so the real start may be earlier or later."
+    start = given.engine.now + starts_in_seconds * SECOND
+    if names := jobs_of(pod for pod in others if not pod.node_name and ends.of_workload(pod) < start):
+        yield (
+            f"The forecast does not remove the pending pods of {names} when activeDeadlineSeconds passes,"
+            " so the real start may be earlier or later."
+        )
+
+
 def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
     root = cluster.root_of(pod)
     return root is not None and duration_of(root) != FOREVER
@@ -101,8 +125,8 @@ class _Ends:
             return FOREVER
         start = self.start_of(pod)
         deadline = self.of_workload(pod)
-        if self.has_later_pods(pod) and not self._can_run_later_pods(pod):
-            return deadline  # the pod stays, to hold the place of the later ones
+        if self.stands_for_later_pods(pod):
+            return deadline
         length = duration_of(pod)
         # Without a duration, use the time limit. It is only an estimate, so the end of a pod that has outlived it is
         # unknown.
@@ -129,6 +153,10 @@ class _Ends:
     def has_later_pods(self, pod: Pod) -> bool:
         """Whether the pod belongs to a Job that has more completions than it runs at once."""
         return self._workload(pod)[1]
+
+    def stands_for_later_pods(self, pod: Pod) -> bool:
+        """Whether the pod keeps running in the forecast, to hold the place of later pods that cannot be created."""
+        return self.has_later_pods(pod) and not self._can_run_later_pods(pod)
 
     def _can_run_later_pods(self, pod: Pod) -> bool:
         """Whether the engine creates the later pods of the pod's Job as a cluster would.

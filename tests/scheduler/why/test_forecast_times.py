@@ -117,6 +117,39 @@ def test_a_job_set_runs_further_completions_unless_one_of_its_jobs_has_a_deadlin
     )
 
 
+@pytest.mark.parametrize(
+    ("completions", "meta", "other", "is_doubtful"),
+    [
+        (3, lasting(duration="90s"), lasting(duration="100s"), True),
+        (1, lasting(duration="90s"), lasting(duration="100s"), False),
+        (3, {}, lasting(duration="100s"), False),
+        (3, lasting(duration="90s"), {}, False),
+    ],
+    ids=["later completions", "last completion", "no known run time", "no forecast"],
+)
+def test_the_answer_names_a_job_whose_later_completions_are_not_forecast(completions, meta, other, is_doubtful):
+    owner = dumped(plain("old", 1, template(4, meta=meta), completions=completions), active=1)
+    running = since("11:59:00", "old-x7k2p", 4, OF_OLD | meta), since("12:00:00", "other", 4, other)
+    details = loaded(node("n"), owner, *running, dumped(pod("p", 4))).why("p").details
+    doubt = (
+        "The forecast does not run the later completions of job/default/old, so the real start may be earlier or later."
+    )
+    assert (doubt in details) == is_doubtful
+
+
+@pytest.mark.parametrize(
+    ("gpus", "deadline", "is_doubtful"),
+    [(8, 99, True), (8, 100, False), (4, 99, False)],
+    ids=["waits past its deadline", "has a later deadline", "runs"],
+)
+def test_the_answer_names_a_waiting_job_whose_deadline_passes_before_the_start(gpus, deadline, is_doubtful):
+    rival = plain("rival", 1, template(gpus), activeDeadlineSeconds=deadline)
+    answer = loaded(node("n"), timed("long", 100, 4), rival, pod("p")).why("p")
+    doubt = "The forecast does not remove the pending pods of job/default/rival when activeDeadlineSeconds passes"
+    assert answer.forecast.starts_in_seconds == 100
+    assert any(line.startswith(doubt) for line in answer.details) == is_doubtful
+
+
 def test_a_manifest_on_top_of_a_dump_does_not_repeat_the_completions_of_the_dump():
     meta = lasting(duration="90s")
     array = plain("old", 1, template(meta=meta), completions=3)

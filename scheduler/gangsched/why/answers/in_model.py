@@ -13,7 +13,7 @@ from gangsched.why.diagnosis import diagnose
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.landing import landing_lines
 from gangsched.why.evidence.victims import failure_lines, victim_lines
-from gangsched.why.forecast import forecast
+from gangsched.why.forecast import forecast, forecast_doubts
 from gangsched.why.model import Answer, Forecast
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.search import search_remedies
@@ -61,6 +61,8 @@ def cause_and_remedies(case: Case) -> Answer:
     finding.details += next_cause
     remedies = (evolve(remedy, assumes=case.question.assumed) for remedy in proved)
     start = _forecast(case, goal, finding)
+    if start is not None and start.starts_in_seconds is not None:
+        finding.details += forecast_doubts(case.given, after_run, goal, start.starts_in_seconds)
     answer = answer_of(after_run, goal, finding, case.name, pods, remedies=remedies, forecast=start)
     return evolve(answer, trials=prover.effort.trials, stopped_early=prover.effort.stopped_early)
 
