@@ -64,13 +64,14 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
 
 
 def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal, starts_in_seconds: float) -> Iterator[str]:
-    """Yield sentences that name the other jobs which the forecast does not simulate as a cluster would run them.
+    """Yield sentences that name the jobs which the forecast does not simulate as a cluster would run them.
 
-    A Job's later completions may take capacity that other jobs free, or leave a gap for the waiting job. A Job without
-    a known run time is not named for its completions, because the forecast ends no such pod.
+    The forecast cannot run some Jobs' later completions. It names such a Job only if its pods have a known run time.
+    It also gets the deadline of a waiting job wrong: it keeps pending pods past that deadline, and it counts the time
+    for which a job is suspended.
     """
-    ends, own = _Ends(given), {workload_key(pod) for pod in goal.job.pods}
-    others = [pod for pod in after_run.view.pods.values() if workload_key(pod) not in own]
+    ends, asked = _Ends(given), {pod.key for pod in goal.pending}
+    others = [pod for pod in after_run.pods.values() if pod.key not in asked]
 
     def jobs_of(pods: Iterable[Pod]) -> str:
         return listed(dict.fromkeys(after_run.jobs.of_pod(pod).name for pod in pods))
@@ -78,10 +79,16 @@ def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal, starts_in_se
     if names := jobs_of(pod for pod in others if estimate_of(pod) != FOREVER and ends.stands_for_later_pods(pod)):
         yield f"The forecast does not run the later completions of {names}, so the real start may be earlier or later."
     start = given.engine.now + starts_in_seconds * SECOND
-    if names := jobs_of(pod for pod in others if not pod.node_name and ends.of_workload(pod) < start):
+    overdue = [pod for pod in others if not pod.node_name and ends.of_workload(pod) < start]
+    if names := jobs_of(pod for pod in overdue if pod.key in after_run.view.pods):
         yield (
             f"The forecast does not remove the pending pods of {names} when activeDeadlineSeconds passes,"
             " so the real start may be earlier or later."
+        )
+    if names := jobs_of(pod for pod in overdue if pod.key not in after_run.view.pods):
+        yield (
+            f"The forecast counts the activeDeadlineSeconds of {names} from the job's creation, but a cluster"
+            " does not count the time for which a job is suspended. The real start may be earlier or later."
         )
 
 

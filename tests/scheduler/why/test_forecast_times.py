@@ -7,6 +7,7 @@ from gangsched.why.remedies.proof import settled
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import QUEUE_NAME
+from tests import kueue_manifests
 from tests.scheduler.why.manifests import conf, dumped, job, loaded, node, obj, owned_by, pod, queue, quota, template
 from tests.scheduler.why.readings import at, gang, profile, volcano_group, volcano_pods
 from tests.scheduler.why.situations import kinds, plain, waiting
@@ -148,6 +149,38 @@ def test_the_answer_names_a_waiting_job_whose_deadline_passes_before_the_start(g
     doubt = "The forecast does not remove the pending pods of job/default/rival when activeDeadlineSeconds passes"
     assert answer.forecast.starts_in_seconds == 100
     assert any(line.startswith(doubt) for line in answer.details) == is_doubtful
+
+
+def doubts(answer):
+    return [line.partition(", ")[0] for line in answer.details if line.startswith("The forecast")]
+
+
+def behind_in_kueue(rival):
+    """The answer for a job that Kueue holds behind ``rival``, which itself waits for a job of 100 s."""
+    running, mine = kueue_manifests.job("run", "x", gpus=8, seconds=100), kueue_manifests.job("p", "x", gpus=4)
+    cluster = kueue_manifests.node(), kueue_manifests.flavor(), *kueue_manifests.queue("x", 8)
+    return loaded(*cluster, running, rival, mine).why("p")
+
+
+def test_the_answer_says_that_the_forecast_counts_the_deadline_of_a_suspended_job():
+    rival = kueue_manifests.job("rival", "x", gpus=8, seconds=30, activeDeadlineSeconds=50)
+    assert doubts(behind_in_kueue(rival)) == [
+        "The forecast counts the activeDeadlineSeconds of job/default/rival from the job's creation"
+    ]
+
+
+def test_the_answer_names_a_suspended_job_whose_later_completions_are_not_forecast():
+    rival = kueue_manifests.job("rival", "x", gpus=4, seconds=30, completions=3)
+    rival["spec"]["template"]["spec"]["activeDeadlineSeconds"] = 10
+    assert doubts(behind_in_kueue(rival)) == ["The forecast does not run the later completions of job/default/rival"]
+
+
+@pytest.mark.parametrize(("held", "is_doubtful"), [(4, True), (8, False)], ids=["one pod runs", "no pod runs"])
+def test_the_jobs_own_later_completions_matter_only_if_one_of_its_pods_runs(held, is_doubtful):
+    mine = plain("p", 2, template(4, meta=lasting(duration="30s"), activeDeadlineSeconds=10), completions=6)
+    answer = loaded(node("n"), timed("long", 100, held), mine).why("p")
+    assert answer.forecast.starts_in_seconds == 100
+    assert doubts(answer) == ["The forecast does not run the later completions of job/default/p"] * is_doubtful
 
 
 def test_a_manifest_on_top_of_a_dump_does_not_repeat_the_completions_of_the_dump():

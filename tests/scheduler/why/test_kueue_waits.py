@@ -210,6 +210,12 @@ def test_the_flavor_is_named_only_if_its_selector_rules_nodes_out(own, is_named)
     assert [line for line in details if "flavor" in line] == [sentence] * is_named
 
 
+def test_a_flavor_is_named_if_its_nodes_are_full_and_it_rules_out_a_free_node():
+    occupant = obj("v1", "Pod", "other", spec=template(1)["spec"] | {"nodeName": "full"})
+    found = loaded(node("full", 1), node("free", pool="b"), occupant, flavor(), *X, job("j", "x")).why("j")
+    assert any("flavor a, which adds the nodeSelector pool=a" in line for line in found.details)
+
+
 def test_a_flavor_without_nodes_is_named_although_another_selector_rules_the_nodes_out_first():
     manifest = job("j", "x")
     manifest["spec"]["template"]["spec"]["nodeSelector"] = {"area": "z"}

@@ -27,6 +27,7 @@ from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload, pla
 from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.dumps.server import is_from_server
+from gangsched.manifests.kueue.objects import Flavor
 from gangsched.manifests.kueue.topology import TopologyRequest, request_in
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
@@ -291,6 +292,12 @@ class Members:
     def as_submitted(self, pod: Pod) -> Pod:
         return evolve(pod, spec=self.submitted[pod.spec]) if pod.spec in self.submitted else pod
 
+    def flavors_of(self, pod: Pod) -> list[Flavor]:
+        """Return the ResourceFlavors in which Kueue has admitted the pod. A flavor that does not exist is left out."""
+        _, pod_set = self.of_pod[pod.key]
+        names = dict.fromkeys(pod_set.flavors.values())
+        return [self.catalog.flavors[name] for name in names if name in self.catalog.flavors]
+
     def as_admitted(self, pod: Pod) -> Pod:
         """The pod with its flavors and its leaf added. Equal pods share a spec, which keeps the scheduler fast."""
         spec = self.submitted.get(pod.spec, pod.spec)
@@ -298,8 +305,7 @@ class Members:
         names = tuple(dict.fromkeys(pod_set.flavors.values()))
         leaf = pod_set.pins.get(pod.key, ()) if pod_set.pins else ()
         if (spec, names, leaf) not in self._with_flavors:
-            flavors = (self.catalog.flavors[name] for name in names if name in self.catalog.flavors)
-            self._with_flavors[spec, names, leaf] = with_leaf(with_flavors(spec, flavors), leaf)
+            self._with_flavors[spec, names, leaf] = with_leaf(with_flavors(spec, self.flavors_of(pod)), leaf)
         admitted = self._with_flavors[spec, names, leaf]
         if admitted is not spec:
             self.submitted[admitted] = spec

@@ -22,7 +22,7 @@ def tree(shortage: Shortage) -> Iterator[str]:
 def rules(shortage: Shortage) -> Iterator[str]:
     """Lines on every rule that excludes nodes, even if it is not the main cause."""
     yield shortage.exclusions_text()
-    yield flavor_text(shortage.cluster, shortage.pod, shortage.exclusions())
+    yield flavor_text(shortage.cluster, shortage.pod, shortage.exclusions)
     yield shortage.filtered_text()
     yield shortage.domain_text
     yield topology_limit(shortage.cluster, shortage.goal)

@@ -1,8 +1,8 @@
-"""Finds the parts of a pod's nodeSelector that come from Kueue, and not from the job's own manifest."""
+"""Finds the parts of a pod's nodeSelector that Kueue adds at admission."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from gangsched.why.state.cluster import Cluster
@@ -20,15 +20,19 @@ def labels_of_kueue(cluster: Cluster, pod: Pod) -> set[str]:
     if kueue is None or pod.key not in kueue.members.of_pod:
         return set()
     added = set(pod.spec.node_selector or ()).difference(kueue.members.as_submitted(pod).spec.node_selector or ())
-    return added.union(*(flavor.node_labels for flavor in _assigned_flavors(cluster, pod)))
+    return added.union(*(flavor.node_labels for flavor in kueue.members.flavors_of(pod)))
 
 
-def flavor_text(cluster: Cluster, pod: Pod, exclusions: Iterable[Exclusion]) -> str:
+def flavor_text(cluster: Cluster, pod: Pod, exclusions: Callable[[], Iterable[Exclusion]]) -> str:
     """Return text that names the pod's ResourceFlavors whose labels rule nodes out, or '' if there are none.
 
     Kueue adds those labels to the nodeSelector at admission, so the user may not find them in the job's manifest.
+    ``exclusions`` returns the rules that exclude nodes. It reads every node, so it is called only for a pod of Kueue.
     """
-    excluding = {label for rule in exclusions if rule.kind == "selector" for label in rule.labels}
+    kueue = cluster.engine.api_server.kueue
+    if kueue is None or pod.key not in kueue.members.of_pod:
+        return ""
+    excluding = {label for rule in exclusions() if rule.kind == "selector" for label in rule.labels}
     selector = pod.spec.node_selector or {}
 
     def rules_out(key: str, value: str) -> bool:
@@ -41,18 +45,8 @@ def flavor_text(cluster: Cluster, pod: Pod, exclusions: Iterable[Exclusion]) -> 
         labels = listed(f"{key}={value}" for key, value in flavor.node_labels.items() if rules_out(key, value))
         return labels and f"flavor {flavor.name}, which adds the nodeSelector {labels}"
 
-    clauses = list(filter(None, map(clause_on, _assigned_flavors(cluster, pod))))
+    clauses = list(filter(None, map(clause_on, kueue.members.flavors_of(pod))))
     if not clauses:
         return ""
     assigned = ", and ".join(clauses)
     return f"Kueue has assigned it {assigned}. Kueue does not choose another flavor while the job stays admitted."
-
-
-def _assigned_flavors(cluster: Cluster, pod: Pod) -> list[Flavor]:
-    """Return the ResourceFlavors in which Kueue has admitted the pod. A flavor that the input lacks is left out."""
-    kueue = cluster.engine.api_server.kueue
-    if kueue is None or pod.key not in kueue.members.of_pod:
-        return []
-    _, pod_set = kueue.members.of_pod[pod.key]
-    names = dict.fromkeys(pod_set.flavors.values())
-    return [kueue.catalog.flavors[name] for name in names if name in kueue.catalog.flavors]
