@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.why.diagnosis import diagnose
-from gangsched.why.model import Remedy
+from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.commands import REMOVALS, commands_of, needs_administrator
 from gangsched.why.remedies.effort import OutOfWork
 from gangsched.why.remedies.proof import RAISES_OF_KUEUE, Prover, settled
@@ -188,12 +188,23 @@ def _other_victims(prover: Prover, remedy: Remedy) -> list[str]:
     return other_victims(changed, settled(changed), remedy.evicts)
 
 
+def _without_edits_of_new_pods(change: Change) -> Change:
+    """Return the change without its patches of the pods that it creates.
+
+    The second step of a pair also edits the pods that the first step adds. The user has nothing to patch there, since
+    those pods are copies of an edited member.
+    """
+    new = {obj.key for obj in change.add if isinstance(obj, Pod)}
+    kept = ((obj, patch) for obj, patch in change.patch if not (isinstance(obj, Pod) and obj.key in new))
+    return evolve(change, patch=tuple(kept))
+
+
 def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     """Complete the remedy with its costs, its commands, and who can run them."""
-    given = prover.given
-    commands, clauses = commands_of(given, prover.goal.job, remedy)
+    given, change = prover.given, _without_edits_of_new_pods(remedy.change)
+    commands, clauses = commands_of(given, prover.goal.job, evolve(remedy, change=change))
     in_cluster = any(map(given.facts.is_observed, prover.goal.job.pods[:1]))
-    again = frozen_minimum(given, remedy.change) or (resubmission(given, remedy.change) if in_cluster else "")
+    again = frozen_minimum(given, change) or (resubmission(given, change) if in_cluster else "")
     text = remedy.text + "".join(f" ({clause})" for clause in (*clauses, again) if clause)
     edits_job = remedy.change.workloads and remedy.kind not in REMOVALS
     if edits_job and any(map(is_of_cron_job, prover.goal.job.pods[:1])):
@@ -213,5 +224,5 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     text += "".join(f" ({caveat})" for caveat in remedy.caveats)
     if remedy.displaces:
         text += f"; it takes the place of {listed(remedy.displaces)}"
-    remedy = evolve(remedy, text=text, commands=commands, edits=manifest_edits(given, remedy.change))
+    remedy = evolve(remedy, text=text, commands=commands, edits=manifest_edits(given, change))
     return evolve(remedy, who="administrator") if needs_administrator(remedy) else remedy
