@@ -114,6 +114,17 @@ STATE = _keys(
             "enabled resumes restart_cost checkpoint slowdowns due",
             works=[_keys("root duration members running succeeded done setup since rate end slowdown speed")],
         ),
+        records=_keys(
+            "count",
+            jobs=[
+                _keys(
+                    "number queue priority duration arrived started has_minimum end is_end_final pods running lost "
+                    "last_success last_removal last_cancellation queued_again queued_since below_full_size "
+                    "below_full_size_since",
+                    members=[_keys("key group is_deleted parent children_with_minimum pods succeeded")],
+                )
+            ],
+        ),
         loops=_keys("evictions replacements current seen"),
     ),
     kueue=_keys(

@@ -104,7 +104,7 @@ class ApiServer:
 
     def start_clock(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
         """End work by its duration from now on. ``start_of`` says when each bound one of ``pods`` has started."""
-        self.lifecycle.clock.switch_on(pods, start_of)
+        self.lifecycle.start_clock(pods, start_of)
 
     def stop_clock(self) -> None:
         """No work ends by itself from now on."""

@@ -10,7 +10,7 @@ in ``reconcile``, when no cycle is being carried out.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from attrs import evolve
 
@@ -20,6 +20,7 @@ from gangsched.host.admission import Admission
 from gangsched.host.clock import Clock, Departure
 from gangsched.host.controller import Controller, Gate
 from gangsched.host.default import Host
+from gangsched.host.job_records import JobRecords
 from gangsched.host.jobs import JobIndex
 from gangsched.host.loops import Loops
 from gangsched.host.observer import Observer
@@ -60,6 +61,7 @@ class Lifecycle:
         self.controllers: list[Controller] = []
         self.observers: list[Observer] = []
         """The controllers are among them."""
+        self.records = JobRecords(self.jobs, self.observers)
         self.has_work = False
         """Whether ``reconcile`` has anything to look at."""
         self.is_busy = False
@@ -96,7 +98,12 @@ class Lifecycle:
         self._stops_as_recorded = options.stops_as_recorded
         if options.grace or options.stops_as_recorded:
             self._host.evict = self._terminate
-        clock.switch_on([*self._core.world.pods.values(), *self.admission.held.values()])
+        self.start_clock([*self._core.world.pods.values(), *self.admission.held.values()])
+
+    def start_clock(self, pods: Iterable[Pod], start_of: Callable[[Pod], int] | None = None) -> None:
+        """Keep the records of jobs from now on, and end work by its duration."""
+        self.records.switch_on()
+        self.clock.switch_on(pods, start_of)
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -234,7 +241,7 @@ class Lifecycle:
             observer.evicting(pod)
 
     def _note_decisions(self, decisions: Sequence[Decision]) -> None:
-        if not (self.clock.enabled or self.admission.held or self.victims.count or self.admission.gates):
+        if not (self.records.enabled or self.admission.held or self.victims.count or self.admission.gates):
             return
         for decision in decisions:
             if isinstance(decision, Bind):
@@ -244,6 +251,7 @@ class Lifecycle:
                     self.loops.bound(pod.key)
                     for gate in self.admission.gates:
                         gate.pod_bound(pod.key)
+                    self.records.bound(pod)
                     self.clock.started(pod)
             elif isinstance(decision, SetGroupPhase):
                 self.has_work = True
@@ -302,6 +310,7 @@ class Lifecycle:
         try:
             self._run_controllers()
             self.admission.release()
+            self.records.settle()
             self.clock.settle()
         finally:
             self.is_busy, self.acting = False, None
@@ -487,6 +496,7 @@ class Lifecycle:
         group = self._forest.group(key)
         if group is not None and not self._forest.pods(key) and not self._forest.children(key):
             self._remove(group)
+            self.records.deleted(group)
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
@@ -496,6 +506,7 @@ class Lifecycle:
             "routing": None if self._routing is None else tuple(self._routing),
             "victims": self.victims.export_state(),
             "clock": self.clock.export_state(),
+            "records": self.records.export_state(),
             "loops": self.loops.export_state(),
         }
 
@@ -512,3 +523,7 @@ class Lifecycle:
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])
             self.loops.restore_state(state["loops"])
+            if state.get("records") is not None:
+                self.records.restore_state(state["records"])
+            elif self.clock.enabled:  # a checkpoint of 0.6.0 or earlier
+                self.records.switch_on()

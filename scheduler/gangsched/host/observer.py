@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.submitted_job import SubmittedJob
 from gangsched_framework.objects import ClusterObject, Node, Pod
 
 
@@ -70,3 +71,14 @@ class Observer:
 
     def succeeded(self, pod: Pod) -> None:
         """The pod has run for its duration."""
+
+    # --- what becomes of jobs, while the host keeps their records -----------------------------------------------------
+
+    def job_gained_minimum(self, job: SubmittedJob) -> None:
+        """The job's root has its minimum, for the first time or again."""
+
+    def job_lost_minimum(self, job: SubmittedJob) -> None:
+        """The job's root has fallen below its minimum, and the job has not ended."""
+
+    def job_ended(self, job: SubmittedJob) -> None:
+        """``job.end`` says how. Unless that end is final, the job may get more work and end again."""
