@@ -11,9 +11,9 @@ from functools import reduce
 
 from attrs import Factory, define, field
 
-from gangsched_framework.durations import duration_of, estimate_of
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.job_columns import columns_of
+from gangsched_framework.job_times import longest_time
 from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
 from gangsched_framework.resources import Resources
 from gangsched_framework.status import Status
@@ -114,11 +114,11 @@ class QueueingParams:
 
     @property
     def duration(self) -> int:
-        return max(map(duration_of, self.pods))
+        return longest_time(self.pods, self.source)
 
     @property
     def time_limit(self) -> int:
-        return max(map(estimate_of, self.pods))
+        return longest_time(self.pods, self.source, with_limits=True)
 
     @property
     def gpu_seconds(self) -> float:

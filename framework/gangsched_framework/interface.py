@@ -75,7 +75,10 @@ class Sortable(Protocol):
 
     @property
     def duration(self) -> int:
-        """The longest run time of the job's waiting pods, or ``durations.FOREVER`` if one of them has none."""
+        """The longest run time of the job's waiting pods, or ``durations.FOREVER`` if one of them has none.
+
+        A pod without a duration of its own has that of the root group, or what an eviction has left of it.
+        """
         ...
 
     @property

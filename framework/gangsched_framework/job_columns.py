@@ -6,6 +6,8 @@ from gangsched_framework.objects import Group, Pod
 
 COLUMN = "column.gangsched.dev/"
 """The prefix of the annotations that hold these cells."""
+ROW = "gangsched.dev/row"
+"""The annotation that marks the groups and pods of a job table, with the number of their row."""
 
 
 def columns_of(obj: Pod | Group) -> dict[str, str]:

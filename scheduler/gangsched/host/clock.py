@@ -16,8 +16,9 @@ from attrs import asdict, define, evolve, field
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.needs import meets_needs
-from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LIMIT, duration_of, estimate_of
+from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LEFT, TIME_LIMIT, duration_of, estimate_of
 from gangsched_framework.job_rules import count_with_tasks, has_minimum
+from gangsched_framework.job_times import JobProgress, is_planned_as_whole
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.saved_state import State
 from gangsched_framework.speeds import NORMAL, runs_with
@@ -94,6 +95,7 @@ class Clock:
 
     def __init__(self, core: Scheduler) -> None:
         self._core, self._forest = core, core.world.forest
+        core.world.job_progress = self.progress_of
         self.enabled = False
         self.resumes = False
         """This and the next three are described in ``HostOptions``."""
@@ -226,12 +228,32 @@ class Clock:
         setup = work.setup
         if setup and (by_speed := self._core.speeds.slowest_first(pod)):
             setup = int(setup * by_speed[0][0])  # plugins divide the sum by the speed, but no node shortens a restart
-        left = {
-            name: f"{min(LATEST, max(0, whole - work.done) + setup)}ns"
-            for name, whole in ((DURATION, work.duration), (TIME_LIMIT, work.members[pod.key]))
-            if name in pod.annotations
-        }
+        root = None if work.root is None else self._forest.group(work.root)
+        times = {DURATION: work.duration, TIME_LIMIT: work.members[pod.key]}
+        times = {name: whole for name, whole in times.items() if name in pod.annotations}
+        if root is not None and is_planned_as_whole(root):
+            times[TIME_LEFT] = work.duration
+        left = {name: f"{min(LATEST, max(0, whole - work.done) + setup)}ns" for name, whole in times.items()}
         return evolve(pod, annotations={**pod.annotations, **left})
+
+    def progress_of(self, root: EntityKey) -> JobProgress | None:
+        """Return the progress of a running job, for the policies. They know of no slowdown, so the rate leaves it out.
+
+        It settles only a copy of the job's work, because a question must not change when an interruption counts.
+        """
+        work = self._works.get(root)
+        if work is None or not work.running:
+            return None
+        if work in self._changed:
+            work = evolve(work)
+            work.progress_to(self._core.now)
+            if self._core.speeds:
+                work.speed = self._speed(work, {})
+            work.rate = self._rate(work)
+        if not work.rate[0]:
+            return None
+        rate = Fraction(work.rate[0] * work.slowdown[0], work.rate[1] * work.slowdown[1])
+        return JobProgress(work.duration, work.done, work.since + work.setup, rate, work.members)
 
     # --- ends ---------------------------------------------------------------------------------------------------------
 

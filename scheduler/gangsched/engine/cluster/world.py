@@ -16,6 +16,7 @@ from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.handle import Clock
+from gangsched_framework.job_times import JobProgress
 from gangsched_framework.objects import (
     ClusterObject,
     EntityKey,
@@ -76,6 +77,8 @@ class World:
     nominator: Nominator = field(init=False)
     clock: Clock = field(factory=WatchedClock, kw_only=True)
     gpu_times: GpuTimes = field(init=False)
+    job_progress: Callable[[EntityKey], JobProgress | None] = field(default=lambda _: None, init=False)
+    """``Handle.job_progress``. A host that has a clock sets it."""
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
     """Called with the key of a pod that is deleted from its node, or moves to another one."""
     changed_pods: dict[str, bool] | None = None

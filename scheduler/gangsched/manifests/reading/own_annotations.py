@@ -7,8 +7,9 @@ from collections.abc import Iterable, Mapping
 from gangsched.documents.errors import Step, closest, printable
 from gangsched.manifests.reading.context import Context
 from gangsched_framework.durations import DURATION as DURATION
-from gangsched_framework.durations import TIME_LIMIT, parse_duration
+from gangsched_framework.durations import TIME_LEFT, TIME_LIMIT, parse_duration
 from gangsched_framework.errors import path_text
+from gangsched_framework.job_columns import ROW as ROW
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
 PREFIX = "gangsched.dev/"
@@ -27,9 +28,6 @@ ESTIMATED = f"{PREFIX}estimated"
 
 END_IS_RECORDED = f"{PREFIX}end-is-recorded"
 """On a recorded Workload of Kueue: a later line deletes it if it finishes, is deactivated or is deleted."""
-
-ROW = f"{PREFIX}row"
-"""On the pods and groups of a job table: the number of their row."""
 
 INTERRUPTED = f"{PREFIX}interrupted"
 """On a recorded pod: it was ``evicted`` or ``deleted`` while it ran, so a later pod may be its replacement."""
@@ -61,7 +59,7 @@ _READ_ON = {
     DURATION: ("Pod", "PodGroup", "CompositePodGroup"),
     TIME_LIMIT: ("Pod",),
     RECORDED_WAIT: ("Pod", "PodGroup"),
-    **dict.fromkeys((INTERRUPTED, RAN_ON, *STOPPING), ("Pod",)),
+    **dict.fromkeys((INTERRUPTED, RAN_ON, TIME_LEFT, *STOPPING), ("Pod",)),
     DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet"),
 }
 """The kinds on which each annotation is read. A job passes its annotations on to its group."""

@@ -1,0 +1,63 @@
+"""What a policy knows of the run time of a job that *runs as a whole*, which means that its root group has a duration.
+
+That duration holds at full size. With a third of its pods, the job takes three times as long.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from fractions import Fraction
+from typing import NamedTuple
+
+from gangsched_framework.durations import (
+    DURATION,
+    FOREVER,
+    TIME_LEFT,
+    TIME_LIMIT,
+    duration_of,
+    estimate_of,
+    time_left_of,
+)
+from gangsched_framework.job_columns import ROW
+from gangsched_framework.objects import Group, Pod
+
+
+class JobProgress(NamedTuple):
+    """How far a job that runs as a whole has come. Times are in nanoseconds.
+
+    At the time ``since`` it has ``done`` so much of its ``duration``, and from then on it progresses at ``rate``.
+    ``time_limits`` has the estimate with which each of its pods was submitted, by the pod's key.
+    """
+
+    duration: int
+    done: int
+    since: int
+    rate: Fraction
+    time_limits: Mapping[str, int]
+
+
+def is_planned_as_whole(root: Group | Pod) -> bool:
+    """Whether policies read the job's run time from its root group.
+
+    They plan a job of a job table by the times of its row, which each of its pods carries.
+    """
+    return DURATION in root.annotations and ROW not in root.annotations and not isinstance(root, Pod)
+
+
+def ends_with(pod: Pod, root: Group | Pod) -> bool:
+    """Whether the pod ends with its job, which runs as a whole. A pod with another duration has a timer of its own."""
+    return TIME_LEFT in pod.annotations or duration_of(pod) in (FOREVER, duration_of(root))
+
+
+def longest_time(pods: Sequence[Pod], root: Group | Pod, *, with_limits: bool = False) -> int:
+    """Return the longest duration among these pods of one job, at full size. ``with_limits`` prefers time limits."""
+    own_time = estimate_of if with_limits else duration_of
+    if not is_planned_as_whole(root):
+        return max(map(own_time, pods))
+    # Only the pods that were evicted say what is left. An optional pod that never ran ends with them all the same.
+    left = min(map(time_left_of, pods))
+    of_job = duration_of(root) if left == FOREVER else left
+    return max(
+        own_time(pod) if not ends_with(pod, root) or (with_limits and TIME_LIMIT in pod.annotations) else of_job
+        for pod in pods
+    )
