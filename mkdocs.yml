@@ -36,92 +36,48 @@ plugins:
 nav:
 - Home: README.md
 - docs/tutorial.md
+- docs/concepts.md
 - examples/README.md
 - Guides:
-  - Embed the engine:
-    - docs/guides/embedding.md
-    - docs/guides/checkpoints.md
-    - docs/guides/operator-tests.md
-    - docs/guides/follow-a-cluster.md
-    - docs/guides/agent.md
-  - Extend it:
-    - docs/guides/plugins.md
-    - docs/guides/preemption.md
-    - docs/guides/permit.md
-    - docs/guides/volcano-plugins.md
-    - docs/guides/kinds.md
-    - docs/guides/controllers.md
-  - Replay traces:
-    - docs/guides/event-traces.md
-    - docs/guides/replay.md
-    - docs/guides/history.md
-    - docs/guides/study-a-plugin.md
-  - Benchmark:
-    - docs/guides/benchmarking.md
-  - Ask about a cluster:
-    - docs/guides/dump.md
-    - docs/guides/why.md
-    - docs/guides/what-happened.md
-    - docs/guides/whatif.md
-    - docs/guides/json.md
-    - docs/guides/builder.md
-  - Compare settings:
-    - docs/guides/compare.md
-    - docs/guides/judge-a-change.md
-    - docs/guides/judge-volcano.md
-    - docs/guides/purchase.md
-    - docs/guides/maintenance.md
-    - docs/guides/studies.md
-  - Schedule real pods:
-    - docs/guides/schedule.md
-- Concepts:
-  - docs/concepts/jobs.md
-  - docs/concepts/schedulers.md
-  - docs/concepts/policies.md
-  - docs/concepts/fairshare.md
-  - docs/concepts/gpu-sharing.md
+  - docs/guides/embedding.md
+  - docs/guides/engine-recipes.md
+  - docs/guides/plugins.md
+  - docs/guides/replay.md
+  - docs/guides/benchmarking.md
+  - docs/guides/cluster.md
+  - docs/guides/compare.md
+  - docs/guides/capacity.md
+  - docs/guides/studies.md
 - Reference:
-  - Overview: docs/reference/README.md
   - docs/reference/commands.md
-  - Inputs:
-    - docs/reference/inputs.md
-    - docs/reference/claims.md
-    - docs/reference/traces.md
-    - docs/reference/histories.md
-    - docs/reference/connection.md
-  - Answers about a cluster:
-    - docs/reference/why.md
-    - docs/reference/losses.md
-    - docs/reference/autoscalers.md
-    - docs/reference/whatif.md
-    - docs/reference/run.md
-    - docs/reference/builder.md
-  - Replays:
-    - docs/reference/replay.md
-    - docs/reference/outputs.md
-    - docs/reference/causes.md
-    - docs/reference/comparisons.md
-    - docs/reference/queue-check.md
-    - docs/reference/sweeps.md
-    - docs/reference/fleet.md
-  - The model:
-    - docs/reference/jobs.md
-    - docs/reference/policies.md
-    - docs/reference/choices.md
-    - docs/reference/volcano.md
-    - docs/reference/kueue.md
-    - docs/reference/kueue-topology.md
-    - docs/reference/pools.md
-    - docs/reference/scheduler-plugins.md
-  - docs/reference/schedule.md
+  - Flags of each command: reference/commands.md
   - Python:
-    - docs/reference/api.md
     - docs/reference/engine.md
     - docs/reference/plugins.md
     - docs/reference/session-plugins.md
     - docs/reference/kinds.md
     - docs/reference/controllers.md
-    - docs/reference/benchmarks.md
+  - The model:
+    - docs/reference/configuration.md
+    - docs/reference/policies.md
+    - docs/reference/jobs.md
+    - docs/reference/volcano.md
+    - docs/reference/kueue.md
+    - docs/reference/pools.md
+  - Inputs:
+    - docs/reference/inputs.md
+    - docs/reference/traces.md
+    - docs/reference/histories.md
+    - docs/reference/connection.md
+  - Replays:
+    - docs/reference/replay.md
+    - docs/reference/outputs.md
+    - docs/reference/comparisons.md
+  - Tools:
+    - docs/reference/why.md
+    - docs/reference/whatif.md
+    - docs/reference/builder.md
+    - docs/reference/schedule.md
   - Classes and functions:
     - Engine and replay: reference/gangsched.md
     - Results: reference/results.md
@@ -136,5 +92,5 @@ nav:
   - docs/reference/performance.md
   - SECURITY.md
   - CHANGELOG.md
-- Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/accelerators.md, docs/contribute/testing.md]
+- Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/testing.md]
 not_in_nav: "README.md"     # of each source folder

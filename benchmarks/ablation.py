@@ -50,7 +50,7 @@ class Gain(NamedTuple):
 
 
 def gains() -> Iterator[Gain]:
-    """A case for each accelerator of docs/contribute/accelerators.md."""
+    """A case for each accelerator of docs/contribute/design.md."""
     yield Gain("columns", "single pods on 5,000 nodes; plans are off too", SINGLE_PODS)
     yield Gain("plans", "gangs of 1,000 on 5,000 nodes", Cycles(workloads.gangs, Sizes(5000, 6, 0, 1000)))
     yield Gain("scan", "single pods on 5,000 nodes, 10 % sampling", evolve(SINGLE_PODS, percentage=10))

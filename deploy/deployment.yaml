@@ -32,7 +32,7 @@ spec:
             - schedule
             - --in-cluster
             - --metrics-address=$(POD_IP):10251
-            # Beside kube-scheduler, label and taint dedicated nodes (docs/guides/schedule.md), and add:
+            # Beside kube-scheduler, label and taint dedicated nodes (docs/reference/schedule.md), and add:
             # - --node-selector=dedicated=gangsched
           env:
             - name: POD_IP

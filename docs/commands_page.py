@@ -1,21 +1,16 @@
-"""Write docs/reference/commands.md from each command's ``--help``: ``python -m docs.commands_page``."""
+"""Builds the site's page of flags from each command's ``--help``."""
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import click
 
 from gangsched.cli.main import SUMMARIES, main
 
-PAGE = Path(__file__).resolve().parent / "reference/commands.md"
 _WIDTH = 96  # fits a code block of the site
 _INTRODUCTION = """\
-# Commands
+# Flags of each command
 
-<!-- Do not edit. `python -m docs.commands_page` writes this page. -->
-
-This page is the `--help` of each command. `kubectl gangsched` runs the same commands, because the package also installs
-itself as a kubectl plugin. [Exit codes](api.md#exit-codes) are the same for all."""
+This page is the `--help` of each command. [The command line](../docs/reference/commands.md) has the exit codes."""
 
 
 def commands() -> Iterator[click.Context]:
@@ -41,7 +36,3 @@ def page() -> str:
         parts.append("\n".join([f"| {title} | |", "|---|---|", *rows]))
     parts += [f"## {context.command_path}\n\n```text\n{context.get_help()}\n```" for context in commands()]
     return "\n\n".join(parts) + "\n"
-
-
-if __name__ == "__main__":
-    PAGE.write_text(page(), encoding="utf-8")

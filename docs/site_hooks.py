@@ -1,6 +1,7 @@
 """MkDocs hooks. The site has the layout of the repository, so each relative link works both there and in a checkout."""
 
 import re
+import runpy
 from importlib import import_module
 from inspect import getdoc
 from pathlib import Path
@@ -90,6 +91,7 @@ def on_files(files, config):
     results = ["# Results", "What the methods of `Engine` and `Scheduler` return, and what a plugin is handed."]
     texts = {name: reference_page(name) for name in MODULES}
     texts["results"] = "\n\n".join([*results, *map(section, RESULTS)])
+    texts["commands"] = runpy.run_path(str(ROOT / "docs/commands_page.py"))["page"]()
     reference = [File.generated(config, f"reference/{name}.md", content=text) for name, text in texts.items()]
     return Files([*theme, *pages, *reference])
 

@@ -31,7 +31,7 @@ def test_the_embedding_example_has_at_most_ten_lines() -> None:
     assert len([line for line in _block("python").splitlines() if line.strip()]) <= 10
 
 
-@pytest.mark.parametrize("name", ["concepts/jobs.md"])
+@pytest.mark.parametrize("name", ["concepts.md"])
 def test_the_examples_of_a_page_hold_as_printed(name: str) -> None:
     page = (README_PATH.parent / "docs" / name).read_text(encoding="utf-8")
     names: dict[str, object] = {}

@@ -1,4 +1,4 @@
-"""GPUSharing: pods that request part of a GPU share single devices (docs/concepts/gpu-sharing.md)."""
+"""GPUSharing: pods that request part of a GPU share single devices (docs/reference/policies.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a plugin needs to teach gangsched a kind of workload. docs/guides/kinds.md shows how."""
+"""What a plugin needs to teach gangsched a kind of workload. docs/reference/kinds.md shows how."""
 
 from gangsched.manifests.workloads.gangs import Gang, as_gang, assume_gang
 from gangsched.manifests.workloads.kind import Role, WorkloadKind

@@ -9,9 +9,23 @@ from tests.scheduler.cli.command import gangsched
 ROOT = Path(__file__).resolve().parents[2]
 
 
+def text_of(page):
+    """The text of a page, or with ``PAGE#ANCHOR`` of that second-level section."""
+    path, _, anchor = page.partition("#")
+    text = (ROOT / path).read_text(encoding="utf-8")
+    if not anchor:
+        return text
+    (section,) = (each for each in text.split("\n## ") if anchor_of(each.partition("\n")[0]) == anchor)
+    return section
+
+
+def anchor_of(heading):
+    return re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
+
+
 def follow(page):
     """Save and edit files in the current folder as the page says. Yield each command, its shown output and result."""
-    text = (ROOT / page).read_text(encoding="utf-8")
+    text = text_of(page)
     for before, language, body in re.findall(r"(.*?)^```(\w*)\n(.*?)^```", text, re.DOTALL | re.MULTILINE):
         before = " ".join(before.split())
         if saved := re.search(r"[Ss]ave this as `([^`]+)`:$", before):
@@ -26,7 +40,7 @@ def follow(page):
 
 def blocks(page, language):
     """The text of each of the page's code blocks in that language."""
-    text = (ROOT / page).read_text(encoding="utf-8")
+    text = text_of(page)
     return re.findall(rf"^```{language}\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
 
 

@@ -11,7 +11,7 @@ import pytest
 from tests.docs.pages import ROOT, assert_shown, blocks, follow
 from tests.scheduler.cli.command import gangsched_json
 
-JSON_GUIDE = "docs/guides/json.md"
+JSON_GUIDE = "docs/guides/cluster.md#read-the-json-from-a-script"
 BLOCKED = "-f cluster.yaml -f fragmentation.yaml"
 
 
@@ -26,25 +26,23 @@ def among_the_examples(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "page, exit_codes",
     [
-        ("guides/why", [0, 0, 0]),
-        ("guides/what-happened", [0, 0]),
-        ("guides/whatif", [0, 0, 0, 1]),
-        ("guides/json", [0]),
-        ("reference/inputs", [1]),
-        ("reference/claims", [0]),
+        ("guides/cluster.md#explain-a-stuck-job", [0, 0, 0]),
+        ("guides/cluster.md#find-out-what-happened-to-a-job", [0, 0]),
+        ("guides/cluster.md#try-a-change", [0, 0, 0, 1]),
+        ("guides/cluster.md#read-the-json-from-a-script", [0]),
+        ("reference/inputs.md", [1, 0]),
     ],
 )
 def test_the_transcripts(page, exit_codes):
-    steps = list(follow(f"docs/{page}.md"))
+    steps = list(follow(f"docs/{page}"))
     for step in steps:
         assert_shown(*step)
     assert [result.exit_code for _, _, result in steps] == exit_codes
 
 
-@pytest.mark.parametrize("page", ["why", "losses"])
-def test_the_python_example(page):
-    (example,) = blocks(f"docs/reference/{page}.md", "python")
-    exec(example, {})
+@pytest.mark.parametrize("index", [0, 1])
+def test_the_python_examples(index):
+    exec(blocks("docs/reference/why.md", "python")[index], {})
 
 
 def shell(script):
@@ -74,11 +72,11 @@ def test_the_script_prints_the_jobs_and_passes_an_error_on():
         ("why", f"why {BLOCKED}", 0),
         ("why", f"why job/train {BLOCKED}", 0),
         ("whatif", f"whatif {BLOCKED} --drain gpu-3 --fit topology.yaml --fail-on stranded", 0),
-        ("run", f"run {BLOCKED}", 1),
-        ("run", f"explain pod/train-00000 {BLOCKED}", 0),
-        ("run", f"explain podgroup/train {BLOCKED}", 0),
-        ("run", "top queues -f cluster.yaml -f queue.yaml", 0),
-        ("run", f"top jobs {BLOCKED}", 0),
+        ("commands", f"run {BLOCKED}", 1),
+        ("commands", f"explain pod/train-00000 {BLOCKED}", 0),
+        ("commands", f"explain podgroup/train {BLOCKED}", 0),
+        ("commands", "top queues -f cluster.yaml -f queue.yaml", 0),
+        ("commands", f"top jobs {BLOCKED}", 0),
     ],
 )
 def test_the_reference_lists_the_keys_of_a_document_and_of_its_jobs(page, command, exit_code):

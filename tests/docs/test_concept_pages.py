@@ -17,10 +17,9 @@ def empty_folder(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "page",
     [
-        pytest.param("concepts/schedulers", marks=pytest.mark.slow),
-        "concepts/policies",
-        "concepts/gpu-sharing",
-        "reference/choices",
+        pytest.param("concepts", marks=pytest.mark.slow),
+        "reference/policies",
+        "reference/configuration",
     ],
 )
 def test_the_transcripts_of_a_page(page):
@@ -40,7 +39,7 @@ def test_the_transcripts_of_a_page(page):
 )
 def test_the_story_of_each_scheduler(policy, starts):
     """The page says which job starts next, which its transcript does not show."""
-    page = (ROOT / "docs/concepts/schedulers.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/concepts.md").read_text(encoding="utf-8")
     Path("teams.csv").write_text(page.split("```csv\n")[1].split("```")[0], encoding="utf-8")
 
     played = replay_trace("teams.csv", "2x8gpu", policy=policy, quiet=True)

@@ -4,7 +4,7 @@ import re
 
 from tests.docs.pages import ROOT, assert_shown, follow
 
-PAGE = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8").partition("\n## Accelerators")[0]
 SOURCES = [path for folder in ("framework", "plugins", "queue", "scheduler") for path in (ROOT / folder).rglob("*.py")]
 
 

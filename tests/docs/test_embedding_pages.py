@@ -12,6 +12,7 @@ import yaml
 from gangsched import Engine, replay_trace
 from gangsched_framework import registry
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from tests.docs import pages
 from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched
 
@@ -19,7 +20,7 @@ SAVED_MODULES = ("pack", "longest", "env")
 
 
 def blocks(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / f"docs/{page}.md").read_text("utf-8"), re.S | re.M)
+    return pages.blocks(f"docs/{page}", language)
 
 
 @pytest.fixture
@@ -30,7 +31,7 @@ def read(tmp_path, monkeypatch, capsys):
     (tmp_path / "examples").symlink_to(ROOT / "examples")
 
     def read_page(page):
-        for step in follow(f"docs/{page}.md"):
+        for step in follow(f"docs/{page}"):
             assert_shown(*step)
         names = {"__name__": "__main__"}
         for block in blocks(page, "python"):
@@ -46,11 +47,9 @@ def read(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     "page",
     [
-        *(
-            f"guides/{name}"
-            for name in ("embedding", "checkpoints", "volcano-plugins", "kinds", "controllers", "permit")
-        ),
-        *(f"reference/{name}" for name in ("engine", "kinds")),
+        "guides/embedding.md",
+        "guides/plugins.md#gangs-by-permit-against-the-podgroup-cycle",
+        *(f"reference/{name}.md" for name in ("engine", "kinds", "controllers", "session-plugins")),
     ],
 )
 def test_a_page_works_as_printed(read, page):
@@ -64,7 +63,7 @@ def mean_of(row, *options):
 
 
 def test_the_plugins_of_the_guide_change_the_result(read):
-    read("guides/plugins")
+    read("guides/plugins.md#first-plugins")
     assert mean_of("waiting", "--nodes", "1x8gpu") == "1h 39m"
     plain = Engine()
     plain.apply(make_node(f"gpus-{count}").capacity(gpu=count, pods=110).obj() for count in (16, 4))
@@ -75,15 +74,15 @@ def test_the_plugins_of_the_guide_change_the_result(read):
 
 @pytest.mark.parametrize("form", ["OneZone", "CachedOneZone", "FastOneZone"])
 def test_the_plugin_of_the_reference_works_when_installed(read, monkeypatch, form):
-    plugin = getattr(read("reference/plugins"), form)
-    name, target = re.search(r'^(\w+) = "(.+)"$', blocks("reference/plugins", "toml")[0], re.M).groups()
+    plugin = getattr(read("reference/plugins.md"), form)
+    name, target = re.search(r'^(\w+) = "(.+)"$', blocks("reference/plugins.md", "toml")[0], re.M).groups()
     module, _, attribute = target.partition(":")
     monkeypatch.setitem(sys.modules, module.partition(".")[0], ModuleType("package"))
     monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{attribute: plugin}))
     installed = [EntryPoint(name, target, registry.ENTRY_POINT_GROUP)]
     monkeypatch.setattr(registry, "entry_points", lambda group: installed)
 
-    engine = Engine(yaml.safe_load(blocks("reference/plugins", "yaml")[0]))
+    engine = Engine(yaml.safe_load(blocks("reference/plugins.md", "yaml")[0]))
     engine.apply(make_node("n1").capacity(cpu=4, pods=9).label("zone", "a").obj(), make_pod("p").obj())
     (report,) = engine.run()
     assert report.pods["default/p"].status.message.startswith("0/1 nodes are available: 1 node is not in zone b.")
@@ -106,7 +105,7 @@ def job(name, pods, zone=None):
 
 @pytest.fixture
 def hourly(read):
-    return read("guides/preemption").EvictAfterAnHour
+    return read("guides/plugins.md#a-policy-that-preempts").EvictAfterAnHour
 
 
 @pytest.mark.parametrize("pods", [1, 2])
@@ -161,7 +160,7 @@ def test_a_gang_that_grows_does_not_evict_itself(hourly):
 
 
 def test_the_first_come_agent_is_strict_fifo(read):
-    page = read("guides/agent")
+    page = read("guides/engine-recipes.md#an-agent-that-picks-the-next-job")
     rows = [
         {"submit": each.arrival * 60, "duration": each.minutes * 60, "pods": each.pods, "gpus": each.pods * each.gpus}
         for each in page.JOBS

@@ -4,7 +4,7 @@ import re
 
 import click
 import pytest
-from docs.commands_page import PAGE, commands
+from docs.commands_page import commands, page
 
 from gangsched.cli.main import VERBS
 from tests.docs.pages import ROOT
@@ -38,9 +38,8 @@ def flags_of(context):
     return {flag for option in options for flag in (*option.opts, *option.secondary_opts)}
 
 
-def test_the_reference_of_commands_is_current():
-    """Another release of click may wrap lines and show defaults in another way, so this compares only our words."""
-    sections = dict(re.findall(r"^## (.*?)\n(.*?)```\n", PAGE.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE))
+def test_the_generated_page_has_every_command_and_flag():
+    sections = dict(re.findall(r"^## (.*?)\n(.*?)```\n", page(), re.DOTALL | re.MULTILINE))
     assert list(sections) == [context.command_path for context in commands()]
     for context in commands():
         section, options = sections[context.command_path], context.command.params
@@ -49,7 +48,7 @@ def test_the_reference_of_commands_is_current():
         stale = [text for text in texts if "".join(text.split()) not in "".join(section.split())]
         listed = set(re.findall(r"^  (?:-\w, )?(--[\w-]+)", section, re.MULTILINE))
         stale += listed ^ {"--help", *(flag for each in shown for flag in each.opts if flag.startswith("--"))}
-        assert not stale, "run: python -m docs.commands_page"
+        assert not stale
 
 
 def test_every_released_flag_is_still_there():

@@ -9,7 +9,9 @@ import pytest
 from gangsched import replay_trace
 from tests.docs.pages import assert_shown, blocks, follow
 
-EVENTS, OPERATOR, TUNING = (f"docs/guides/{name}.md" for name in ("event-traces", "operator-tests", "study-a-plugin"))
+EVENTS = "docs/guides/replay.md#replay-an-event-trace"
+OPERATOR = "docs/guides/engine-recipes.md#test-an-operator"
+TUNING = "docs/guides/plugins.md#tune-a-policys-threshold"
 
 
 @pytest.fixture(autouse=True)

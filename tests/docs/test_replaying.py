@@ -14,7 +14,7 @@ import pytest
 from gangsched import compare
 from gangsched.live.client.redact import redacted
 from gangsched.traces.nodes import nodes_of
-from tests.docs.pages import ROOT, assert_shown, blocks, follow
+from tests.docs.pages import ROOT, assert_shown, blocks, follow, text_of
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.replay.play import moments, play
 
@@ -28,7 +28,7 @@ def in_a_checkout(tmp_path, monkeypatch):
 
 @pytest.fixture
 def jobs_of_the_guide():
-    (table,) = blocks("docs/guides/replay.md", "csv")
+    (table,) = blocks("docs/guides/replay.md#replay-your-jobs", "csv")
     Path("jobs.csv").write_text(table, encoding="utf-8")
 
 
@@ -37,10 +37,6 @@ def week():
     """The made-up list of Workloads. Its queues are copied to the current folder."""
     shutil.copytree(ROOT / "examples/quota-change", ".", dirs_exist_ok=True)
     return json.loads(subprocess.check_output([sys.executable, "week.py"]))
-
-
-def text_of(page):
-    return (ROOT / page).read_text(encoding="utf-8")
 
 
 def exit_codes(page):
@@ -59,19 +55,19 @@ def run_python(page):
 
 def test_the_guide_to_a_replay_needs_no_other_file():
     Path("examples").unlink()
-    assert exit_codes("docs/guides/replay.md") == [0, 0]
-    assert len(run_python("docs/guides/replay.md")["waits"]) == 5
+    assert exit_codes("docs/guides/replay.md#replay-your-jobs") == [0, 0]
+    assert len(run_python("docs/guides/replay.md#replay-your-jobs")["waits"]) == 5
 
 
 @pytest.mark.slow
 def test_the_guide_to_a_history(week):
     Path("week.json").write_text(json.dumps(week), encoding="utf-8")
-    assert exit_codes("docs/guides/history.md") == [0, 0]
+    assert exit_codes("docs/guides/replay.md#replay-your-clusters-history") == [0, 0]
 
 
 @pytest.mark.slow
 def test_the_guide_from_a_dump_to_a_check(week):
-    page = "docs/guides/judge-a-change.md"
+    page = "docs/guides/compare.md#judge-a-change-of-quotas"
     dump = {**week, "items": [redacted(each) for each in week["items"]]}
     Path("dump.json").write_text(json.dumps(dump), encoding="utf-8")
     assert exit_codes(page) == [0, 1, 0]
@@ -81,19 +77,19 @@ def test_the_guide_from_a_dump_to_a_check(week):
 @pytest.mark.not_in_ci
 def test_the_guide_from_a_dump_to_a_purchase(week):
     Path("dump.json").write_text(json.dumps(week), encoding="utf-8")
-    assert exit_codes("docs/guides/purchase.md") == [0, 0]
+    assert exit_codes("docs/guides/capacity.md#choose-which-nodes-to-buy") == [0, 0]
 
 
 def test_the_flags_for_a_purchase_are_those_of_its_command():
-    page = "docs/guides/purchase.md"
-    table = text_of(page).partition("## 2.")[2].partition("## 3.")[0]
+    page = "docs/guides/capacity.md#choose-which-nodes-to-buy"
+    table = text_of(page).partition("```console")[0]
     flags = re.findall(r"\| `(--.*)` \|", table)
     assert f"dump.json {' '.join(flags)}\n" in blocks(page, "console")[0]
 
 
 @pytest.mark.slow
 def test_the_guide_for_volcano():
-    page = "docs/guides/judge-volcano.md"
+    page = "docs/guides/compare.md#judge-a-change-of-volcanos-queues"
     shutil.copytree(ROOT / "examples/volcano-change", ".", dirs_exist_ok=True)
     Path("dump.json").write_bytes(subprocess.check_output([sys.executable, "week.py"]))
     assert exit_codes(page) == [0, 1, 0]
@@ -110,11 +106,11 @@ def test_the_guide_for_volcano():
 @pytest.mark.slow
 def test_the_guide_to_a_maintenance_window(week):
     Path("dump.json").write_text(json.dumps(week), encoding="utf-8")
-    assert exit_codes("docs/guides/maintenance.md") == [0, 0, 0]
+    assert exit_codes("docs/guides/capacity.md#plan-a-maintenance-window") == [0, 0, 0]
 
 
 def test_the_script_for_ci_has_the_commands_of_the_steps():
-    page = "docs/guides/judge-a-change.md"
+    page = "docs/guides/compare.md#judge-a-change-of-quotas"
     dump, script = blocks(page, "sh")
     _, comparison, check = (each.splitlines()[0].removeprefix("$ ") for each in blocks(page, "console"))
     lines = script.replace("\\\n", "").replace("queues.yaml", "pr.yaml").splitlines()
@@ -130,7 +126,7 @@ def test_the_script_for_ci_posts_its_comment_whether_or_not_the_check_passes(wee
     shutil.copy(changed, "queues.yaml")
     stand_ins = f"""set -e; git() {{ cat today.yaml; }}; gh() {{ cat; }}
         gangsched() {{ if [ $1 = dump ]; then cat week.json; else {sys.executable} -m gangsched "$@"; fi; }}"""
-    script = blocks("docs/guides/judge-a-change.md", "sh")[1].replace("--seeds 8", "-j 1")
+    script = blocks("docs/guides/compare.md#judge-a-change-of-quotas", "sh")[1].replace("--seeds 8", "-j 1")
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run(["bash", "-c", f"{stand_ins}\n{script}"], env=environment, capture_output=True, text=True)
     assert (done.returncode, "| vision |" in done.stdout, "stranded" in done.stdout) == (code, True, True)
@@ -138,9 +134,11 @@ def test_the_script_for_ci_posts_its_comment_whether_or_not_the_check_passes(wee
 
 @pytest.mark.slow
 @pytest.mark.not_in_ci
-@pytest.mark.parametrize(("page", "codes"), [("guides/compare", [1, 0]), ("reference/causes", [0])])
+@pytest.mark.parametrize(
+    ("page", "codes"), [("guides/compare.md#compare-and-sweep", [1, 0]), ("reference/outputs.md", [0])]
+)
 def test_the_transcripts_on_the_philly_trace(page, codes):
-    assert exit_codes(f"docs/{page}.md") == codes
+    assert exit_codes(f"docs/{page}") == codes
 
 
 def test_the_tables_of_a_result_have_the_listed_columns(jobs_of_the_guide):
@@ -154,7 +152,7 @@ def test_the_tables_of_a_result_have_the_listed_columns(jobs_of_the_guide):
 def test_a_comparison_and_a_sweep_from_python(jobs_of_the_guide):
     assert run_python("docs/reference/comparisons.md")["result"].goals_met
     assert "No job waited" in Path("report.html").read_text(encoding="utf-8")
-    swept = run_python("docs/reference/sweeps.md")["swept"]
+    swept = run_python("docs/reference/comparisons.md#sweeps")["swept"]
     assert (len(swept.runs), swept.failures) == (12, [])
 
 
@@ -181,7 +179,7 @@ def test_the_shapes_are_shapes(page):
 @pytest.mark.not_in_ci
 def test_two_run_folders_are_compared():
     page = "docs/reference/comparisons.md"
-    (block,) = blocks(page, "sh")
+    block = blocks(page, "sh")[0]
     (said,) = re.findall(r"The first difference is the node of `(.*?)`", text_of(page))
     command = f'gangsched() {{ {sys.executable} -m gangsched "$@"; }}\n{block}'
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}

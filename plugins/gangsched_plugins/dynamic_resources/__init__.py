@@ -1,4 +1,4 @@
-"""DynamicResources: allocates devices to a pod's ResourceClaims (docs/reference/claims.md)."""
+"""DynamicResources: allocates devices to a pod's ResourceClaims (docs/reference/inputs.md)."""
 
 from gangsched_plugins.dynamic_resources.plugin import DynamicResources
 

@@ -1,4 +1,4 @@
-"""The four volume plugins (docs/reference/claims.md)."""
+"""The four volume plugins (docs/reference/inputs.md)."""
 
 from gangsched_plugins.volumes.binding import VolumeBinding
 from gangsched_plugins.volumes.limits import NodeVolumeLimits

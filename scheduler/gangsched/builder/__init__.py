@@ -1,1 +1,1 @@
-"""``gangsched builder``: a local page to edit a scenario and step through its scheduling (docs/guides/builder.md)."""
+"""``gangsched builder``: a local page to edit a scenario and step through it (docs/reference/builder.md)."""

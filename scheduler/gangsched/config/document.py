@@ -44,7 +44,7 @@ _DOCUMENT = Fields(
         "podInitialBackoffSeconds": Int(64),
         "podMaxBackoffSeconds": Int(64),
         "profiles": ListOf(_PROFILE),
-        SECTION: GROUP_SCHEDULING,  # ours (docs/reference/choices.md)
+        SECTION: GROUP_SCHEDULING,  # ours (docs/reference/configuration.md)
         "nodeOrder": OneOf(get_args(NodeOrder)),  # ours
         "retry": OneOf(get_args(Retry)),  # ours (docs/reference/policies.md)
         "extenders": ListOf(FreeMap()),

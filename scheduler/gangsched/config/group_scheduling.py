@@ -1,6 +1,6 @@
 """``groupScheduling``: the choices about groups that upstream still debates, read from a file or an option.
 
-This section is our extension to KubeSchedulerConfiguration. docs/reference/choices.md explains each choice.
+This section is our extension to KubeSchedulerConfiguration. docs/reference/configuration.md explains each choice.
 """
 
 from __future__ import annotations

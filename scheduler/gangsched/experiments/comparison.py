@@ -155,7 +155,7 @@ class Comparison(ShownAsText):
     def queue_check(self) -> dict[str, Any]:
         """Return the problems that the last run's Kueue or Volcano queues introduce.
 
-        The key ``failures`` lists the errors, and ``doubts`` lists the warnings. docs/reference/queue-check.md
+        The key ``failures`` lists the errors, and ``doubts`` lists the warnings. docs/reference/whatif.md
         describes the checks.
         """
         return self._queue_checks[-1].document()

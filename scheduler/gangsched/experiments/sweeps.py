@@ -71,7 +71,7 @@ def sweep(
 ) -> Sweep:
     """Replay every combination of the given traces, policies, clusters, loads and seeds, and return a ``Sweep``.
 
-    ``seeds=5`` means the seeds 1 to 5. See docs/reference/sweeps.md.
+    ``seeds=5`` means the seeds 1 to 5. See docs/reference/comparisons.md.
 
     ``traces`` and ``nodes`` each take what ``replay_trace`` takes, a list of those, or a dict that names them.
     ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, every run uses

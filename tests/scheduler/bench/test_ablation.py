@@ -19,8 +19,8 @@ NOT_ACCELERATORS = {
 
 
 def test_every_documented_accelerator_has_a_switch_and_a_case():
-    page = (ROOT / "docs/contribute/accelerators.md").read_text(encoding="utf-8").lower()
-    headings = set(re.findall(r"^###? (.+)", page, re.MULTILINE))
+    page = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8").lower().partition("\n## accelerators")[2]
+    headings = set(re.findall(r"^####? (.+)", page, re.MULTILINE))
     sessions = page.partition("| part | idea | not used |")[2].partition("\n\n")[0]
     parts = set(re.findall(r"^\| (.+?) \|", sessions, re.MULTILINE))
 

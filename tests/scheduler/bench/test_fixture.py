@@ -28,7 +28,7 @@ def one_untimed_round(benchmark):
 @pytest.mark.parametrize("name", ["test_a_built_in_case", "test_my_cluster"])
 def test_the_examples_of_the_docs(name, gangsched_benchmark, benchmark, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    for page in ("docs/guides/plugins.md", "docs/guides/benchmarking.md"):
+    for page in ("docs/guides/plugins.md#first-plugins", "docs/guides/benchmarking.md"):
         list(follow(page))
     monkeypatch.syspath_prepend(tmp_path)
     names = runpy.run_path("test_pack.py")

@@ -1,4 +1,4 @@
-"""Each group scheduling option changes the decisions on the example trace, as docs/reference/choices.md says."""
+"""Each group scheduling option changes the decisions on the example trace, as docs/reference/configuration.md says."""
 
 import re
 
@@ -40,5 +40,5 @@ def test_the_pre_check_saves_attempts_at_pods(choice, attempts):
 def test_the_victims_that_the_page_gives_for_the_ranking(value):
     summary = gangsched("replay", TRACE, "--group-scheduling", f"victimRanking={value}").stdout
     preemptions, victims = re.findall(r"^(?:preemptions|victims) +(\d+)$", summary, re.MULTILINE)
-    page = (ROOT / "docs/reference/choices.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
     assert f"| `{value}` | {preemptions} | {victims} |" in page

@@ -1,4 +1,4 @@
-"""The figures and the Queue of docs/concepts/fairshare.md are what the command says of them."""
+"""The figures and the Queue of docs/reference/policies.md are what the command says of them."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from tests.scheduler.cli.command import gangsched
 
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
-PAGE = (ROOT / "docs/concepts/fairshare.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/policies.md").read_text(encoding="utf-8")
 TABLE = PAGE.partition("| | fifo |")[2]
 ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in TABLE.splitlines()[2:10]]
 POLICIES = ("fifo", "drf", "proportion")
 
 
 def test_the_queue_in_the_docs_is_one(tmp_path: Path) -> None:
-    (text,) = re.findall(r"```yaml\n(apiVersion.*?)```", PAGE, re.DOTALL)
+    (text,) = re.findall(r"```yaml\n(apiVersion: scheduling.*?)```", PAGE, re.DOTALL)
     (tmp_path / "q.yaml").write_text(text, encoding="utf-8")
     loaded = read_files([str(tmp_path / "q.yaml")])
     (queue,) = loaded.objects

@@ -1,4 +1,4 @@
-"""``gangsched dump``, and both ways to a dump that docs/guides/dump.md shows. No test here opens a socket."""
+"""``gangsched dump``, and both ways to a dump that docs/guides/cluster.md shows. No test here opens a socket."""
 
 import json
 import os
@@ -14,7 +14,7 @@ from tests.docs.pages import ROOT, assert_shown, blocks
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.live.objects import nodes, pod
 
-GUIDE = "docs/guides/dump.md"
+GUIDE = "docs/guides/cluster.md#dump-a-cluster"
 DUMP = ("dump", "--context", "prod")
 
 

@@ -1,4 +1,4 @@
-"""docs/guides/dump.md and docs/guides/schedule.md, typed into a shell beside a real API server and Job controller."""
+"""The steps to a dump and to a first gang, typed into a shell beside a real API server and Job controller."""
 
 import json
 import os
@@ -15,7 +15,7 @@ from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.control_plane import ABSENT, GROUPS, INSTALLED, PODS, PROGRAMS, ControlPlane, eventually
 from tests.scheduler.live.objects import COSCHEDULING, crd, nodes
 
-DUMP, SCHEDULE = "docs/guides/dump.md", "docs/guides/schedule.md"
+DUMP, SCHEDULE = "docs/guides/cluster.md#dump-a-cluster", "docs/reference/schedule.md"
 
 
 def shell(plane, script, user="admin"):

@@ -1,4 +1,4 @@
-"""docs/guides/follow-a-cluster.md, beside a real API server, scheduler and Job controller."""
+"""docs/guides/engine-recipes.md, beside a real API server, scheduler and Job controller."""
 
 import sys
 
@@ -10,7 +10,7 @@ from tests.scheduler.why.manifests import job, node, pod, template, with_meta
 
 pytestmark = pytest.mark.skipif(not INSTALLED, reason=ABSENT)
 
-GUIDE = "docs/guides/follow-a-cluster.md"
+GUIDE = "docs/guides/engine-recipes.md#follow-a-cluster-from-python"
 KEEP_ASKING = """
 import os, pathlib, time
 while True:

@@ -113,7 +113,9 @@ def test_a_release_costs_no_cycle_for_the_jobs_that_keep_waiting(policy):
 def test_the_examples_in_the_docs_decide_like_the_presets(tmp_path):
     docs = Path(__file__).parents[3] / "docs"
     plugin = re.search(r"class ShortestFirst.*?(?=```)", (docs / "guides/plugins.md").read_text("utf-8"), re.DOTALL)[0]
-    config = re.search(r"apiVersion.*?(?=```)", (docs / "reference/policies.md").read_text("utf-8"), re.DOTALL)[0]
+    config = re.search(
+        r"apiVersion: kubescheduler.*?(?=```)", (docs / "reference/policies.md").read_text("utf-8"), re.DOTALL
+    )[0]
     (tmp_path / "sjf.py").write_text(plugin)
     jobs = table((0, 100, 4), (1, 300, 8), (2, 200, 4), (3, 50, 4), (4, 20, 8))
 

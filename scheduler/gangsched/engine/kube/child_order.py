@@ -1,4 +1,4 @@
-"""Sorts the children of composite groups for the orders that depend on their waiting pods (docs/reference/choices.md).
+"""Sorts the children of composite groups for the orders that depend on their waiting pods.
 
 The orders ``name`` and ``creation`` need nothing here, because the Forest already keeps children in those orders.
 """

@@ -50,7 +50,7 @@ class Settings:
     """Settings of the scheduling core. Times are in nanoseconds.
 
     ``plans``, ``boards``, ``scan``, ``slot_counts`` and ``lane_tree`` each switch one accelerator
-    (docs/contribute/accelerators.md).
+    (docs/contribute/design.md).
 
     Attributes:
         node_order: ``name``, or ``upstream`` for kube-scheduler's zone-interleaved order.

@@ -30,7 +30,7 @@ def test_the_example_prints_what_the_page_says(capsys):
 
 def test_the_plugin_of_the_page_works_with_arguments_and_switches(tmp_path):
     (tmp_path / "limit.py").write_text(
-        re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/volcano-plugins.md").read_text(), re.S)[0]
+        re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/session-plugins.md").read_text(), re.S)[0]
     )
     for entry, count in (({"arguments": {"pods": 3}}, 3), ({}, 2), ({"enabledAllocatable": False}, 4)):
         config = {"actions": "allocate", "tiers": [{"plugins": [{"name": "podlimit", **entry}]}]}
