@@ -9,6 +9,7 @@ from gangsched_framework.api import LowerPriorityPreemption, Pod, PreemptionUnit
 
 _PREFIX = "preemption-toleration.scheduling.x-k8s.io/"
 _SECOND = 10**9
+_FOREVER = 1 << 63
 
 
 class PreemptionToleration(LowerPriorityPreemption):
@@ -21,19 +22,28 @@ class PreemptionToleration(LowerPriorityPreemption):
     name = "PreemptionToleration"
 
     def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterator[PreemptionUnit]:
+        now = self.handle.clock.time
         for unit in running:
-            if not any(self._is_exempt(pod, preemptor.priority) for pod in unit.pods):
+            if all(self._exempt_until(pod, preemptor.priority) <= now for pod in unit.pods):
                 yield unit
 
-    def _is_exempt(self, pod: Pod, preemptor_priority: int) -> bool:
+    def refusal_expires(self, pods: Sequence[Pod], after: int) -> int | None:
+        """Return the first time later than ``after`` at which a pod loses its exemption from one of ``pods``."""
+        priorities = {pod.priority for pod in pods if pod.preemption_policy != "Never"}
+        running = [pod for pod in self.handle.lister(Pod).all() if pod.node_name]
+        ends = (self._exempt_until(pod, each) for pod in running for each in priorities if pod.priority < each)
+        return min((end for end in ends if after < end < _FOREVER), default=None)
+
+    def _exempt_until(self, pod: Pod, preemptor_priority: int) -> int:
+        """Return the time from which a preemptor of this priority may evict the pod."""
         priority_class = self.handle.lister(PriorityClass).get(pod.priority_class_name)
         if priority_class is None:
-            return False
+            return 0
         minimum = _number(priority_class, "minimum-preemptable-priority", priority_class.value + 1, bits=32)
         seconds = _number(priority_class, "toleration-seconds", 0, bits=64)
         if minimum is None or seconds is None or preemptor_priority >= minimum:
-            return False
-        return seconds < 0 or self.handle.clock.time < self._scheduled_at(pod) + seconds * _SECOND
+            return 0
+        return _FOREVER if seconds < 0 else self._scheduled_at(pod) + seconds * _SECOND
 
     def _scheduled_at(self, pod: Pod) -> int:
         condition = pod.condition("PodScheduled")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from typing import Protocol
 
 from gangsched_framework.entity_key import key_of_pod
@@ -456,6 +456,11 @@ class SchedulingQueue:
         """The keys in activeQ, in pop order. Under ``retry: on-release`` this includes the rejected entities."""
         self.resume_all()
         return [entity.key for entity in self.waiting.active.in_order()]
+
+    def waits_for_time(self, ignoring: Container[EntityKey]) -> bool:
+        """Whether an entity outside ``ignoring`` will be popped without any further event. Resumes suspended trees."""
+        self.resume_all()
+        return views.waits_for_time(self.waiting, ignoring, has_ready=self.has_ready())
 
     def state(self) -> QueueState:
         """Every container as frozen values; resumes all suspended trees. O(everything in the queue)."""

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection, Container, Iterable, Mapping
-from contextlib import closing
+from collections.abc import Callable, Container, Iterable, Mapping
 from datetime import timedelta
 from functools import partial
-from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Literal, Never, Self, get_args, overload
 from warnings import warn
 
@@ -20,8 +18,8 @@ from gangsched.config.plugin_arguments import PluginArguments
 from gangsched.config.plugin_loading import PluginSource, is_instance, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.user_plugins import require_same_plugins, unused_by_sessions
-from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
-from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
+from gangsched.engine.model.decisions import Decision
+from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import faults
@@ -29,15 +27,14 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
+from gangsched.host.driver import Driver
 from gangsched.host.idle_plugins import watch_users_plugins
 from gangsched.host.lookup import named_pod
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.newer_release import release_caveats
 from gangsched.host.options import KueueOptions
-from gangsched.host.playback import Playback
 from gangsched.host.sources import ClientObject
 from gangsched.host.targets import Target
-from gangsched.host.tried import Tried, wait_of
 from gangsched.host.units import seconds_warning
 from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
 from gangsched.host.view import ClusterView
@@ -66,7 +63,7 @@ if TYPE_CHECKING:
 
 _PARTS = (
     *("api_server", "cluster", "config", "core", "decoder", "host", "lifecycle", "on_report", "on_skipped"),
-    *("registry", "_controllers", "_plugins", "_settings", "_watch"),
+    *("registry", "_controllers", "_driver", "_plugins", "_settings", "_watch"),
 )
 """The attributes that a copied engine builds anew instead of copying."""
 
@@ -138,12 +135,13 @@ class Engine:
         self.config, self._settings, self.registry = config, settings, registry
         self.core = Scheduler.from_config(config, registry, settings=settings, default_volcano=True)
         self.host = Host(self.core)
+        self._driver = Driver(self)
         bindings = self.host.bindings = Bindings()
         self.core.world.on_pod_left.append(bindings.drop)
         self.decoder = Decoder(kinds=workload_kinds(registry.kind_plugins, self.core.custom_kinds))
         self.decoder.heed_gates(self.gates)
         self.decoder.context.profiles = tuple(self.core.frameworks)
-        self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
+        self.api_server = ApiServer(self.host, self.decoder, self._driver.settle, idle=settings.idle)
         self.api_server.kueue_config = config.kueue
         if config.queues_in_kueue:
             self.api_server.kueue_options = KueueOptions.of_policy(places=config.kueue_places)
@@ -220,14 +218,7 @@ class Engine:
             target = self.now + whole("advance", seconds, "nanoseconds")
         else:
             target = self.now + whole("advance", seconds, "seconds") * SECOND
-        self._advance_to(target)
-
-    def _advance_to(self, target: int) -> None:
-        self.lifecycle.reconcile()
-        while (end := self.lifecycle.next_due()) is not None and end <= target:
-            self.core.advance(max(0, end - self.now))
-            self.api_server.end_due_work()
-        self.core.advance(target - self.now)
+        self._driver.advance_to(target)
 
     def next_due(self) -> int | None:
         """Return the engine time, in nanoseconds, of the next scheduled event, or None if there is none.
@@ -243,7 +234,7 @@ class Engine:
         """Run one scheduling cycle, apply its decisions and return its report. Return None if no job is ready now."""
         self.lifecycle.reconcile()
         # The conditions of skipped retries are written first, or they would replace those of this cycle.
-        late = self._settle() if self._settings.idle else ()
+        late = self._driver.settle() if self._settings.idle else ()
         report = self.core.step()
         return None if report is None else self._carry_out(report, late)
 
@@ -253,7 +244,7 @@ class Engine:
         ``late`` holds decisions that were already applied; they are only added to the report.
         """
         report = report.with_decisions(late + self.host.carry_out(report.decisions))
-        self._report_skipped()
+        self._driver.report_skipped()
         self.lifecycle.end_cycle(report)
         for listener in self.on_report:
             listener(report)
@@ -274,53 +265,30 @@ class Engine:
         if time < self.now:
             fix = f"give {self.now} (engine.now) or later, in nanoseconds or as a timedelta"
             raise GangschedError(f"run_until: time {time} is in the past; {fix}")
+        if events is not None and not callable(events):
+            fix = "expected a function without arguments, such as lambda: engine.apply(pod)"
+            raise GangschedError(f"run_until: events is a {type(events).__name__}, but {fix}")
+        self.core.require_closed("run_until")
         if is_number and (doubt := seconds_warning(time, self.now)) and time != self.next_due():
             warn(doubt, GangschedWarning, stacklevel=2)
         skipped: list[SkippedRetries] = []
         self.on_skipped.append(skipped.append)
         try:
-            if not jump and self.now < time:
-                self.run_ready()
-            while not jump and (due := self.next_due()) is not None and due < time:
-                self._instant(due, None)
-            self._instant(time, events)
-            # Work with a duration of zero has just started, and ends now.
-            while not jump and self.lifecycle.clock.next_due() == time:
-                self._instant(time, None)
+            if jump:
+                self._driver.play_instant(time, events)
+            else:
+                self._driver.run_until(time, events)
         finally:
             self.on_skipped.remove(skipped.append)
         return skipped
-
-    def _instant(self, time: int, events: Callable[[], object] | None) -> None:
-        self._begin_instant(time, events)
-        self.run_ready()
-
-    def _begin_instant(self, time: int, events: Callable[[], object] | None) -> None:
-        self.lifecycle.reconcile()
-        self.core.jump(time)
-        self._report_skipped()
-        self.api_server.end_due_work()
-        if events is not None:
-            events()
-        self.lifecycle.reconcile()
-        self.core.flush()
-
-    def _settle(self) -> tuple[Decision, ...]:
-        if decisions := self.core.settle():
-            self.host.carry_out(decisions)
-        self._report_skipped()
-        return decisions
-
-    def _report_skipped(self) -> None:
-        for retries in self.core.take_skipped() if self.on_skipped else ():
-            for listener in self.on_skipped:
-                listener(retries)
 
     def run_ready(self, max_cycles: int | None = None) -> list[CycleReport]:
         """Run scheduling cycles without moving the clock, until each ready job has been tried since the cluster last
         changed.
         """
-        return self._run(max_cycles, wait=False)
+        reports: list[CycleReport] = []
+        self._driver.run_cycles(reports, _cycle_limit(max_cycles), wait=False)
+        return reports
 
     def run(self, max_cycles: int | None = None) -> list[CycleReport]:
         """Run cycles and skip over backoffs, until a whole round changes nothing or ``max_cycles`` have run.
@@ -329,132 +297,14 @@ class Engine:
         With ``finish_by_duration``, it also runs until all work with a
         duration has ended. It stops at an eviction loop, which ``eviction_loop`` then describes.
         """
-        if not self.lifecycle.clock.enabled:
-            return self._run_through_timers(max_cycles)
-        with closing(Playback(self)) as playback:
-            reports = latest = self._run(max_cycles, wait=False)
-            while len(reports) != max_cycles and not (latest and self._continues_loop(latest[-1])):
-                if (time := playback.next_instant()) is None:
-                    break
-                playback.pass_time(time)
-                self._begin_instant(max(time, self.now), None)
-                latest = self._run(None if max_cycles is None else max_cycles - len(reports), wait=False)
-                reports += latest
-        return reports
-
-    def _run_through_timers(self, max_cycles: int | None) -> list[CycleReport]:
-        """A run is not over before a pool has settled, or a workload has reacted to a victim after a timeout."""
-        self.lifecycle.check_timers(has_end=True)
-        reports = self._run(max_cycles, wait=True)
-        while len(reports) != max_cycles and self.eviction_loop is None:
-            if (time := self.lifecycle.next_timer(awaited_only=True)) is None:
-                break
-            self.lifecycle.check_timers(has_end=False)
-            self._advance_to(max(time, self.now))
-            reports += self._run(None if max_cycles is None else max_cycles - len(reports), wait=True)
-        return reports
-
-    def _continues_loop(self, report: CycleReport) -> bool:
-        return self.eviction_loop is not None and any(isinstance(each, Evict) for each in report.decisions)
-
-    def _run(self, max_cycles: int | None, *, wait: bool) -> list[CycleReport]:
-        if max_cycles is not None:
-            whole("max_cycles", max_cycles, "cycles")
-        reports: list[CycleReport] = []
-        tried, waiting = Tried(waits=1), self.core.waiting_pods
-        in_front: set[EntityKey | None] = set()
-        retried_at = 0
-        self.lifecycle.reconcile()
-        if wait:  # a pod whose retry was skipped would count as untried, and the clock would move on for it
-            self.core.retries.try_every_pod()
-            tried.count_present_waits(waiting)
-        while max_cycles is None or len(reports) < max_cycles:
-            head = self.core.peek()
-            if head is None or (head in tried and head not in in_front and not self._needs_no_pop(head)):
-                if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
-                    self.core.queue.resume_all()
-                if not wait or not self.has_untried(tried):
-                    break
-                in_front = set() if head is None else self._in_front_of_untried(tried)
-                if not in_front:
-                    if self._wait():
-                        continue
-                    break
-                # Stop if no new entity was tried since the last time here. Without backoff, the same entities stay in
-                # front for ever.
-                if retried_at == len(tried):
-                    break
-                retried_at = len(tried)
-            in_front.discard(head)
-            report = self.step()
-            if report is None:
-                break
-            reports.append(report)
-            if self._continues_loop(report):
-                break
-            if self._changed(report):
-                tried.clear()
-                in_front.clear()
-                retried_at = 0
-            else:
-                tried.add(report.entity)
-            tried.note_waits(report, waiting)
-        return reports
-
-    def _needs_no_pop(self, head: EntityKey) -> bool:
-        """Whether the next step is a session or the end of a wait at Permit. Neither repeats an earlier attempt."""
-        return head == SESSION or self.core.permits.has_work
-
-    def _in_front_of_untried(self, tried: Collection[EntityKey]) -> set[EntityKey | None]:
-        """Tried entities that must be popped again, because all untried ones are behind them in the active queue."""
-        active = [entity.key for entity in self.queue_state().active if not entity.reason]
-        if self.has_untried({*tried, *active}):
-            return set()
-        return set(takewhile(tried.__contains__, active))
-
-    def _changed(self, report: CycleReport) -> bool:
-        """Whether the cycle changed the cluster.
-
-        A binding that failed at once, or an eviction without effect, did not.
-        """
-        return any(changes(decision) and self._took_effect(decision) for decision in report.decisions)
-
-    def _took_effect(self, decision: Decision) -> bool:
-        if isinstance(decision, Bind):
-            if decision.pod in self.bindings:
-                return True
-        elif isinstance(decision, DeallocateClaim):
-            return self.host.controllers.enabled
-        elif not isinstance(decision, Evict):
-            return True
-        pod = self.core.pod(decision.pod)
-        return pod is None or pod.uid != decision.uid or pod.deleting  # deleted, replaced or terminating
+        return self._driver.run(_cycle_limit(max_cycles))
 
     def has_untried(self, tried: Container[EntityKey]) -> bool:
         """Whether the queue holds a pod or group that is not in ``tried`` and could still be popped as time passes.
 
         If there is none, ``run`` has nothing left to try.
         """
-        if self.core.volcano is not None and self.core.volcano.has_work and SESSION not in tried:
-            return True
-        if self.core.permits.has_work or any(wait_of(each.pod.key) not in tried for each in self.core.waiting_pods):
-            return True
-        state = self.queue_state()
-        # An entity with a reason waits for an event, not for time.
-        ready = (entity for entity in state.active if not entity.reason)
-        flushed = state.parked if self.config.retry == "backoff" else ()
-        waiting = (*ready, *state.backoff, *(entity for entity in flushed if not entity.gated_by))
-        return any(entity.key not in tried for entity in waiting)
-
-    def _wait(self) -> bool:
-        """Move to the next retry. False if there is none, or if a timer that ``run`` waits for comes first."""
-        due, timer = self.core.next_due(), self.lifecycle.next_timer(awaited_only=True)
-        if due is None or (timer is not None and timer <= due):
-            return False
-        self.core.advance(due - self.now)
-        if self.lifecycle.next_timer() is not None:
-            self.api_server.end_due_work()
-        return True
+        return self._driver.has_untried(tried)
 
     # --- copies (docs/reference/engine.md) ----------------------------------------------------------------------------
 
@@ -523,12 +373,19 @@ class Engine:
         """Continue with ``config``, an edited copy of ``engine.config``, and try every waiting job again.
 
         ``Engine.why`` does this to test a change of the configuration. The profiles must keep their names and their
-        queue order. The attributes ``core`` and ``host`` are new objects afterwards.
+        queue order. The attributes ``core`` and ``host`` are new objects afterwards. Raises GangschedError for a
+        configuration that cannot be used, and then keeps the old one.
         """
+        _require_same_profiles(self.config, config)
         state, old, changed = self._export("reconfigure"), self.host, config is not self.config
         settings = self._settings if idle is None else evolve(self._settings, idle=idle)
         callbacks = self.on_report, self.on_skipped
-        self._restore({**state, "config": config, "settings": settings}, self._plugins, self.registry)
+        parts = dict(vars(self))
+        try:
+            self._restore({**state, "config": config, "settings": settings}, self._plugins, self.registry)
+        except BaseException:
+            vars(self).update(parts)
+            raise
         self.on_report, self.on_skipped = callbacks
         self.host.bind_call = old.bind_call
         if old.evict != old.delete_victim:
@@ -771,8 +628,22 @@ class Engine:
     def queue_state(self) -> QueueState:
         """Return every waiting pod and group, and the queue that holds it: active, backoff or unschedulable."""
         state = self.core.queue_state()
-        self._settle()
+        self._driver.settle()
         return state
+
+
+def _cycle_limit(max_cycles: int | None) -> int | None:
+    return None if max_cycles is None else whole("max_cycles", max_cycles, "cycles")
+
+
+def _require_same_profiles(old: SchedulerConfig, new: object) -> None:
+    if not isinstance(new, SchedulerConfig):
+        fix = "expected a SchedulerConfig; edit a copy of engine.config, or get one from load_config()"
+        raise GangschedError(f"reconfigure: found a {type(new).__name__}, but {fix}")
+    kept = {profile.scheduler_name for profile in new.profiles}
+    for profile in old.profiles:
+        if profile.scheduler_name not in kept:
+            raise GangschedError(f'reconfigure: the profile "{profile.scheduler_name}" is missing; keep every profile')
 
 
 def _expects_victims_to_resume(config: SchedulerConfig) -> bool:

@@ -27,6 +27,8 @@ class UnschedulableEntities:
         self._by_age = EntityHeap(_parked_since)
         self.waits_for: dict[EntityKey, tuple[str, ...]] = {}
         """Every entity here, and the plugins whose events may help it."""
+        self.ungated: dict[EntityKey, None] = {}
+        """The entities that the periodic flush will retry."""
         self._by_plugin: dict[str, dict[EntityKey, Entity]] = {}
         self.ignore_hints: dict[str, dict[EntityKey, Entity]] = {}
         """The entities that ignore hints, by gating plugin; ``''`` stands for ungated ones."""
@@ -42,12 +44,18 @@ class UnschedulableEntities:
     def add(self, entity: Entity) -> None:
         """Park an entity."""
         self._by_age.enter(entity)
+        if not entity.gating_plugin:
+            self.ungated[entity.key] = None
         self._index(entity, _waits_for(entity))
 
     def refresh(self, entity: Entity) -> None:
         """Update the indexes after an entity's members, rejectors or gating plugin changed."""
         key = entity.key
         plugins = _waits_for(entity)
+        if entity.gating_plugin:
+            self.ungated.pop(key, None)
+        else:
+            self.ungated[key] = None
         if plugins != self.waits_for[key]:
             self._unindex(key)
             self._index(entity, plugins)
@@ -84,6 +92,7 @@ class UnschedulableEntities:
         entity = self._by_age.remove(key)
         if entity is not None:
             self._unindex(key)
+            self.ungated.pop(key, None)
         return entity
 
     def concerned(self, audience: Audience, tree: EntityKey | None) -> Collection[Entity]:
@@ -121,6 +130,7 @@ class UnschedulableEntities:
             assert not (entity.gating_plugin and entity.was_flushed)
             for plugin in _waits_for(entity):
                 by_plugin.setdefault(plugin, {})[entity.key] = entity
+        assert self.ungated.keys() == {entity.key for entity in self._by_age if not entity.gating_plugin}
         assert by_plugin == self._by_plugin
         gates = {entity.key: gate for entity in self._by_age if (gate := _gate_if_hints_ignored(entity)) is not None}
         assert gates == self._gate_of == {key: gate for gate, entities in self.ignore_hints.items() for key in entities}

@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from typing import Protocol
 
+from gangsched.engine.kube.expiry import next_expiry
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.observer import Observer
@@ -28,8 +30,11 @@ PERMIT_WAITS_PLAYED = 10
 Gangs that block each other's nodes time out, and may find all their nodes in a later round.
 """
 
+LONGEST_REFUSAL_PLAYED = 24 * 3600 * SECOND
+"""If only the expiry of a refusal is ahead, and it is further away than this, time skips the retries before it."""
 
-class _Engine(Protocol):
+
+class PlayedEngine(Protocol):
     core: Scheduler
     api_server: ApiServer
     on_skipped: list[Callable[[SkippedRetries], None]]
@@ -38,12 +43,13 @@ class _Engine(Protocol):
 
 
 class Playback(Observer):
-    """Drives a simulation.
+    """Chooses the instants of a simulation, which the ``Driver`` plays.
 
-    It is over when no arrival or end is ahead, and each waiting job was tried since the last change.
+    It is over when no arrival or end is ahead, no plugin's refusal has yet to expire, and each waiting job was tried
+    since the last change.
     """
 
-    def __init__(self, engine: _Engine, *, has_end: bool = False) -> None:
+    def __init__(self, engine: PlayedEngine, *, has_end: bool = False) -> None:
         """``has_end`` is True if the caller stops at a time of its own."""
         self._has_end = has_end
         self._engine, self._core, self._lifecycle = engine, engine.core, engine.api_server.lifecycle
@@ -54,6 +60,8 @@ class Playback(Observer):
         self._tried = Tried(waits=PERMIT_WAITS_PLAYED)
         # The number of retries that the core had skipped at the time of the last change.
         self._retries_before = engine.core.idle_retries
+        self._tried_since = engine.core.now
+        self._expiry: int | None = None  # when a refusal expires; looked up only once every job has been tried
         self._loop_evictions = 0
         self._has_just_looped = False
         self._is_only_retrying = False  # whether `try_again` was called since the last change
@@ -80,6 +88,7 @@ class Playback(Observer):
 
     def _retry_refused(self) -> None:
         self._tried.clear()
+        self._tried_since, self._expiry = self._core.now, None
         self._is_only_retrying = True
         self._retries_before = self._core.idle_retries
 
@@ -97,21 +106,41 @@ class Playback(Observer):
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
         # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.
-        if (coming or self._has_untried()) and (due := self._core.next_due()) is not None:
+        goes_on = bool(coming) or self._needs_retries()
+        if goes_on and not self._skips_to_expiry() and (due := self._core.next_due()) is not None:
             coming.append(due)
+        if self._expiry is not None and self._expiry > self._core.now:
+            coming.append(self._expiry)
         return min(coming, default=None)
+
+    def _needs_retries(self) -> bool:
+        """Whether a retry may still start a job: one is untried, or was refused for a reason that expires."""
+        core = self._core
+        if self._expiry is None:
+            if self._has_untried():
+                return True
+            if core.queue.waiting.backlog is not None:  # under on-release, time alone retries no job
+                return False
+            self._expiry = next_expiry(core.frameworks, core.world.pods.values(), self._tried_since)
+        if self._expiry is not None and self._expiry <= core.now:
+            self.try_again()
+            return self._needs_retries()
+        return self._expiry is not None
+
+    def _skips_to_expiry(self) -> bool:
+        return self._expiry is not None and self._expiry - self._core.now > LONGEST_REFUSAL_PLAYED
 
     def awaits_timer(self) -> bool:
         """Whether a timer is ahead that the simulation must not end before, such as a node's boot."""
-        return self._lifecycle.next_timer(awaited_only=True) is not None
+        return self._expiry is not None or self._lifecycle.next_timer(awaited_only=True) is not None
 
     def timer_may_start_a_job(self) -> bool:
         """Whether any timer is ahead, Kueue's included. Those of an eviction loop lead nowhere."""
         return self._lifecycle.next_timer() is not None and self._lifecycle.loops.current is None
 
     def pass_time(self, time: int) -> None:
-        """Call this before the instant at ``time``. If time skips over an eviction loop, the timers in between fire."""
-        if self._is_stuck_in_loop():
+        """Call this before the instant at ``time``. If time skips over retries, the timers in between fire."""
+        if self._is_stuck_in_loop() or self._skips_to_expiry():
             self._core.advance(time - self._core.now)
         self._has_just_looped = False
 
@@ -154,7 +183,7 @@ class Playback(Observer):
     deleted = applied
 
     def cycle_ended(self, report: CycleReport) -> None:
-        if not report.changed:
+        if not report.changed or not self._tried.count_nomination(report):
             self._tried.add(report.entity)
         elif self._is_only_retrying and not any(isinstance(each, Bind | Evict) for each in report.decisions):
             self._retry_refused()  # after a repair, Volcano may admit a job that still finds no node

@@ -7,9 +7,12 @@ from itertools import chain
 
 from gangsched.engine.cluster.waiting_pods import WaitingPods
 from gangsched.engine.model.decisions import Bind, Evict
-from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.status import Code
+
+NOMINATIONS_IN_A_LOOP = 20
+"""A job is in a loop if its nomination changes more often than this, while no pod is bound or evicted."""
 
 
 def wait_of(pod_key: str) -> EntityKey:
@@ -35,6 +38,7 @@ class Tried:
         self._most_waits = waits
         self._refused: dict[EntityKey, None] = {}
         self._waits: dict[str, int] = {}
+        self._nominations: dict[EntityKey, int] = {}
         self.out_of_waits: dict[EntityKey, None] = {}
 
     def __contains__(self, key: object) -> bool:
@@ -55,9 +59,25 @@ class Tried:
         self._refused.clear()
 
     def forget_waits(self) -> None:
-        """Reset the count of each pod's waits at Permit. The caller does this when the cluster has changed."""
+        """Reset the counts of waits at Permit and of nominations. Call this when the cluster has changed."""
         self._waits.clear()
+        self._nominations.clear()
         self.out_of_waits.clear()
+
+    def count_nomination(self, report: CycleReport) -> bool:
+        """Count a cycle that changed the cluster. Returns False if it only changed nominations, as a part of a loop.
+
+        A preemptor can take a node from a pod that waits at Permit, lose the node to that pod, and take it again. That
+        evicts nobody, and needs no time. Such a preemptor counts as tried until some pod is bound or evicted.
+        """
+        for decision in report.decisions:
+            if isinstance(decision, (Bind, Evict)):
+                return True
+        count = self._nominations[report.entity] = self._nominations.get(report.entity, 0) + 1
+        if count <= NOMINATIONS_IN_A_LOOP or report.entity == SESSION:
+            return True
+        self.out_of_waits[report.entity] = None
+        return False
 
     def count_present_waits(self, waiting: WaitingPods) -> None:
         """Count the wait of each pod that is already waiting at Permit when the engine starts to run.
@@ -76,7 +96,7 @@ class Tried:
 
         Call this method after calling ``add`` or ``clear`` for the same cycle.
         """
-        if self._waits and any(isinstance(each, Bind | Evict) for each in report.decisions):
+        if (self._waits or self._nominations) and any(isinstance(each, Bind | Evict) for each in report.decisions):
             self.forget_waits()
         if not (waiting.by_uid or report.ends_waits):
             return
