@@ -20,7 +20,7 @@ from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.gpus import GPU
 from gangsched_framework.handle import Handle
-from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import (
     BindPlugin,
     DeclaresPreEnqueueScope,
@@ -47,6 +47,7 @@ from gangsched_framework.interface import (
     QueueSortPlugin,
     ReservePlugin,
     RootAttempt,
+    SchedulingFunction,
     ScorePlugin,
     Sortable,
 )
@@ -108,6 +109,7 @@ __all__ = [
     "PodRequests",
     "PodSpec",
     "PodsPlacementScorePlugin",
+    "PoppedPodGroupInfo",
     "PostBindPlugin",
     "PostFilterPlugin",
     "PostFilterResult",
@@ -125,6 +127,7 @@ __all__ = [
     "Resource",
     "Resources",
     "RootAttempt",
+    "SchedulingFunction",
     "ScoreColumn",
     "ScorePlugin",
     "Snapshot",

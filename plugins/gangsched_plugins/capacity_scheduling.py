@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import reduce
+from itertools import chain, compress
 from typing import Any, NamedTuple
 
 from gangsched_framework.api import (
@@ -16,10 +18,16 @@ from gangsched_framework.api import (
     Handle,
     NodeInfo,
     Pod,
+    PodGroupCycleState,
+    PodGroupInfo,
+    PodGroupPostFilterResult,
+    PoppedPodGroupInfo,
     Preemption,
     PreemptionUnit,
     Resource,
     Resources,
+    RootAttempt,
+    SchedulingFunction,
     Status,
     parse_resources,
     unschedulable,
@@ -76,6 +84,10 @@ class CapacityScheduling(Preemption):
         self._lister = handle.lister(ELASTIC_QUOTA)
         self._read_at = -1
         self._quotas: dict[str, Quota] = {}
+        self._namespaces: frozenset[str] = frozenset()
+        self._total_min = Resources()
+        self._reclaims_part = False
+        """True while the plugin preempts for only those pods of a job that stay within their quota's ``min``."""
 
     @property
     def quotas(self) -> Mapping[str, Quota]:
@@ -83,6 +95,8 @@ class CapacityScheduling(Preemption):
         if self._read_at != self._lister.version:
             last_first = sorted(self._lister.all(), key=lambda obj: obj.key, reverse=True)
             self._read_at, self._quotas = self._lister.version, {obj.namespace: read_quota(obj) for obj in last_first}
+            self._namespaces = frozenset(self._quotas)
+            self._total_min = _sum(quota.min for quota in self._quotas.values())
         return self._quotas
 
     def events_to_register(self) -> Iterator[ClusterEventWithHint]:
@@ -93,6 +107,8 @@ class CapacityScheduling(Preemption):
     # --- the limits ---------------------------------------------------------------------------------------------------
 
     def pre_filter(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> tuple[None, Status | None]:
+        if self._reclaims_part and not self._stay_within_min([pod]):
+            return None, unschedulable(f"Pod {pod.key} would exceed the min of ElasticQuota {pod.namespace}")
         excess = next(self.excesses([pod]), None)
         if excess is None:
             return None, None
@@ -110,8 +126,8 @@ class CapacityScheduling(Preemption):
         if quota.max is not None:
             limited = [name for name in own.scalars if name in quota.max.scalars]  # the others have no limit
             yield from _above("max", own.plus(self._used(pods[0].namespace)), quota.max, limited)
-        total = _sum([own, of_others, *map(self._used, self.quotas)])
-        yield from _above("min", total, _sum(each.min for each in self.quotas.values()), total.scalars)
+        total = _sum([own, of_others, self._used(self._namespaces)])
+        yield from _above("min", total, self._total_min, total.scalars)
 
     def _requests_with_nominated(self, pods: Sequence[Pod]) -> tuple[Resources, Resources]:
         """Return two sums of resource requests that count against the ElasticQuotas when these pods are scheduled.
@@ -135,7 +151,7 @@ class CapacityScheduling(Preemption):
     def _job_of(self, pod: Pod) -> str:
         return (pod.group_key and self.handle.forest.root(pod.group_key)) or pod.key
 
-    def _used(self, namespace: str) -> Resources:
+    def _used(self, namespace: str | frozenset[str]) -> Resources:
         return self.handle.snapshot.requested_by(namespace)
 
     def _borrows(self, namespace: str, used: Resources) -> bool:
@@ -143,12 +159,60 @@ class CapacityScheduling(Preemption):
 
     # --- the victims --------------------------------------------------------------------------------------------------
 
+    def pod_group_post_filter(
+        self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
+    ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
+        """Preempt for a tree. If it would exceed its quota's ``min``, first try to reclaim for the part that does not.
+
+        Upstream judges each pod alone, so the optional pods of a job never cost its namespace the guarantee.
+        """
+        if self._may_reclaim_part(root):
+            self._reclaims_part = True
+            try:
+                result, status = super().pod_group_post_filter(
+                    state, root, lambda: self._without_failed_groups(schedule(), root.tree)
+                )
+            finally:
+                self._reclaims_part = False
+            if status is None or not status.rejected:
+                return result, status
+        return super().pod_group_post_filter(state, root, schedule)
+
+    def _may_reclaim_part(self, root: PoppedPodGroupInfo) -> bool:
+        """Return whether the tree has optional members, and only some of its waiting pods stay within the ``min``."""
+        pods, forest = [info.pod for info in root.members()], self.handle.forest
+        if self.clears(pods[0]) or self._stay_within_min(pods):
+            return False
+        is_elastic = any(len(each.children or forest.pods(each.key)) > each.group.required for each in root.tree.walk())
+        one_of_each_spec = {pod.spec: pod for pod in pods}.values()
+        return is_elastic and any(self._stay_within_min([pod]) for pod in one_of_each_spec)
+
+    def _stay_within_min(self, pods: Sequence[Pod]) -> bool:
+        namespace = pods[0].namespace
+        own, _ = self._requests_with_nominated(pods)
+        return not _above("min", own.plus(self._used(namespace)), self.quotas[namespace].min, own.scalars)
+
+    def _without_failed_groups(self, attempt: RootAttempt, tree: PodGroupInfo) -> RootAttempt:
+        """Drop the pods of the groups that have missed their minimum, so that nothing is evicted for them."""
+        placed = Counter(each.pod.group_key for each in attempt.assignments)
+
+        def started_leaves(info: PodGroupInfo) -> list[str]:
+            if info.is_leaf:
+                count = placed[info.key] + self.handle.snapshot.scheduled(info.key)
+                return [info.key] if count >= info.group.required else []
+            started = list(filter(None, map(started_leaves, info.children)))
+            return list(chain(*started)) if len(started) >= info.group.required else []
+
+        leaves = set(started_leaves(tree))
+        is_kept = [each.pod.group_key in leaves for each in attempt.assignments]
+        assignments, states = compress(attempt.assignments, is_kept), compress(attempt.states, is_kept)
+        return RootAttempt(attempt.status, tuple(assignments), tuple(states))
+
     def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterable[PreemptionUnit]:
         namespace, lower = preemptor.namespace, super().victims(preemptor, running)
         if namespace not in self.quotas:
             return [unit for unit in lower if unit.namespace not in self.quotas]
-        own, _ = self._requests_with_nominated(preemptor.pods)
-        if _above("min", own.plus(self._used(namespace)), self.quotas[namespace].min, own.scalars):
+        if not self._reclaims_part and not self._stay_within_min(preemptor.pods):
             return [unit for unit in lower if unit.namespace == namespace]
         return self._borrowed(unit for unit in running if unit.namespace != namespace and unit.namespace in self.quotas)
 
@@ -190,7 +254,7 @@ class CapacityScheduling(Preemption):
         """
         if self.clears(pods[0]):
             return pods[0].namespace, self._lister.version
-        amounts = (*self._requests_with_nominated(pods), *map(self._used, self.quotas))
+        amounts = (*self._requests_with_nominated(pods), self._used(pods[0].namespace), self._used(self._namespaces))
         return tuple(pod.key for pod in pods), self._lister.version, repr(amounts)
 
     def powerless(self, priority: int) -> bool:

@@ -108,14 +108,15 @@ class Snapshot:
         """Return how many pods of a PodGroup are bound or assumed, including those that this cycle may still revert."""
         return self.forest.scheduled_count(leaf) + self._group_delta.get(leaf, 0)
 
-    def requested_by(self, namespace: str) -> Resources:
+    def requested_by(self, namespace: str | frozenset[str]) -> Resources:
         """Return the total requests of a namespace's bound, assumed and terminating pods, with this cycle's changes.
 
-        The sums are kept up to date from the first call on, so a call does not count the pods again.
+        For a frozenset of namespaces, return the total of them all. The sums are kept up to date from the first call
+        on, so a call does not count the pods again.
         """
         if self._by_namespace is None:
             self._by_namespace = NamespaceRequests(self.table)
-        return self._by_namespace.of(namespace)
+        return self._by_namespace.of(namespace) if isinstance(namespace, str) else self._by_namespace.of_all(namespace)
 
     # --- tentative steps ------------------------------------------------------------------------------------------
 
