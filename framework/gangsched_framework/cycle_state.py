@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Any, Protocol
 
-from gangsched_framework.saved_state import State, detached
+from gangsched_framework.saved_state import IfStorable, State, detached
 
 
 class StateData(Protocol):
@@ -53,7 +54,21 @@ class PlacementCycleState(_Store):
 
 
 _OF_NODE_SEARCH = re.compile(r"^Pre(Filter|Score)|/(filter|score)$")
+_NEVER_COPIED: set[str] = set()
 _NOBODY: frozenset[str] = frozenset()
+
+
+def search_key(key: str) -> str:
+    """Declare that a built-in plugin uses ``key`` only while a pod's node is chosen, and return the key.
+
+    A copy of the engine leaves such a value out, because it may refer to this engine's nodes and caches.
+    """
+    _NEVER_COPIED.add(key)
+    return key
+
+
+def _copied(value: Any) -> Any:
+    return value.clone() if hasattr(value, "clone") else detached(value)
 
 
 class CycleState(_Store):
@@ -73,13 +88,20 @@ class CycleState(_Store):
     def export_state(self) -> State:
         """Copy the stored values, because Unreserve may still read them.
 
-        The values for Filter and Score are left out, because they refer to this engine's nodes.
+        What a user's PreFilter or PreScore has stored is usually not read again. So if it cannot be copied or saved, it
+        is left out, and does not fail the copy.
         """
-        kept = {key: value for key, value in self._data.items() if not _OF_NODE_SEARCH.search(key)}
-        return {key: value.clone() if hasattr(value, "clone") else detached(value) for key, value in kept.items()}
+        exported: State = {}
+        for key, value in self._data.items():
+            if not _OF_NODE_SEARCH.search(key):
+                exported[key] = _copied(value)
+            elif key not in _NEVER_COPIED:
+                with suppress(Exception):
+                    exported[key] = IfStorable(_copied(value))
+        return exported
 
     def restore_state(self, state: State) -> None:
-        self._data = state
+        self._data = {key: each.value if isinstance(each, IfStorable) else each for key, each in state.items()}
 
     def clone(self) -> CycleState:
         """Return a copy of the store. Values that have a ``clone`` method are cloned; others are shared."""

@@ -9,6 +9,7 @@ The keys of a state are the checkpoint format. Read a key that an earlier releas
 
 from __future__ import annotations
 
+import pickle
 from copy import deepcopy
 from typing import Any
 
@@ -24,6 +25,19 @@ class Derived:
     """Marks a part of a state that can be recomputed from the rest. A fork reuses it; a checkpoint stores None."""
 
     value: Any
+
+
+@frozen
+class IfStorable:
+    """Marks a user's value that a fork keeps. A checkpoint or a pickle that cannot hold the value stores None."""
+
+    value: Any
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        try:
+            return pickle.loads, (pickle.dumps(self.value),)
+        except Exception:  # a user's object may raise anything
+            return IfStorable, (None,)
 
 
 def detached(value: Any) -> Any:

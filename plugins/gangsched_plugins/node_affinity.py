@@ -8,7 +8,7 @@ from typing import Any
 from attrs import frozen
 
 from gangsched_framework.columns import Columns, filter_by_class, score_by_class
-from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.cycle_state import CycleState, search_key
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
@@ -30,8 +30,8 @@ from gangsched_framework.status import Code, Status, error, skip, unresolvable
 from gangsched_plugins.common.normalize import normalize_by_maximum
 from gangsched_plugins.names import NODE_AFFINITY
 
-_FILTER_STATE = f"PreFilter{NODE_AFFINITY}"
-_SCORE_STATE = f"PreScore{NODE_AFFINITY}"
+_FILTER_STATE = search_key(f"PreFilter{NODE_AFFINITY}")
+_SCORE_STATE = search_key(f"PreScore{NODE_AFFINITY}")
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 _CONFLICT = unresolvable("pod affinity terms conflict", plugin=NODE_AFFINITY)

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from attrs import define, field, frozen
 
-from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.cycle_state import CycleState, search_key
 from gangsched_framework.interface import (
     MAX_NODE_SCORE,
     FilterPlugin,
@@ -54,7 +54,7 @@ class Unprepared:
         return error(self.complaint)
 
 
-_ANSWERS = "PreFilter/answers"
+_ANSWERS = search_key("PreFilter/answers")
 _Answers = dict[str, tuple[frozenset[str] | None, Status | None]]
 
 

@@ -100,6 +100,10 @@ class NodeInfo:
         """Return the image's size in bytes, as the first node to list it reported, or 0 if this node lacks it."""
         return self._rows.images.size(self.name, name)
 
+    def __deepcopy__(self, memo: object) -> NodeInfo:
+        """Return this view itself, so that copying a plugin's data does not copy the whole node table."""
+        return self
+
     def __repr__(self) -> str:
         return f"NodeInfo({self.name})"
 

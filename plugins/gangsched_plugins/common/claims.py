@@ -8,7 +8,7 @@ from typing import Any
 from gangsched_framework.claims.stored import NodeSelector
 from gangsched_framework.claims.writes import ClaimWrite
 from gangsched_framework.columns import SILENT, Columns
-from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.cycle_state import CycleState, search_key
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any
@@ -30,7 +30,7 @@ class ClaimPlugin:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._handle = handle
-        self._key = f"PreFilter{self.name}"
+        self._key = search_key(f"PreFilter{self.name}")
 
     def applies_to(self, spec: PodSpec) -> bool:
         return bool(spec.claims or spec.claim_templates)

@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from gangsched_framework.columns import Columns
-from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.cycle_state import CycleState, search_key
 from gangsched_framework.events import ClusterEventWithHint
 from gangsched_framework.handle import Handle
 from gangsched_framework.matching.selectors import Labels
@@ -25,7 +25,7 @@ from gangsched_plugins.inter_pod_affinity.terms import NO_LABELS, MatchCounts, T
 _AFFINITY = unresolvable("node(s) didn't match pod affinity rules", plugin=names.INTER_POD_AFFINITY)
 _ANTI = unschedulable("node(s) didn't match pod anti-affinity rules", plugin=names.INTER_POD_AFFINITY)
 _EXISTING = unschedulable("node(s) didn't satisfy existing pods anti-affinity rules", plugin=names.INTER_POD_AFFINITY)
-_FILTER, _SCORE = "InterPodAffinity/filter", "InterPodAffinity/score"
+_FILTER, _SCORE = search_key("InterPodAffinity/filter"), search_key("InterPodAffinity/score")
 
 
 class InterPodAffinity:

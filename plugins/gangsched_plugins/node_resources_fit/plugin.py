@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from gangsched_framework.columns import Columns
-from gangsched_framework.cycle_state import CycleState, PlacementCycleState
+from gangsched_framework.cycle_state import CycleState, PlacementCycleState, search_key
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo
@@ -34,8 +34,8 @@ from gangsched_plugins.node_resources_fit.columnar_score import (
 from gangsched_plugins.node_resources_fit.fitting import Demand, fits_empty, refusal, some_asked_resource_grew
 from gangsched_plugins.node_resources_fit.strategies import Share, mean_use, score_node, score_placement, shares_of
 
-_FILTER_STATE = f"PreFilter{NODE_RESOURCES_FIT}"
-_SCORE_STATE = f"PreScore{NODE_RESOURCES_FIT}"
+_FILTER_STATE = search_key(f"PreFilter{NODE_RESOURCES_FIT}")
+_SCORE_STATE = search_key(f"PreScore{NODE_RESOURCES_FIT}")
 _MAX_CAPACITIES = 4096
 
 

@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from gangsched_framework.columns import SILENT, Columns
-from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.cycle_state import CycleState, search_key
 from gangsched_framework.events import ClusterEventWithHint
 from gangsched_framework.handle import Handle
 from gangsched_framework.matching.selectors import SelectorError
@@ -38,7 +38,7 @@ _VERDICTS = {
     "missing": unresolvable(f"{_SKEW} (missing required label)", plugin=names.POD_TOPOLOGY_SPREAD),
     "skew": unschedulable(_SKEW, plugin=names.POD_TOPOLOGY_SPREAD),
 }
-_FILTER, _SCORE = "PodTopologySpread/filter", "PodTopologySpread/score"
+_FILTER, _SCORE = search_key("PodTopologySpread/filter"), search_key("PodTopologySpread/score")
 
 
 class PodTopologySpread:

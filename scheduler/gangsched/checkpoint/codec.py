@@ -19,8 +19,10 @@ from gangsched_framework.custom_objects import ReadOnlyDict
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.plain import plain_scalar
-from gangsched_framework.saved_state import Derived
+from gangsched_framework.saved_state import Derived, IfStorable
 from gangsched_framework.values import Unset
+
+_LONG_TEXT = 4096
 
 _FACTORIES: Mapping[str, Any] = {each.__name__: each for each in (int, float, str, list, dict, set, Counter)}
 """The factories that a stored ``defaultdict`` may have."""
@@ -58,9 +60,12 @@ class _Encoder:
         self.objects: list[Any] = []
         self._stored = {each.cls: each for each in stored_types().values()}
         self._refs: dict[int, list[Any]] = {}
+        self._text_refs: dict[str, list[Any]] = {}
 
     def value(self, value: Any) -> Any:
         kind = type(value)
+        if kind is str and len(value) > _LONG_TEXT:
+            return self._text_ref(value)
         if kind in (str, int, bool) or value is None:
             return value
         if kind in (tuple, list):
@@ -88,6 +93,11 @@ class _Encoder:
     def _plugin_value(self, value: Any) -> Any:
         """The types that only a user's plugin stores."""
         kind = type(value)
+        if kind is IfStorable:
+            try:
+                return self.value(value.value)
+            except GangschedError:
+                return None
         if kind in (Counter, OrderedDict):
             return [kind.__name__, self.value(dict(value))]
         if kind is defaultdict and value.default_factory in _FACTORIES.values():
@@ -102,6 +112,13 @@ class _Encoder:
             f"save: found a {kind.__name__} in a plugin's arguments or state, or in an object; a checkpoint can hold "
             "only numbers, text, dict, list, tuple, set and API objects"
         )
+
+    def _text_ref(self, text: str) -> list[Any]:
+        """Write a long text once. All the groups of a large tree that has failed carry the same long message."""
+        if text not in self._text_refs:
+            self._text_refs[text] = ["ref", len(self.objects)]
+            self.objects.append(text)
+        return self._text_refs[text]
 
     def _ref(self, value: Any) -> list[Any]:
         if id(value) not in self._refs:
