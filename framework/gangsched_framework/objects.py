@@ -29,7 +29,8 @@ from gangsched_framework.policies import (
     Queue,
     ResourceQuota,
 )
-from gangsched_framework.resources import NOTHING, PodRequests, Resources, StatusAmounts
+from gangsched_framework.reprs import counted
+from gangsched_framework.resources import NOTHING, PodRequests, Resources, StatusAmounts, amounts_text
 from gangsched_framework.values import UNSET, value
 
 DEFAULT_SCHEDULER = "default-scheduler"
@@ -106,6 +107,17 @@ class Pod(_PodFields):
     ``priority`` comes from ``spec.priority`` or the pod's PriorityClass, and is 0 without either. ``owner`` is the kind
     and name of its controller. Timestamps are in nanoseconds.
     """
+
+    def __repr__(self) -> str:
+        parts = (
+            f"on {self.node_name}" if self.node_name else "no node",
+            self.terminal and self.status.phase,
+            self.deleting and "terminating",
+            self.group_name and f"group {self.group_name}",
+            self.priority != 0 and f"priority {self.priority}",
+            amounts_text(self.incoming.requested),
+        )
+        return f"<Pod {self.key}: {', '.join(filter(None, parts))}>"
 
     @property
     def entity_key(self) -> EntityKey:
@@ -249,6 +261,14 @@ class Node:
     written_allocatable: Mapping[str, int] = {}
     is_dated: bool = False
 
+    def __repr__(self) -> str:
+        parts = (
+            amounts_text(self.allocatable) or "no resources",
+            "cordoned" if self.unschedulable else "",
+            counted(len(self.taints), "taint") if self.taints else "",
+        )
+        return f"<Node {self.name}: {', '.join(filter(None, parts))}>"
+
 
 @frozen(eq=False)
 class Pool:
@@ -317,6 +337,15 @@ class _Group:
     effective_priority: int = field(init=False, repr=False, default=Factory(lambda g: g.priority or 0, takes_self=True))
     """``spec.priority``, or 0 if it is not set."""
 
+    def __repr__(self) -> str:
+        parts = (
+            f"minimum {self.minimum}" if self.gang else "basic",
+            self.parent_name and f"parent {self.parent_name}",
+            self.topology_key and f"topology {self.topology_key}",
+            f"priority {self.priority}" if self.priority else "",
+        )
+        return f"<{type(self).__name__} {self.namespace}/{self.name}: {', '.join(filter(None, parts))}>"
+
     @property
     def gang(self) -> bool:
         """Whether the policy is ``gang`` (else ``basic``)."""
@@ -379,7 +408,7 @@ class _Group:
         return group
 
 
-@frozen(eq=False)
+@frozen(eq=False, repr=False)
 class PodGroup(_Group):
     """A group of pods, and a leaf in a tree of groups. ``minimum`` is its ``minCount``."""
 
@@ -395,7 +424,7 @@ class PodGroup(_Group):
         return max(self.required, needs_in(self.annotations).total()) if NEEDS in self.annotations else self.required
 
 
-@frozen(eq=False)
+@frozen(eq=False, repr=False)
 class CompositePodGroup(_Group):
     """A group of PodGroups and other CompositePodGroups. ``minimum`` is its ``minGroupCount``."""
 

@@ -9,6 +9,7 @@ from warnings import warn
 from attrs import Factory, field, frozen
 
 from gangsched_framework.errors import GangschedWarning
+from gangsched_framework.quantity import UNIT, Format, Quantity
 
 CPU = "cpu"
 MEMORY = "memory"
@@ -41,6 +42,9 @@ class Resources:
     ephemeral_storage: int = 0
     pods: int = 0
     scalars: Mapping[str, int] = {}
+
+    def __repr__(self) -> str:
+        return f"Resources({amounts_text(self)})"
 
     def get(self, name: str) -> int:
         """Return the amount of the resource ``name``, or 0 if it is absent.
@@ -82,6 +86,20 @@ class Resources:
 
 
 NOTHING = Resources()
+
+
+def amounts_text(resources: Resources) -> str:
+    """Write the exact amounts as a manifest does, as in ``cpu=500m, memory=2Gi, nvidia.com/gpu=8``."""
+    names = (*filter(resources.get, (*REQUESTED, PODS)), *resources.scalars)
+    return ", ".join(f"{name}={_amount_text(name, resources.get(name))}" for name in names)
+
+
+def _amount_text(name: str, amount: int) -> str:
+    if name == CPU:
+        return f"{amount}m" if amount % 1000 else str(amount // 1000)
+    if name in (MEMORY, EPHEMERAL_STORAGE) or name.startswith(HUGE_PAGES):
+        return min((Quantity(amount * UNIT, form).canonical for form in (Format.BINARY, Format.DECIMAL)), key=len)
+    return str(amount)
 
 
 class StatusAmounts(NamedTuple):

@@ -69,6 +69,11 @@ class Status:
         return ", ".join(self.reasons)
 
     @property
+    def brief(self) -> str:
+        """``message`` for people: without the sentence that the real scheduler repeats for each group of a tree."""
+        return self.message
+
+    @property
     def rejected(self) -> bool:
         return self.code in _REJECTED
 
@@ -91,6 +96,37 @@ class WaitStatus(Status):
     timeouts: Mapping[str, int] = field(kw_only=True)
 
 
+@value(eq=False, repr=False)
+class RepeatingStatus(Status):
+    """The status that many groups of a failed tree share. Its last reason stands once for each of those groups.
+
+    The texts are joined once, because a copy for each group would take memory in the square of the tree's size.
+    """
+
+    _message: str = field(kw_only=True, alias="message")
+    _brief: str = field(kw_only=True, alias="brief")
+
+    @classmethod
+    def of(cls, status: Status, reason: str, times: int) -> Status:
+        """Return ``status`` with ``reason`` appended that many times."""
+        once = status.with_reasons(reason)
+        if times == 1:
+            return once
+        reasons = (*status.reasons, *[reason] * times)
+        return cls(status.code, reasons, status.plugin, message=", ".join(reasons), brief=once.message)
+
+    @property
+    def message(self) -> str:
+        return self._message
+
+    @property
+    def brief(self) -> str:
+        return self._brief
+
+    def __repr__(self) -> str:
+        return repr(Status(self.code, (self._brief,), self.plugin))
+
+
 SUCCESS = Status(Code.SUCCESS)
 SKIP = Status(Code.SKIP)
 
@@ -110,15 +146,23 @@ def error(*reasons: str, plugin: str = "") -> Status:
     return Status(_ERROR, reasons, plugin)
 
 
-def wait(timeout: timedelta) -> Status:
-    """Keep the pod on its node, unbound, until your plugin allows or rejects it. Return it from Permit.
+def wait(timeout: timedelta | None = None, *, reason: str = "") -> Status:
+    """Put off the verdict on a pod at Permit, or on a group at PlacementFeasible.
 
-    Find the pod again in ``handle.waiting_pods``. When ``timeout`` has passed in simulated time, the pod is rejected.
-    As upstream, a timeout above 15 minutes counts as 15 minutes.
+    Permit must give a ``timeout``. The pod stays on its node, unbound, until your plugin finds it in
+    ``handle.waiting_pods`` and allows or rejects it. When ``timeout`` has passed in simulated time, the pod is
+    rejected. As upstream, a negative timeout expires at once, and one above 15 minutes counts as 15 minutes.
+
+    PlacementFeasible gives none. If its last answer for a group is to wait, the group is rejected with ``reason``.
     """
+    reasons = (reason,) if reason else ()
+    if timeout is None:
+        return Status(Code.WAIT, reasons)
     if not is_timedelta(timeout):
-        raise GangschedError(f"wait: found {timeout!r}, but expected a timedelta, such as timedelta(seconds=60)")
-    return WaitStatus(Code.WAIT, timeouts={"": whole("wait", timeout, "nanoseconds")})
+        hint = "; give a text as reason=…" if isinstance(timeout, str) else ""
+        raise GangschedError(f"wait: found {timeout!r}, but expected a timedelta, such as timedelta(seconds=60){hint}")
+    zero = timeout * 0  # of the timeout's own type, which may be numpy's
+    return WaitStatus(Code.WAIT, reasons, timeouts={"": whole("wait", max(timeout, zero), "nanoseconds")})
 
 
 def skip() -> Status:

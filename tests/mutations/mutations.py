@@ -714,7 +714,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "return raw if raw.code is Code.ERROR else parent",
         "return raw",
     ),
-    _engine("kube/complete", "the post-filter's reason is shown once", "*[reason] * sharers[id(status)]", "reason"),
+    _engine("kube/complete", "the post-filter's reason is shown once", "reason, count)", "reason, 1)"),
     _engine(
         "kube/complete",
         "a placed pod of a failed leaf keeps its nomination",

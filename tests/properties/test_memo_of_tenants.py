@@ -13,6 +13,7 @@ from gangsched.host.default import Host
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
+from tests.in_full import in_full
 from tests.properties.fair_story import fair_configuration
 
 TENANTS = ("a", "b", "c")
@@ -60,7 +61,7 @@ class Cluster:
     def _cycles(self) -> Iterator[str]:
         while (report := self.core.step()) is not None:
             self.host.carry_out(report.decisions)
-            yield repr(report)
+            yield in_full(report)
 
 
 def _gang(rng: Random, number: int) -> Iterator[ClusterObject]:

@@ -8,6 +8,7 @@ import pytest
 
 from gangsched import Engine, FeatureGates, GangschedError, default_config
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from tests.in_full import in_full
 from tests.properties.same import spelled
 from tests.scheduler.checkpoint.test_fork import URGENT, WEB, busy, node
 
@@ -65,7 +66,7 @@ def test_results_pickle():
     reports = engine.run()
     assert list(map(spelled, pickled(reports))) == list(map(spelled, reports))
     for value in (engine.config, engine.queue_state(), engine.shares(), engine.explain("wide")):
-        assert repr(pickled(value)) == repr(value)
+        assert in_full(pickled(value)) == in_full(value)
 
 
 def test_a_config_keeps_its_feature_gates():

@@ -212,7 +212,7 @@ def _explain_status(report: CycleReport, flipped: Sequence[str], running: bool) 
     if any(isinstance(outcome, Refused) and outcome.nominated for outcome in report.pods.values()):
         return "The attempt counts as failed. Each nominated pod keeps its node reserved until the next one."
     if not flipped:
-        return status.message if status is not None and not status.ok else "What was assumed is now bound."
+        return status.brief if status is not None and not status.ok else "What was assumed is now bound."
     text = f"S→F: {names(*flipped)} succeeded in the walk, but a group above failed, so the final status is a failure."
     if running and status is not None and not status.ok:
         text += " A root also fails when it places no new pod. Pods that were bound earlier keep running."

@@ -27,11 +27,13 @@ from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
 from gangsched.engine.wiring import wire
 from gangsched_framework.custom_objects import CustomKind
+from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError, whole
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
+from gangsched_framework.reprs import census
 from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
 from gangsched_framework.saved_state import State
 from gangsched_framework.speeds import SpeedRule, Speeds
@@ -110,6 +112,11 @@ class Scheduler:
         self._registry = registry
         self._cycles_begun = 0  # sessions count, skipped retries do not
         self._open: Cycle | None = None  # the cycle that ``pop`` last gave to the host
+
+    def __repr__(self) -> str:
+        return (
+            f"<{type(self).__name__} at {go_duration(self.now)}: {census(self.world.nodes, self.world.pods.values())}>"
+        )
 
     @property
     def speeds(self) -> Speeds:
@@ -392,7 +399,7 @@ class Scheduler:
         entity = self.queue.rehearsed(key)
         if entity is None:
             return self._sessions.rehearse(key)
-        context = evolve(self._context, log=StageLog(False))
+        context = evolve(self._context, log=StageLog(False, self.clock))
         cycle = CYCLES[entity.__class__](context, entity, self._cycles_begun, self.clock.time)
         return rehearse(cycle, self.tracer, self._handle, self.algorithm)
 

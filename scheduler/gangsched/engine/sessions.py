@@ -79,7 +79,8 @@ class Sessions:
         assert self.volcano is not None
         report = self.volcano.run_session(number)
         if self._log.on:
-            self._log.stage("session", report.cycle, SESSION, decisions=len(report.decisions))
+            decisions = report.decisions
+            self._log.result("session", report.cycle, SESSION, report.pods, decisions, decisions=len(decisions))
         return report
 
     def rehearse(self, job: EntityKey) -> tuple[TraceStep, ...]:

@@ -109,7 +109,7 @@ def wire(
         outbox,
         tracer,
         handle.frameworks,
-        StageLog(settings.logging),
+        StageLog(settings.logging, clock),
         settings.groups,
         accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),

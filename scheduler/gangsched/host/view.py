@@ -18,9 +18,11 @@ from gangsched.host.jobs import JobIndex, state_of
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.expansion import Expansion
+from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Group, Node, Pod, Queue
-from gangsched_framework.resources import Resources
+from gangsched_framework.reprs import census, counted
+from gangsched_framework.resources import Resources, amounts_text
 
 __all__ = ["ClusterView", "JobView", "NodeView"]
 
@@ -33,6 +35,9 @@ class NodeView:
     """The API object, with labels, taints and ``allocatable``."""
     pods: tuple[Pod, ...]
     """The pods that are bound to the node or assumed on it. One that waits at Permit has no ``node_name`` yet."""
+
+    def __repr__(self) -> str:
+        return f"<NodeView {self.name}: {counted(len(self.pods), 'pod')}, free: {amounts_text(self.free) or 'nothing'}>"
 
     @property
     def name(self) -> str:
@@ -62,6 +67,10 @@ class JobView:
     pods: tuple[Pod, ...]
     """Its pods that have not ended."""
 
+    def __repr__(self) -> str:
+        pods = f"{self.bound} of {counted(len(self.pods), 'pod')} bound"
+        return f"<JobView {self.name}: {self.state}, {pods}, queue {self.queue}>"
+
     @cached_property
     def bound(self) -> int:
         """How many of the pods have a node."""
@@ -78,6 +87,16 @@ class _Engine(Protocol):
     api_server: ApiServer
 
 
+def summary_of(engine: _Engine) -> str:
+    """Give the engine's time and size for a repr. This changes nothing, so a debugger may call it in a cycle."""
+    try:
+        world, now = engine.core.world, engine.core.now
+    except GangschedError as failure:
+        return f"is unusable: {failure}"
+    pods = {**world.pods, **engine.api_server.admission.held}
+    return f"at {go_duration(now)}: {census(world.nodes, pods.values())}"
+
+
 class ClusterView:
     """What an engine holds between cycles. Each attribute is a snapshot, so a loop over it may change the engine."""
 
@@ -86,6 +105,9 @@ class ClusterView:
         # A view is made again only when its pods have changed.
         self._node_views: dict[str, NodeView] = {}
         self._job_views: dict[str, JobView] = {}
+
+    def __repr__(self) -> str:
+        return f"<ClusterView {summary_of(self._engine)}>"
 
     def __reduce__(self) -> tuple[object, ...]:
         """Pickle by engine, so that the copy of an object that holds this view sees the copied engine."""

@@ -9,6 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.engine.model.stage_log import unlogged
 from gangsched.host.sources import Source, flat
 from gangsched.manifests.dumps.facts import text_at
 from gangsched.whatif.result import WhatIf
@@ -85,6 +86,7 @@ def _node_name(node: object) -> str:
     return node if isinstance(node, str) else node.name
 
 
+@unlogged()
 def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
     """Apply the what-if changes in ``trial`` to the engine ``changed``, and return how its outcome differs from that of
     the engine ``unchanged``.

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from attrs import evolve
 
+from gangsched.engine.model.stage_log import unlogged
 from gangsched.host.lookup import name_of_client_object
 from gangsched.host.names import VCJOB, Name, means, means_other_job
 from gangsched.host.targets import Target
@@ -91,6 +92,7 @@ def _with_released_name(case: Case, answer: Answer) -> Answer:
     return evolve(answer, job=released, titles={**answer.titles, released: answer.job})
 
 
+@unlogged()
 def why(
     engine: Simulator, target: Target | None, namespace: str | None, on_cause: _OnCause | None = None
 ) -> Answer | list[Answer]:
@@ -215,6 +217,7 @@ def _without_repeats(answers: Iterable[Answer]) -> Iterator[Answer]:
         told |= first
 
 
+@unlogged()
 def recent_failures(engine: Simulator, namespace: str | None) -> list[Answer]:
     """An answer for each workload or bare pod that has failed in the input's last day, the latest first."""
     engine.core.require_closed("recent_failures")

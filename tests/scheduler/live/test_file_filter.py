@@ -16,6 +16,7 @@ from gangsched.live.recording.file_filter import FileFilter
 from gangsched.live.recording.record import Recorder
 from gangsched.live.recording.secrets import without_log
 from tests.docs.pages import ROOT
+from tests.in_full import in_full
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.live import objects as live
 from tests.scheduler.live.scripted import changed, stored
@@ -360,7 +361,9 @@ def test_a_recording_names_a_key_that_it_drops_later(profiled, keep):
 
 def test_a_workload_gives_the_same_pods_and_groups():
     full, kept = loaded(*workloads()).cluster, loaded(*map(written, workloads())).cluster
-    assert repr([*kept.pods.values(), *kept.groups.values()]) == repr([*full.pods.values(), *full.groups.values()])
+    assert in_full([*kept.pods.values(), *kept.groups.values()]) == in_full(
+        [*full.pods.values(), *full.groups.values()]
+    )
 
 
 DUMPS = sorted(path for path in (ROOT / "examples").rglob("*.yaml") if "resourceVersion" in path.read_text())

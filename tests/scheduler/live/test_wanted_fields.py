@@ -13,6 +13,7 @@ from gangsched.live.client.resources import RECORDED, SNAPSHOT
 from gangsched.manifests.kueue import store
 from gangsched.manifests.reading import shapes
 from tests.docs.pages import ROOT
+from tests.in_full import in_full
 from tests.scheduler.why.manifests import dumped, job, node, obj, pod, template, vcjob
 
 # --- no free text stays -----------------------------------------------------------------------------------------------
@@ -192,8 +193,8 @@ def loaded(manifests):
 def test_a_workload_gives_the_same_pods_groups_and_warnings():
     full, kept = loaded(workloads()), loaded(map(redacted, workloads()))
     assert len({pod.workload for pod in full.cluster.pods.values()}) == len(workloads()) - 1
-    assert list(map(repr, kept.cluster.pods.values())) == list(map(repr, full.cluster.pods.values()))
-    assert list(map(repr, kept.cluster.groups.values())) == list(map(repr, full.cluster.groups.values()))
+    assert list(map(in_full, kept.cluster.pods.values())) == list(map(in_full, full.cluster.pods.values()))
+    assert list(map(in_full, kept.cluster.groups.values())) == list(map(in_full, full.cluster.groups.values()))
     assert kept.warnings == full.warnings
 
 

@@ -11,6 +11,7 @@ from benchmarks.dump_loading import node, pod
 from gangsched.cli.run import run
 from gangsched.config import load_config
 from gangsched.manifests import Decoder, InputError, read_files
+from tests.in_full import in_full
 
 CONTAINERS = [{"name": "c", "image": "x"}]
 
@@ -95,7 +96,7 @@ def test_trimming_changes_nothing_that_the_scheduler_reads(read):
     _, first, second = read([NODE, POD, OTHER]).objects
     (whole,) = Decoder().decode({**POD, "metadata": {**POD["metadata"], "resourceVersion": None}})
     conditions = (whole.condition("Ready"), whole.condition("PodScheduled"))
-    assert repr(first) == repr(whole.with_status(evolve(whole.status, conditions=conditions)))
+    assert in_full(first) == in_full(whole.with_status(evolve(whole.status, conditions=conditions)))
     assert first.spec is second.spec
 
 

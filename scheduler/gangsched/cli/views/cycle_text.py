@@ -124,7 +124,7 @@ def _group(key: EntityKey, raw: Code | None, verdict: GroupVerdict) -> str:
     elif raw is None and not status.ok:
         shown = f"not evaluated, {shown}"
     waiting = " (waits for preempted pods to leave)" if verdict.waiting_on_preemption else ""
-    return f"{key}: {shown}{waiting}" + (f": {status.message}" if status.message else "")
+    return f"{key}: {shown}{waiting}" + (f": {status.brief}" if status.brief else "")
 
 
 def _pod(pod: str, outcome: PodVerdict) -> str:

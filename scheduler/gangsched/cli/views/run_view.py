@@ -222,7 +222,7 @@ class _Viewer:
         if status is None and (early := self._seen.early.get(self._root(key))) is not None:
             status = early.root
         code = status.code.value if status else PENDING
-        message = status.message if status else ""
+        message = status.brief if status else ""
         pods = len(members) + sum(self._held_of[leaf] for leaf in self._leaves(key))
         yield GroupView(key, depth, code, bound, pods, message, self._scheduled(key))
         for child in self._forest.children(key):

@@ -6,7 +6,8 @@ verdict, and ``kube/permit_cycle.py`` acts on it before the next pod is popped.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import heappop, heappush
 from itertools import count
 
@@ -14,7 +15,7 @@ from attrs import define
 
 from gangsched.engine.model.results import PodOutcome
 from gangsched_framework.durations import SECOND, go_duration
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.status import SUCCESS, Status, error, unschedulable
 
 MAX_TIMEOUT = 15 * 60 * SECOND
@@ -78,7 +79,9 @@ class WaitingPods:
     def __init__(self, is_dry_run: Callable[[], bool]) -> None:
         self.is_dry_run = is_dry_run
         self.by_uid: dict[str, WaitingPod] = {}
-        self.decided: dict[str, WaitingPod] = {}
+        self._count_by_group: Counter[EntityKey | None] = Counter()
+        # Pods leave from the front, and a plain dict would scan the gaps that they leave to find its first item.
+        self.decided: OrderedDict[str, WaitingPod] = OrderedDict()
         """The pods that have a verdict, by UID and in the order of their verdicts."""
         self.refusal = ""
         """If the host cannot let a pod wait, the reason. A Wait is then an Error."""
@@ -91,6 +94,10 @@ class WaitingPods:
     def __len__(self) -> int:
         return len(self.by_uid)
 
+    def any_in(self, leaves: Iterable[EntityKey]) -> bool:
+        """Return whether a pod of one of these PodGroups waits at Permit."""
+        return any(leaf in self._count_by_group for leaf in leaves)
+
     def add(self, outcome: PodOutcome, since: int, timeouts: Mapping[str, int]) -> WaitingPod:
         """Register an assumed pod as waiting at Permit from the time ``since``, and return its ``WaitingPod``.
 
@@ -98,6 +105,7 @@ class WaitingPods:
         """
         capped = {plugin: min(timeout, MAX_TIMEOUT) for plugin, timeout in timeouts.items()}
         waiting = self.by_uid[outcome.info.pod.uid] = WaitingPod(self, outcome, since, capped)
+        self._count_by_group[waiting.pod.group_key] += 1
         for plugin, timeout in capped.items():
             heappush(self._timers, (since + timeout, next(self._timer_numbers), waiting, plugin))
         return waiting
@@ -105,6 +113,10 @@ class WaitingPods:
     def remove(self, waiting: WaitingPod) -> None:
         """Remove a pod that was allowed or rejected at Permit, when the scheduler goes on to bind or requeue it."""
         del self.by_uid[waiting.pod.uid], self.decided[waiting.pod.uid]
+        group = waiting.pod.group_key
+        self._count_by_group[group] -= 1
+        if not self._count_by_group[group]:
+            del self._count_by_group[group]
 
     def decide(self, waiting: WaitingPod, verdict: Status) -> None:
         """Record the status that allows or rejects a pod waiting at Permit, unless a status is already recorded."""

@@ -17,7 +17,7 @@ from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, PodOutcome
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
-from gangsched_framework.status import Code, Status, error
+from gangsched_framework.status import Code, RepeatingStatus, Status, error
 from gangsched_framework.values import value
 
 End = PodOutcome | tuple[QueuedPodInfo, Failure]
@@ -54,11 +54,11 @@ def append_reasons(final: Mapping[EntityKey, Status], reason: str) -> Statuses:
     Upstream appends in place, and a child that took its parent's status shares that object. So a status that n groups
     share shows the message n times. This reproduces that text.
     """
-    sharers: dict[int, int] = {}
+    sharers: dict[Status, int] = {}  # a Status is compared by identity
     for status in final.values():
-        sharers[id(status)] = sharers.get(id(status), 0) + 1
-    appended = {id(status): status.with_reasons(*[reason] * sharers[id(status)]) for status in final.values()}
-    return {key: appended[id(status)] for key, status in final.items()}
+        sharers[status] = sharers.get(status, 0) + 1
+    appended = {status: RepeatingStatus.of(status, reason, count) for status, count in sharers.items()}
+    return {key: appended[status] for key, status in final.items()}
 
 
 @value(eq=False)

@@ -155,7 +155,7 @@ class GroupCycle:
         state = PodGroupCycleState()
         result = algorithm.run_root(tree, leaves, state)
         if context.log.on:
-            self._log("decided", root=result.status.code.value)
+            self._log("decided", root=result.status.code.value, reason=result.status.message)
         if context.trace.on:
             context.trace.add("root", self.entity.key, f"{result.status.code.value} {result.status.message}".strip())
         return Evaluated(attempt, state, result)
@@ -260,7 +260,7 @@ class GroupCycle:
                 context.committer.write_group(info.group, status)
             verdicts[info.key] = GroupVerdict(status, waiting_on_preemption)
         if context.log.on:
-            self._log("submitted", pods=len(pods))
+            context.log.result("submitted", self.number, tree.key, pods, context.outbox.peek(), pods=len(pods))
 
         context.queue.add_attempted(self.entity, final.root)
         if context.log.on:
@@ -271,9 +271,7 @@ class GroupCycle:
 
     def _waits_at_permit(self) -> bool:
         """Whether a pod of this tree waits at Permit, from this cycle or an earlier one."""
-        root_of = self.context.world.forest.root
-        leaves = (each.pod.group_key for each in self.context.committer.waiting.by_uid.values())
-        return any(leaf is not None and root_of(leaf) == self.entity.key for leaf in leaves)
+        return self.context.committer.waiting.any_in(self.context.world.forest.leaves_below(self.entity.key))
 
     # --- preemption ---------------------------------------------------------------------------------------------------
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator
-from itertools import takewhile
+from itertools import groupby
 
 from attrs import define, frozen
 
@@ -14,6 +14,7 @@ from gangsched.engine.kube.retries import Retries
 from gangsched.engine.model.decisions import Decision
 from gangsched.engine.model.report import CycleReport, PodVerdict
 from gangsched.engine.model.results import PodOutcome
+from gangsched.engine.model.stage_log import StageLog
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Group, Pod
@@ -99,7 +100,7 @@ class Permits:
         in the engine's sequence of scheduling cycles.
         """
         first = self._unreported[0][0] if self._unreported else next(iter(self._waiting.decided.values())).outcome.info
-        return PermitCycle(self, first, number)
+        return PermitCycle(self, first, number, self._context.log)
 
     def take_next(self) -> EndedWaits:
         """Finish the next pod or pod group whose wait at Permit has ended, and return what happened to its pods.
@@ -110,7 +111,7 @@ class Permits:
         """
         if self._unreported:
             return self._unreported.popleft()[1]
-        return self._end_waits(self._of_first_entity(self._waiting.decided.values()))
+        return self._end_waits(next(self._batches(self._waiting.decided.values())))
 
     def release_rejected(self, now: int) -> None:
         """Apply the Permit timeouts that have expired by ``now``, and requeue all rejected pods at once.
@@ -119,21 +120,17 @@ class Permits:
         the rejected pods must have released their nodes and begun their backoff.
         """
         self._waiting.time_out(now)
-        while rejected := self._of_first_entity(
-            each for each in self._waiting.decided.values() if not _is_allowed(each)
-        ):
-            self._unreported.append((rejected[0].outcome.info, self._end_waits(rejected)))
+        # Unreserve may reject more pods.
+        while rejected := [each for each in self._waiting.decided.values() if not _is_allowed(each)]:
+            for batch in self._batches(rejected):
+                self._unreported.append((batch[0].outcome.info, self._end_waits(batch)))
 
-    def _of_first_entity(self, decided: Iterable[WaitingPod]) -> list[WaitingPod]:
-        """Return the first pod of ``decided``, and the pods directly after it that have the same root pod group.
+    def _batches(self, decided: Iterable[WaitingPod]) -> Iterator[list[WaitingPod]]:
+        """Split ``decided`` into lists of consecutive pods that have the same root pod group.
 
         The pods are batched in this way because one ``CycleReport`` covers only one root group or one ungrouped pod.
         """
-        rest = iter(decided)
-        if (first := next(rest, None)) is None:
-            return []
-        entity = self._entity_of(first)
-        return [first, *takewhile(lambda each: self._entity_of(each) == entity, rest)]
+        return (list(batch) for _, batch in groupby(decided, self._entity_of))
 
     def _entity_of(self, waiting: WaitingPod) -> EntityKey:
         leaf = waiting.pod.group_key
@@ -161,7 +158,7 @@ class Permits:
         Nothing is marked while any pod below ``root`` still waits at Permit.
         """
         forest = self._context.world.forest
-        if any(self._entity_of(each) == root for each in self._waiting.by_uid.values()):
+        if self._waiting.any_in(forest.leaves_below(root)):
             return
 
         def children(parent: Group) -> Iterator[Group]:
@@ -220,12 +217,15 @@ class PermitCycle:
     _permits: Permits
     entity: QueuedPodInfo
     _number: int
+    _log: StageLog
 
     def decide(self) -> None:
         """Do nothing, because pods that have waited at Permit were already given nodes in an earlier cycle."""
 
     def submit(self, _outcome: None) -> CycleReport:
         ended = self._permits.take_next()
+        if self._log.on:
+            self._log.result("wait_ended", self._number, ended.entity, ended.pods, ended.decisions, time=ended.time)
         return CycleReport(
             self._number,
             ended.time,

@@ -55,7 +55,8 @@ class PodCycle:
         else:
             pods[entity.pod.key] = self._fail(outcome, outcome.status)
         if context.log.on:
-            self._log("submitted", bound=int(outcome is not None and outcome.placed))
+            bound = sum(verdict.node is not None for verdict in pods.values())
+            context.log.result("submitted", self.number, entity.key, pods, context.outbox.peek(), bound=bound)
         trace = context.trace.take() if context.trace.on else ()
         decisions = context.outbox.take()
         return CycleReport(

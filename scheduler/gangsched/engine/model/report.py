@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from textwrap import shorten
 from typing import ClassVar, NamedTuple
 
 from attrs import field, frozen
 
-from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.engine.model.decisions import Bind, Decision, Evict, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.model.trace import TraceStep
+from gangsched_framework.durations import go_duration
 from gangsched_framework.objects import EntityKey
+from gangsched_framework.reprs import counted
 from gangsched_framework.status import Code, Status
 from gangsched_framework.values import value
 
 SESSION = EntityKey("session//volcano")
 """The ``entity`` in the report of a Volcano session."""
+
+_LONGEST_REASON = 160
 
 
 @value
@@ -78,6 +83,15 @@ class CycleReport:
     jobs: Mapping[EntityKey, tuple[str, ...]] | None = None
     ends_waits: bool = False
 
+    def __repr__(self) -> str:
+        bound = sum(verdict.node is not None for verdict in self.pods.values())
+        parts = [f"{bound} of {counted(len(self.pods), 'pod')} bound"]
+        if evicted := sum(isinstance(decision, Evict) for decision in self.decisions):
+            parts.append(f"{evicted} evicted")
+        if reason := main_refusal(self.pods):
+            parts.append(repr(shorten(reason, _LONGEST_REASON, placeholder=" …")))
+        return f"<CycleReport {self.cycle} at {go_duration(self.time)}, {self.entity}: {', '.join(parts)}>"
+
     @property
     def changed(self) -> bool:
         """True if the cycle bound, nominated or evicted a pod."""
@@ -114,6 +128,15 @@ class CycleReport:
             root, pods = groups[key].status if groups else None, {name: self.pods[name] for name in names}
             reports.append(CycleReport(self.cycle, self.time, key, self.attempt, root=root, groups=groups, pods=pods))
         return reports
+
+
+def main_refusal(verdicts: Mapping[str, PodVerdict]) -> str:
+    """Return the message that best says why some of a cycle's pods are not bound, or '' if all are.
+
+    A pod that plugins rejected has the cause. The other pods of its gang only say that the gang failed.
+    """
+    refused = [verdict for verdict in verdicts.values() if isinstance(verdict, Refused)]
+    return max(refused, key=lambda each: bool(each.plugins)).status.brief if refused else ""
 
 
 def changes(decision: Decision) -> bool:

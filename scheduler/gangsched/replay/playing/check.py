@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from gangsched.engine.inspection import Inspector
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.scheduler import Scheduler
 from gangsched.manifests.objects.groups import VOLCANO_API
 from gangsched.replay.playing.ledger import Ledger, PodRecord, amounts, requested
 from gangsched_framework.errors import GangschedError
@@ -36,6 +39,22 @@ def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool
         for group in _chain(ledger, record.pod.group_key):
             if not is_placed(ledger, group.key):
                 raise CheckFailed(f"pod {record.pod.key} was bound although {group.key} is below its minimum")
+
+
+def members_bind_alone(core: Scheduler, report: CycleReport) -> bool:
+    """Return whether this cycle may rightly bind a part of a gang, because Permit and PreBind decide for each member.
+
+    That is so if another member waits at Permit or has waited there, or if such a plugin has rejected a member.
+    """
+    inspector = Inspector(core)
+    if report.ends_waits or core.waiting_pods.any_in(inspector.forest.leaves_below(report.entity)):
+        return True
+    for key, verdict in report.pods.items():
+        pod = core.pod(key) if verdict.status is not None else None
+        profile = None if pod is None else inspector.profiles.get(pod.scheduler_name)
+        if pod is not None and profile is not None and not profile.capabilities.for_spec[pod.spec].binds_plainly:
+            return True
+    return False
 
 
 def _check_volcano_gang(ledger: Ledger, record: PodRecord) -> None:

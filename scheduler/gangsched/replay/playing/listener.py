@@ -8,7 +8,7 @@ from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
 from gangsched.host.jobs import JobIndex
 from gangsched.host.observer import Observer
-from gangsched.replay.playing.check import check_bindings
+from gangsched.replay.playing.check import check_bindings, members_bind_alone
 from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched_framework.durations import FOREVER, duration_of
@@ -108,7 +108,8 @@ class Listener(Observer):
     # --- decisions ----------------------------------------------------------------------------------------------------
 
     def cycle_ended(self, report: CycleReport) -> None:
-        permit_decided = (report.ends_waits or bool(self._core.waiting_pods.by_uid)) and self._note_waits(report)
+        if report.ends_waits or self._core.waiting_pods.by_uid:
+            self._note_waits(report)
         bound = []
         for decision in report.decisions:
             self._hash.add(report.time, decision)
@@ -118,23 +119,23 @@ class Listener(Observer):
             self.note_gate_queue(record)
             self.note_queue_and_priority(record.gang)
         if self._check:
-            check_bindings(self._ledger, bound, sessions=report.jobs is not None, alone=permit_decided)
+            alone = members_bind_alone(self._core, report)
+            check_bindings(self._ledger, bound, sessions=report.jobs is not None, alone=alone)
         if self._log is not None:
             self._log.add(report)
         self._note_refusals(report.groups, report.pods)
 
-    def _note_waits(self, report: CycleReport) -> bool:
-        """Record the waits at Permit that the cycle began or ended. Returns whether there were any."""
+    def _note_waits(self, report: CycleReport) -> None:
+        """Record the waits at Permit that the cycle began or ended."""
         if report.ends_waits:
             for key in report.pods:
                 self._ledger.wait_ended(key)
-            return True
+            return
         at_permit = self._core.waiting_pods.by_uid
         pods = filter(None, map(self._core.pod, report.pods))
         began = [at_permit[pod.uid] for pod in pods if pod.uid in at_permit]
         for waiting in began:
             self._ledger.wait_began(waiting.pod.key, waiting.node_name)
-        return bool(began)
 
     def skipped(self, retries: SkippedRetries) -> None:
         """Record skipped retries in the same way as retries that ran."""
@@ -172,7 +173,7 @@ class Listener(Observer):
         for key, verdict in groups.items():
             gang = ledger.gangs.get(key)
             if gang is not None and gang.placed is None and not verdict.status.ok:
-                gang.why = verdict.status.message
+                gang.why = verdict.status.brief
         shared, message = None, ""  # most pods of a gang share one status
         for key_of_pod, refused in pods.items():
             if refused.status is None:

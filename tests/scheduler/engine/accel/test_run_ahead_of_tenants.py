@@ -17,6 +17,7 @@ from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
 from tests.budget import examples
+from tests.in_full import in_full
 from tests.properties.fair_story import fair_configuration
 from tests.scheduler.engine.accel.test_run_ahead import planned
 
@@ -44,7 +45,7 @@ class Cluster:
             self.core.add(pod)
         while (report := self.core.step()) is not None:
             self.host.carry_out(report.decisions)
-            self.said.append(repr(report))
+            self.said.append(in_full(report))
         self.core._check()
 
     @property

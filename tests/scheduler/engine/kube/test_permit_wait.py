@@ -201,7 +201,7 @@ def test_activate_moves_a_parked_pod_to_the_active_queue():
 
 
 @pytest.mark.parametrize(
-    "answer, words", [(lambda: wait(20), "expected a timedelta"), (lambda: wait(timedelta(-1)), "not negative")]
+    "answer, words", [(lambda: wait(20), "expected a timedelta"), (lambda: wait("a text"), "reason=")]
 )
 def test_a_bad_timeout_is_refused(answer, words):
     with pytest.raises(GangschedError, match=words):

@@ -20,6 +20,7 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched_framework.objects import Condition, EntityKey
 from gangsched_framework.status import SUCCESS, Code, unschedulable
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from tests.in_full import in_full
 
 GANG = EntityKey("podgroup/default/g")
 PLACED = Bind("default/p", "u", "n1")
@@ -60,7 +61,7 @@ def test_reports_and_decisions_are_whole_however_they_were_made() -> None:
     assert {type(value) for value in values} == {CycleReport, Bind, Evict, SetCondition, SetGroupCondition, RecordEvent}
     for value in values:
         assert evolve(value) == value
-        assert repr(evolve(value)) == repr(value)
+        assert in_full(evolve(value)) == in_full(value)
 
 
 def test_a_report_with_other_decisions_is_the_same_in_all_else() -> None:
