@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from attrs import define, field
 
+from gangsched_framework.amount_text import natural_number
 from gangsched_framework.resources import MEMORY, PODS
 from gangsched_framework.status import Status
 from gangsched_framework.values import value
@@ -33,7 +34,7 @@ class Limit:
 
     def __str__(self) -> str:
         amounts = (self.used, self.requested, self.allowed)
-        used, requested, allowed = (f"{a / 2**30:g}Gi" if self.resource == MEMORY else f"{a:g}" for a in amounts)
+        used, requested, allowed = (natural_number(self.resource, each) for each in amounts)
         owner = f"queue {self.queue}" if self.queue else "the cluster"
         return f"{owner} would need {used} + {requested} {self.resource}, above its {self.name} limit of {allowed}"
 

@@ -6,16 +6,15 @@ from collections.abc import Sequence
 
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.amount_text import natural_number
 from gangsched_framework.objects import EntityKey
-from gangsched_framework.resources import MEMORY, PODS
+from gangsched_framework.volcano.reasons import natural
 from gangsched_plugins.fairshare.amounts import Amounts
 
 
 def readable(name: str, amount: float) -> str:
-    """A stored amount as text, in CPUs, gibibytes or whole units."""
-    if name == MEMORY:
-        return f"{amount / 2**30:g}Gi"
-    return f"{amount if name == PODS else amount / 1000:g}"
+    """An amount in Volcano's units as text."""
+    return natural_number(name, natural(name, amount))
 
 
 class Book:

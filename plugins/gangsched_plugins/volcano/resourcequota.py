@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
+from gangsched_framework.amount_text import quantity, quota_amount, quota_number
 from gangsched_framework.job_rules import is_created_on_admission
 from gangsched_framework.objects import POD, ResourceQuota
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resource_quota import covers, quota_usage, used_with
-from gangsched_framework.resources import MEMORY
 from gangsched_framework.volcano import (
     PERMIT,
     JobInfo,
@@ -58,14 +58,14 @@ class Quotas(InTreePlugin):
         for quota, used in zip(self._quotas[namespace], self._usage(namespace), strict=True):
             for name, hard in quota.hard.items():
                 if name in asked and used[name] + asked[name] > hard:
-                    unit, suffix = (UNIT << 30, "Gi") if name.endswith((MEMORY, "storage")) else (UNIT, "")
-                    held, more, limit = (f"{each / unit:g}{suffix}" for each in (used[name], asked[name], hard))
+                    held, more, limit = (quota_number(name, each) for each in (used[name], asked[name], hard))
                     text = f"ResourceQuota {quota.name} would need {held} + {more} {name}, above its limit of {limit}"
                     if job in self._session.changed and not _waits_for_admission(job):
                         own = quota_usage(task.pod for task in job.tasks if covers(quota, task.pod))
                         if used[name] - own[name] + asked[name] <= hard:
-                            fix = f"raise {name} of ResourceQuota {quota.name} to {(used[name] + asked[name]) / unit:g}"
-                            self._session.warn(job, "quota twice", f"{_TWICE}; {fix}{suffix}")
+                            enough = quantity(*quota_amount(name, used[name] + asked[name]))
+                            fix = f"raise {name} of ResourceQuota {quota.name} to {enough}"
+                            self._session.warn(job, "quota twice", f"{_TWICE}; {fix}")
                     return Refusal("ResourceQuota", text)
         return PERMIT
 

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gangsched.documents.columns import listed
-from gangsched.manifests.dumps.facts import items_at, text_at
+from gangsched.manifests.dumps.common_fields import condition_of, conditions
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.objects import PROVISIONING_CONTROLLER, ClusterQueue
-from gangsched.manifests.reading.fields import Raw
 from gangsched.queue_check.problems import Problem, problem, title_of
 from gangsched.queue_check.queue_set import QueueSet, cluster_key, spec_of
 from gangsched_framework.errors import did_you_mean
@@ -115,8 +115,7 @@ def _was_active(queues: QueueSet, key: str) -> bool:
     For a queue, the condition shows that every object which the queue needs exists in the cluster. For an
     AdmissionCheck, it shows that the check's controller has accepted the check.
     """
-    conditions = items_at(queues.manifests[key], "status", "conditions")
-    return any(each.get("type") == "Active" and each.get("status") == "True" for each in conditions)
+    return "Active" in conditions(queues.manifests[key], "True")
 
 
 def _flavor_names(queue: ClusterQueue) -> list[str]:
@@ -137,10 +136,10 @@ def _faults_of_checks(queues: QueueSet, queue: ClusterQueue) -> Iterator[str]:
     provisioning = _checks_by(queues, queue, PROVISIONING_CONTROLLER)
     multikueue = _checks_by(queues, queue, _MULTIKUEUE_CONTROLLER)
     for name, only_flavors in queue.checks:
-        conditions = items_at(queues.manifests.get(cluster_key("AdmissionCheck", name)), "status", "conditions")
+        active = condition_of(queues.manifests.get(cluster_key("AdmissionCheck", name)), "Active")
         if name in provisioning and not _names_a_config(queues, name):
             yield f"the parameters of AdmissionCheck {name} name no {_CONFIG} of kueue.x-k8s.io"
-        elif name not in provisioning and any(_is_inactive(each) for each in conditions):
+        elif name not in provisioning and active and text_at(active, "status") != "True":
             yield f"the cluster reports AdmissionCheck {name} as inactive"
         if name in multikueue and only_flavors and set(only_flavors) != set(_flavor_names(queue)):
             yield f"its MultiKueue check {name} applies to only some of its flavors"
@@ -148,10 +147,6 @@ def _faults_of_checks(queues: QueueSet, queue: ClusterQueue) -> Iterator[str]:
         yield f"it has more than one MultiKueue check: {listed(multikueue)}"
     if multikueue and provisioning:
         yield f"it has both the MultiKueue check {multikueue[0]} and the ProvisioningRequest check {provisioning[0]}"
-
-
-def _is_inactive(condition: Raw) -> bool:
-    return condition.get("type") == "Active" and condition.get("status") != "True"
 
 
 def _new_foreign_checks(queues: QueueSet, earlier: set[_Reference]) -> Iterator[Problem]:

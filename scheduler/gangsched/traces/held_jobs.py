@@ -13,8 +13,9 @@ from functools import lru_cache
 from attrs import define, evolve
 
 from gangsched.documents.columns import counted
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.objects import priority_class_in
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_PRIORITY_CLASS, KUEUE_QUEUE
@@ -67,13 +68,12 @@ class HeldJobs:
         meta, created = manifest.get("metadata"), time
         with suppress(InputError):
             created = min(time, self._context.engine_time(text_at(meta, "creationTimestamp")))
-        selectors = (dig(each, "template", "spec", "nodeSelector") for each in items_at(manifest, "spec", "podSets"))
-        keys = frozenset(key for selector in selectors if isinstance(selector, dict) for key in selector)
-        workload = _Workload(time, created, _labels_of_job(manifest.get("spec")), keys, manifest, line)
+        view = WorkloadView(manifest)
+        workload = _Workload(time, created, _labels_of_job(manifest.get("spec")), view.selector_keys, manifest, line)
         # Kueue replaces the Workload of a job that is edited. The job was submitted with the first one.
-        for owner in items_at(meta, "ownerReferences"):
-            if uid := text_at(owner, "uid"):
-                earlier = self._by_owner.setdefault(uid, workload)
+        for owner in view.owners:
+            if owner.uid:
+                earlier = self._by_owner.setdefault(owner.uid, workload)
                 earlier.labels, earlier.manifest, earlier.has_ended = workload.labels, manifest, False
                 workload = earlier
         self._by_name[text_at(meta, "namespace") or "default", text_at(meta, "name")] = workload
@@ -100,11 +100,10 @@ class HeldJobs:
         counts: Counter[str] = Counter()
         for workload in dict.fromkeys(each for each in self._by_name.values() if each not in with_pods):
             # A batch Job's pods always name it. Those of other kinds may not show whose they are.
-            is_of_job = any(
-                each.get("kind") == JOB for each in items_at(workload.manifest, "metadata", "ownerReferences")
-            )
+            view = WorkloadView(workload.manifest)
+            is_of_job = view.is_owned_by(JOB)
             may_have_pods = not is_of_job and text_at(workload.manifest, "metadata", "namespace") in with_unknown_pods
-            if workload.has_ended or may_have_pods or dig(workload.manifest, "spec", "active") is False:
+            if workload.has_ended or may_have_pods or not view.is_active:
                 counts[_LEFT_OUT] += 1
                 continue
             counts[_MAY_BE_DELETED] += not _has_recorded_end(workload)

@@ -8,8 +8,10 @@ from typing import NamedTuple
 
 from attrs import evolve
 
+from gangsched.manifests.dumps.common_fields import controller_of
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import final_status
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
@@ -18,7 +20,7 @@ from gangsched.manifests.workloads.job.pods import INDEX
 from gangsched.manifests.workloads.keys import JOB
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.listed_workloads import ListedWorkloads, is_kueues_workload
-from gangsched.traces.owners import controller_of, with_owner_uid
+from gangsched.traces.owners import with_owner_uid
 from gangsched.traces.podless import WORKLOAD
 from gangsched.traces.timeline import Timeline
 from gangsched.traces.workload_timeline import Status, read_status
@@ -120,7 +122,7 @@ class ListedJobs:
     def queue_of(self, manifest: Raw) -> str:
         """Return the name of the LocalQueue of this pod or job, or '' if it has none."""
         labels = (text_at(each, "metadata", "labels", KUEUE_QUEUE) for each in self._workloads.with_owners(manifest))
-        return text_at(self.workload_of(manifest), "spec", "queueName") or next(filter(None, labels), "")
+        return WorkloadView(self.workload_of(manifest)).local_queue or next(filter(None, labels), "")
 
     def place_of(self, pod: Raw) -> Hashable:
         """Return a key that is equal for a pod and for any later pod that was created to replace that pod.

@@ -8,8 +8,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from attrs import evolve
 
 from gangsched.documents.columns import counted
-from gangsched.manifests.dumps.facts import dig, items_at, key_of_manifest, text_at
+from gangsched.manifests.dumps.common_fields import controller_of
+from gangsched.manifests.dumps.facts import dig, key_of_manifest, text_at
 from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE, is_mark_of_kueue, warn_of_marks
@@ -21,7 +23,7 @@ from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.admissions import ADMITTED_FROM
 from gangsched.traces.events import Identity, Manifest, TraceEvent
 from gangsched.traces.native_objects import identity_in
-from gangsched.traces.owners import controller_of, submission_of
+from gangsched.traces.owners import submission_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 from gangsched_framework.task_minimums import task_of
@@ -46,8 +48,7 @@ def is_listed_workload(kinds: WorkloadKinds, manifest: Raw) -> bool:
 
 
 def _leaf_labels(manifest: Raw) -> list[str]:
-    assignments = items_at(manifest, "status", "admission", "podSetAssignments")
-    lists = (dig(each, "topologyAssignment", "levels") for each in assignments)
+    lists = (each.topology.get("levels") for each in WorkloadView(manifest).assignments.values())
     return [str(label) for levels in lists if isinstance(levels, list) for label in levels]
 
 
@@ -82,14 +83,10 @@ class ListedWorkloads:
             _owner_uid(each) for each in manifests if each.get("kind") in ("Pod", JOB) or kinds.expands(each)
         }
         self._with_groups = {_owner_uid(each) for each in manifests if each.get("kind") == "PodGroup"}
-        self._selected: dict[
-            str, set[str]
-        ] = {}  # by the uid of a job or pod: the nodeSelector keys that its user wrote
-        for workload in filter(is_kueues_workload, manifests):
-            templates = items_at(workload, "spec", "podSets")
-            keys = {key for each in templates for key in _mapping(each, "template", "spec", "nodeSelector")}
-            for owner in items_at(workload, "metadata", "ownerReferences"):
-                self._selected[text_at(owner, "uid")] = keys
+        self._selected: dict[str, frozenset[str]] = {}
+        """By the uid of a job or pod: the nodeSelector keys that its user wrote."""
+        for workload in map(WorkloadView, filter(is_kueues_workload, manifests)):
+            self._selected |= dict.fromkeys((owner.uid for owner in workload.owners), workload.selector_keys)
         flavors = [each for each in manifests if each.get("kind") == "ResourceFlavor"]
         flavor_keys = {key for each in flavors for key in _mapping(each, "spec", "nodeLabels")}
         # In a Topology, Kueue also adds the labels of each pod's leaf.

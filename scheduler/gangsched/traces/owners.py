@@ -5,7 +5,9 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.host.owners import belongs_to_node
-from gangsched.manifests.dumps.facts import items_at, text_at
+from gangsched.manifests.dumps.common_fields import condition_of, controller_of
+from gangsched.manifests.dumps.facts import text_at
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import PREFIX
@@ -67,11 +69,11 @@ def with_kueues_job(pod: Pod, workload: Raw | None) -> Pod:
     The pod's own ``ownerReferences`` are not enough to find the job. They may name a child of the job, such as a Job of
     a JobSet, or a custom resource that gangsched does not know.
     """
-    owner = next(iter(items_at(workload, "metadata", "ownerReferences")), None)
-    kind, name, uid = (text_at(owner, key) for key in ("kind", "name", "uid"))
-    if kind in ("", "Pod") or is_service(pod):
+    owner = next(iter(WorkloadView(workload).owners), None)
+    if owner is None or owner.kind in ("", "Pod") or is_service(pod):
         return pod
-    return evolve(pod, annotations={**pod.annotations, _KUEUES_JOB: f"{kind}/{pod.namespace}/{name}/{uid}"})
+    job = f"{owner.kind}/{pod.namespace}/{owner.name}/{owner.uid}"
+    return evolve(pod, annotations={**pod.annotations, _KUEUES_JOB: job})
 
 
 def kueues_job_of(pod: Pod) -> tuple[str, str]:
@@ -85,10 +87,6 @@ def kueues_job_of(pod: Pod) -> tuple[str, str]:
 
 def with_owner_uid(obj: Pod, uid: str) -> Pod:
     return evolve(obj, annotations={**obj.annotations, _SUBMISSION: uid})
-
-
-def controller_of(manifest: Raw) -> Raw | None:
-    return next((each for each in items_at(manifest, "metadata", "ownerReferences") if each.get("controller")), None)
 
 
 def with_submission(event: TraceEvent, manifest: Raw, kinds: WorkloadKinds) -> TraceEvent:
@@ -117,9 +115,8 @@ def interruption_of(pod: Raw) -> str:
 
     The result is the constant EVICTED or DELETED, or '' if the pod was not stopped early.
     """
-    for condition in items_at(pod, "status", "conditions"):
-        if (condition.get("type"), condition.get("status")) == ("DisruptionTarget", "True"):
-            return EVICTED
+    if condition_of(pod, "DisruptionTarget", "True"):
+        return EVICTED
     has_succeeded = text_at(pod, "status", "phase") == "Succeeded"
     return DELETED if text_at(pod, "metadata", "deletionTimestamp") and not has_succeeded else ""
 

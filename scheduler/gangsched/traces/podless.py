@@ -8,7 +8,8 @@ from itertools import islice
 from typing import Any
 
 from gangsched.documents.errors import found, missing
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.dumps.facts import items_at, text_at
+from gangsched.manifests.kueue.workload import PodSetView, WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.traces.tables.jobs import MOST_PODS
@@ -28,12 +29,12 @@ _OF_QUOTAS = ("requests.", "limits.", "count/")
 """Volcano's controller also lists each resource under the names that a ResourceQuota uses."""
 
 
-def pod_counts(workload: Raw) -> list[int]:
+def pod_counts(pod_sets: Sequence[PodSetView]) -> list[int]:
     """Return the number of pods in each pod set of Kueue's Workload. Raises InputError for a bad count."""
     counts = []
-    for index, pod_set in enumerate(items_at(workload, "spec", "podSets")):
+    for index, pod_set in enumerate(pod_sets):
         try:
-            count = whole(pod_set, "count", most=MOST_PODS)
+            count = whole(pod_set.raw, "count", most=MOST_PODS)
         except InputError as problem:
             raise problem.under("spec", "podSets", index) from None
         counts.append(1 if count is None else count)
@@ -46,17 +47,17 @@ def pod_counts(workload: Raw) -> list[int]:
 
 def pods_of_workload(workload: Raw) -> Iterator[Raw]:
     """Yield the manifests of the pods that the Workload's job would create. Raises InputError for a bad pod set."""
-    labels = {KUEUE_QUEUE: queue} if (queue := text_at(workload, "spec", "queueName")) else {}
+    view = WorkloadView(workload)
+    labels = {KUEUE_QUEUE: view.local_queue} if view.local_queue else {}
     annotations = {WORKLOAD: text_at(workload, "metadata", "name")}
-    pod_sets = zip(items_at(workload, "spec", "podSets"), pod_counts(workload), strict=True)
+    pod_sets = zip(view.pod_sets, pod_counts(view.pod_sets), strict=True)
     for number, (pod_set, count) in enumerate(pod_sets):
-        template = dig(pod_set, "template")
-        if not items_at(template, "spec", "containers"):
+        if not items_at(pod_set.spec, "containers"):
             raise missing("containers", "a list of containers").under("spec", "podSets", number, "template", "spec")
-        own_labels = _mapping(template, "metadata", "labels") | labels
-        own_annotations = _mapping(template, "metadata", "annotations") | annotations
+        own_labels = {**pod_set.labels, **labels}
+        own_annotations = {**pod_set.annotations, **annotations}
         for index in range(count):
-            yield _pod(workload, f"{number}-{index}", own_labels, own_annotations, template["spec"])
+            yield _pod(workload, f"{number}-{index}", own_labels, own_annotations, pod_set.spec)
 
 
 def pods_of_group(manifest: Raw, group: PodGroup, known: Sequence[Pod]) -> Iterator[Raw]:
@@ -134,8 +135,3 @@ def _pod(of: Raw, suffix: str, labels: Raw, annotations: Raw, spec: Raw) -> Raw:
     if created := text_at(of, "metadata", "creationTimestamp"):
         metadata["creationTimestamp"] = created
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
-
-
-def _mapping(holder: object, *path: str) -> dict[str, Any]:
-    value = dig(holder, *path)
-    return value if isinstance(value, dict) else {}

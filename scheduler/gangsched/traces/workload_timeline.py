@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from gangsched.documents.errors import describe, found
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.times import epoch_nanoseconds
 from gangsched.traces.timeline import CONTROL_PLANE_DELAY, Timeline
@@ -65,7 +66,7 @@ def read_status(manifest: Raw) -> Status:
     line.seen_until = max([line.came, *(each.since for each in conditions.values())])
     if (finished := conditions.get("Finished")) is not None and finished.holds:
         line.ended, state = finished.since, finished.reason
-    elif dig(manifest, "spec", "active") is False:  # it is in no queue, so it does not wait
+    elif not WorkloadView(manifest).is_active:  # it is in no queue, so it does not wait
         line.ended, state = line.seen_until, "Deactivated"
     else:
         state = ""

@@ -7,12 +7,13 @@ from typing import Any
 
 from attrs import asdict
 
-from gangsched.why.wording import BINARY_UNITS, in_bytes, quota_amount
+from gangsched.why.wording import quota_amount
+from gangsched_framework.amount_text import quantity as quantity
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
-from gangsched_framework.resources import CPU, MEMORY, PODS, REQUESTED, Resources
+from gangsched_framework.resources import MEMORY, PODS, REQUESTED, Resources
 
 NEW_CLAIM_SIZE = "1Gi"
 LOCAL_DISKS = "/mnt/disks"
@@ -23,14 +24,6 @@ LOWER_REQUESTS = "lowerRequests"
 def amounts_of(resources: Resources) -> dict[str, int]:
     """The amounts that are not zero, extended resources first."""
     return {name: value for name in (*resources.scalars, *REQUESTED, PODS) if (value := resources.get(name))}
-
-
-def quantity(resource: str, stored: int) -> str:
-    """An exact Kubernetes quantity."""
-    if resource == CPU:
-        return f"{stored}m" if stored % 1000 else str(stored // 1000)
-    units = BINARY_UNITS if stored and in_bytes(resource) else ()
-    return next((f"{stored // size}{suffix}" for suffix, size in units if stored % size == 0), str(stored))
 
 
 def fields_of(obj: Taint | Toleration) -> dict[str, str]:

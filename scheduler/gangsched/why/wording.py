@@ -8,29 +8,17 @@ from collections.abc import Iterable, Sequence
 
 from gangsched.documents.columns import counted as counted
 from gangsched.documents.columns import listed as listed
+from gangsched_framework.amount_text import BINARY_UNITS
+from gangsched_framework.amount_text import in_bytes as in_bytes
+from gangsched_framework.amount_text import number as number
+from gangsched_framework.amount_text import per_unit as per_unit
+from gangsched_framework.amount_text import quota_amount as quota_amount
+from gangsched_framework.amount_text import quota_number as quota_number
 from gangsched_framework.errors import on_one_line
-from gangsched_framework.quantity import UNIT
-from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, MEMORY, PODS
+from gangsched_framework.resources import CPU, PODS
 
 _NOUNS = {CPU: "CPU", "nvidia.com/gpu": "GPU", PODS: "pod slot"}
 _VOLCANO_PLUGIN = re.compile(r"Volcano's plugin (\S+) is not modelled")
-BINARY_UNITS = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
-
-
-def in_bytes(resource: str) -> bool:
-    return resource in (MEMORY, EPHEMERAL_STORAGE) or resource.startswith(HUGE_PAGES)
-
-
-def per_unit(resource: str) -> int:
-    """The stored value of one CPU, byte or device in ``Resources``."""
-    return 1000 if resource == CPU else 1
-
-
-def number(resource: str, stored: float) -> str:
-    """``8``, ``0.5`` or ``16Gi``, from an amount as ``Resources`` stores it."""
-    units = BINARY_UNITS if in_bytes(resource) else ()
-    suffix, size = next((unit for unit in units if stored >= unit[1]), ("", per_unit(resource)))
-    return f"{stored / size:,.3f}".rstrip("0").rstrip(".") + suffix
 
 
 def amount(resource: str, stored: float) -> str:
@@ -47,16 +35,6 @@ def at_least(resource: str, stored: int) -> str:
     size = next((size for _, size in units if stored >= size), per_unit(resource))
     thousandths = -(-stored * 1000 // size)
     return amount(resource, thousandths * size / 1000)
-
-
-def quota_amount(name: str, nano_units: int) -> tuple[str, int]:
-    """The resource behind a ResourceQuota's ``name``, and the amount as ``Resources`` stores it."""
-    resource = name.removeprefix("requests.").removeprefix("limits.")
-    return resource, -(-nano_units * per_unit(resource) // UNIT)
-
-
-def quota_number(name: str, nano_units: int) -> str:
-    return number(*quota_amount(name, nano_units))
 
 
 def capitalized(clause: str) -> str:

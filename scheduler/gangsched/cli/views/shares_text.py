@@ -9,7 +9,7 @@ from attrs import asdict
 
 from gangsched.documents.narrow import blocks, wrapped
 from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
-from gangsched_framework.resources import MEMORY
+from gangsched_framework.amount_text import natural_number
 
 _NONE = "-"
 
@@ -94,6 +94,4 @@ def _amounts(amounts: Mapping[str, float]) -> str:
 
 
 def _amount(amounts: Natural, name: str) -> str:
-    if name not in amounts:
-        return _NONE
-    return f"{amounts[name] / 2**30:.4g}Gi" if name == MEMORY else f"{amounts[name]:.6g}"
+    return natural_number(name, amounts[name]) if name in amounts else _NONE

@@ -15,6 +15,7 @@ from gangsched.host.controller import GateQueue
 from gangsched.host.kueue.by_weight import FLAVOR, TOPOLOGY, queues_by_weight
 from gangsched.host.kueue.workload import Workload
 from gangsched.host.options import KueueOptions, removes_local_queues
+from gangsched.manifests.dumps.common_fields import condition_of
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.objects import (
@@ -27,6 +28,7 @@ from gangsched.manifests.kueue.objects import (
     Topology,
 )
 from gangsched.manifests.kueue.store import CHECK_KINDS, CONFIGURATION, READERS
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched_framework.objects import Node, Queue
 
@@ -134,7 +136,7 @@ class Catalog:
         if dig(manifest, "status", "effectiveQuotas"):
             queue = evolve(queue, not_modelled=(*queue.not_modelled, DYNAMIC_QUOTA))
         self.cluster_queues[queue.name] = queue
-        active = next((each for each in items_at(manifest, "status", "conditions") if each.get("type") == "Active"), {})
+        active = condition_of(manifest, "Active") or {}
         is_active = active.get("status") == "True"
         # A dump may lack flavors and Topologies that the real cluster has.
         has_flavors_in_cluster = is_active if active else is_from_server(manifest) and not self._has_flavors
@@ -202,10 +204,10 @@ class Catalog:
         verdict = None
         for key, text in self._table.items():
             if key.startswith(f"Workload/{namespace}/"):
-                workload = _parsed(text)
-                if _NAMESPACE_MISMATCH in text and text_at(workload, "spec", "queueName") == local_queue:
+                workload = WorkloadView(_parsed(text))
+                if _NAMESPACE_MISMATCH in text and workload.local_queue == local_queue:
                     return False
-                if text_at(workload, "status", "admission", "clusterQueue") == queue:
+                if workload.admitted_by == queue:
                     verdict = True
         return verdict
 

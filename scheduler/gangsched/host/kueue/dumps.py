@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import suppress
 
 from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.kueue.pod_sets import requests_of
-from gangsched.host.kueue.topology.dumped import leaves_of, request_of
+from gangsched.host.kueue.topology.dumped import leaves_of
 from gangsched.host.kueue.workload import Placement, PodSet, Usage, Workload
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
+from gangsched.manifests.dumps.common_fields import conditions
+from gangsched.manifests.dumps.facts import items_at, key_of, text_at
 from gangsched.manifests.kueue.objects import Flavor, FlavorResource, amount_in
+from gangsched.manifests.kueue.topology import request_in
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched_framework.errors import InputError
@@ -25,34 +28,29 @@ from gangsched_framework.pod_spec import PodSpec
 def owners_of(key: str, manifest: Raw) -> list[str]:
     """The keys of the job or the pods that own the dumped Workload. ``[key]`` if it has no owner."""
     namespace = text_at(manifest, "metadata", "namespace")
-    references = items_at(manifest, "metadata", "ownerReferences")
-    owners = [key_of(text_at(each, "kind"), namespace, text_at(each, "name")) for each in references]
+    owners = [key_of(each.kind, namespace, each.name) for each in WorkloadView(manifest).owners]
     return [owner for owner in owners if owner.startswith("Pod/")] or owners or [key]
 
 
 def read_workload(context: Context, key: str, manifest: Raw, serial: int) -> Workload | None:
     """None if it has finished."""
-    conditions = items_at(manifest, "status", "conditions")
-    holding = {text_at(each, "type"): each for each in conditions if each.get("status") == "True"}
+    view, holding = WorkloadView(manifest), conditions(manifest, "True")
     if "Finished" in holding:
         return None
     created = _time(context, text_at(manifest, "metadata", "creationTimestamp"))
     workload = Workload(key, key.split("/")[1], created, serial, is_dumped=True)
     workload.uid = text_at(manifest, "metadata", "uid")
-    workload.local_queue = text_at(manifest, "spec", "queueName")
-    workload.priority = workload.pod_priority = _whole(dig(manifest, "spec", "priority"), 0)
-    workload.is_active = dig(manifest, "spec", "active") is not False
-    workload.pod_sets = list(_pod_sets(manifest))
-    workload.min_count = max(
-        (_whole(each.get("minCount"), 0) for each in items_at(manifest, "spec", "podSets")), default=0
-    )
-    workload.admitted_by = text_at(manifest, "status", "admission", "clusterQueue")
+    workload.local_queue, workload.is_active = view.local_queue, view.is_active
+    workload.priority = workload.pod_priority = view.priority
+    workload.pod_sets = list(_pod_sets(view))
+    workload.min_count = max((each.min_count for each in view.pod_sets), default=0)
+    workload.admitted_by = view.admitted_by
     if workload.admitted_by:
         reserved = _time(context, text_at(holding.get("QuotaReserved"), "lastTransitionTime")) or created
         workload.admission = reserved - 2**63  # before every admission of the simulation
-        workload.usage, workload.size, workload.was_ready = _usage(manifest, workload), workload.count, True
+        workload.usage, workload.size, workload.was_ready = _usage(view, workload), workload.count, True
         workload.is_evicted = "Evicted" in holding
-        workload.placements = _placements(manifest, workload)
+        workload.placements = _placements(view, workload)
         for pod_set in workload.pod_sets:
             pod_set.placement = pod_set.role if pod_set.role in workload.placements else ""
     return workload
@@ -63,64 +61,57 @@ def resume_timeouts(workload: Workload, manifest: Raw, context: Context, config:
 
     A timeout that has passed already shows that the cluster has a longer one, so it is left out.
     """
-    conditions = {text_at(each, "type"): each for each in items_at(manifest, "status", "conditions")}
+    view, by_type = WorkloadView(manifest), conditions(manifest)
 
     def since(condition: str) -> int:
-        return _time(context, text_at(conditions.get(condition), "lastTransitionTime"))
+        return _time(context, text_at(by_type.get(condition), "lastTransitionTime"))
 
-    workload.timeouts = max(0, _whole(dig(manifest, "status", "requeueState", "count"), 0))
-    ready, evicted = conditions.get("PodsReady", {}), conditions.get("Evicted", {})
+    workload.timeouts = view.requeues
+    ready, evicted = by_type.get("PodsReady", {}), by_type.get("Evicted", {})
     end = now
     if not workload.admitted_by:
-        has_timed_out = (evicted.get("status"), evicted.get("reason")) == ("True", "PodsReadyTimeout")
+        has_timed_out = view.holds("Evicted") and evicted.get("reason") == "PodsReadyTimeout"
         if has_timed_out and not config.requeues_by_creation:
             workload.timestamp = since("Evicted")
-        end = _time(context, text_at(manifest, "status", "requeueState", "requeueAt"))
-    elif ready.get("status") == "False" and dig(conditions, "Admitted", "status") == "True":
+        end = _time(context, view.backoff_end)
+    elif text_at(ready, "status") == "False" and view.holds("Admitted"):
         workload.was_ready = ready.get("reason") == "WaitForRecovery"
         if timeout := config.recovery_timeout if workload.was_ready else config.ready_timeout:
             end = since("PodsReady" if workload.was_ready else "Admitted") + timeout
     workload.timer = end if end > now else None
 
 
-def _pod_sets(manifest: Raw) -> Iterable[PodSet]:
-    for raw in items_at(manifest, "spec", "podSets"):
-        template = {
-            "apiVersion": "v1",
-            "kind": "Pod",
-            "metadata": {"name": "pod"},
-            "spec": dig(raw, "template", "spec"),
-        }
+def _pod_sets(view: WorkloadView) -> Iterable[PodSet]:
+    for each in view.pod_sets:
+        template = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec": each.spec or None}
         with suppress(InputError):
             (pod,) = Decoder(strict=False).decode(template)
             assert isinstance(pod, Pod)
-            name, count = text_at(raw, "name"), _whole(raw.get("count"), 1)
-            yield PodSet(name, pod.spec, requests_of(pod.spec), request_of(raw), declared=count)
+            request = request_in(each.topology_request)
+            yield PodSet(each.name, pod.spec, requests_of(pod.spec), request, declared=each.count)
 
 
-def _placements(manifest: Raw, workload: Workload) -> dict[str, Placement]:
+def _placements(view: WorkloadView, workload: Workload) -> dict[str, Placement]:
     declared = {pod_set.role: pod_set.requests for pod_set in workload.pod_sets}
     placements = {}
-    for raw in items_at(manifest, "status", "admission", "podSetAssignments"):
-        name, flavors = text_at(raw, "name"), raw.get("flavors")
-        if isinstance(flavors, Mapping) and flavors and (leaves := leaves_of(raw.get("topologyAssignment"))):
-            count = max(1, _whole(raw.get("count"), sum(leaves.values())))
-            charged = {each: _amount(each, dig(raw, "resourceUsage", each)) // count for each in flavors}
+    for name, given in view.assignments.items():
+        if (flavors := given.flavors) and (leaves := leaves_of(given.topology)):
+            count = max(1, sum(leaves.values()) if given.pods is None else given.pods)
+            charged = {each: _amount(each, given.usage.get(each)) // count for each in flavors}
             placements[name] = Placement(str(next(iter(flavors.values()))), declared.get(name, charged), leaves)
     return placements
 
 
-def _usage(manifest: Raw, workload: Workload) -> Usage:
+def _usage(view: WorkloadView, workload: Workload) -> Usage:
     usage: Counter[FlavorResource] = Counter()
-    done = {text_at(each, "name"): each.get("count") for each in items_at(manifest, "status", "reclaimablePods")}
-    declared = {pod_set.role: pod_set for pod_set in workload.pod_sets}
-    for raw in items_at(manifest, "status", "admission", "podSetAssignments"):
-        name, flavors = text_at(raw, "name"), raw.get("flavors")
-        pod_set = declared.get(name)
-        count = _whole(raw.get("count"), pod_set.declared if pod_set else 1)
-        left = min(count, max(0, (pod_set.declared if pod_set else count) - _whole(done.get(name), 0)))
-        for resource, flavor in flavors.items() if isinstance(flavors, Mapping) and count > 0 else ():
-            whole = _amount(resource, dig(raw, "resourceUsage", resource))
+    declared, done = {pod_set.role: pod_set for pod_set in workload.pod_sets}, view.reclaimed
+    for name, assignment in view.assignments.items():
+        pod_set, count = declared.get(name), assignment.pods
+        if count is None:
+            count = pod_set.declared if pod_set else 1
+        left = min(count, max(0, (pod_set.declared if pod_set else count) - done.get(name, 0)))
+        for resource, flavor in assignment.flavors.items() if count > 0 else ():
+            whole = _amount(resource, assignment.usage.get(resource))
             if not whole and pod_set is not None:
                 whole = pod_set.requests.get(resource, 0) * count
             usage[str(flavor), resource] += whole * left // count
@@ -158,10 +149,6 @@ def _amount(resource: str, quantity: object) -> int:
     with suppress(InputError):
         return amount_in(resource, quantity)
     return 0
-
-
-def _whole(value: object, default: int) -> int:
-    return value if isinstance(value, int) else default
 
 
 def _time(context: Context, text: str) -> int:

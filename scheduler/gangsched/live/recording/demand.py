@@ -14,8 +14,9 @@ from gangsched.live.client.redact import failure_rules
 from gangsched.live.client.reflector import Change
 from gangsched.live.client.resources import WITH_RULES, Key, Ref
 from gangsched.manifests import Decoder, InputError
-from gangsched.manifests.dumps.facts import items_at, text_at
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.dumps.server import final_status
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami
 from gangsched.manifests.reading.marks import is_mark_of_kueue
 from gangsched.manifests.reading.own_annotations import (
@@ -237,21 +238,17 @@ class Demand:
                 self._need(known.obj)
 
 
-def _holds(workload: Manifest, condition: str) -> bool:
-    conditions = items_at(workload, "status", "conditions")
-    return any((each.get("type"), each.get("status")) == (condition, "True") for each in conditions)
-
-
 def _is_admitted_anew(workload: Manifest, time: int) -> bool:
     """Whether a replay needs this Workload of Kueue."""
-    started_earlier = time == 0 and (_holds(workload, "Admitted") or _holds(workload, "Finished"))
+    view = WorkloadView(workload)
+    started_earlier = time == 0 and (view.holds("Admitted") or view.holds("Finished"))
     # Plain pods exist while Kueue holds them, and a variant only repeats another Workload.
-    owners = {each.get("kind") for each in items_at(workload, "metadata", "ownerReferences")}
-    return not started_earlier and owners.isdisjoint(("Pod", "Workload"))
+    return not started_earlier and not view.is_owned_by("Pod", "Workload")
 
 
 def _has_left_kueue(workload: Manifest) -> bool:
-    return _holds(workload, "Finished") or (workload.get("spec") or {}).get("active") is False
+    view = WorkloadView(workload)
+    return view.holds("Finished") or not view.is_active
 
 
 def _duration(milliseconds: int) -> str:

@@ -17,6 +17,8 @@ from gangsched.live.client.resources import Key, Ref
 from gangsched.live.scheduling.gangs import Gangs
 from gangsched.live.scheduling.nodes import kept_off
 from gangsched.manifests import Decoder, InputError
+from gangsched.manifests.dumps.common_fields import controller_of
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.objects.pods import UNREADABLE_GROUP
 from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
@@ -63,8 +65,7 @@ def _held_if_gang_is_unreadable(pod: Pod, scheduler_name: str) -> Pod:
 
 
 def _controller_uid(manifest: Manifest) -> str:
-    owners = manifest["metadata"].get("ownerReferences") or ()
-    return next((owner.get("uid", "") for owner in owners if owner.get("controller")), "")
+    return text_at(controller_of(manifest), "uid")
 
 
 class Cache:

@@ -7,6 +7,8 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.documents.errors import not_one_of
+from gangsched.manifests.dumps.common_fields import controller_of
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.selectors import REQUIRED, label_selector, node_selector_term
 from gangsched.manifests.reading.amounts import amount_of
@@ -38,8 +40,7 @@ def identity(meta: Metadata) -> dict[str, Any]:
 
 
 def controller_uid(manifest: Raw) -> str:
-    owners = manifest["metadata"].get("ownerReferences") or ()
-    return next((owner.get("uid") or "" for owner in owners if owner.get("controller")), "")
+    return text_at(controller_of(manifest), "uid")
 
 
 def node_selector(raw: Raw) -> NodeSelector:

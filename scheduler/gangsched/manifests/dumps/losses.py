@@ -10,6 +10,7 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
+from gangsched.manifests.dumps.common_fields import conditions, controller_of
 from gangsched.manifests.dumps.facts import Tables, dig, items_at, key_of_manifest, text_at
 from gangsched.manifests.dumps.server import ending_of_container, failure_of
 from gangsched.manifests.reading.fields import Raw
@@ -92,12 +93,10 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
         if _PODS in tables:
             tables[_PODS].pop(f"Pod/{meta.get('namespace') or 'default'}/{meta.get('name')}", None)
         return
-    conditions = {
-        text_at(each, "type"): each for each in items_at(status, "conditions") if each.get("status") == "True"
-    }
+    holding = conditions({"status": status}, "True")
     specs = (*items_at(pod, "spec", "initContainers"), *items_at(pod, "spec", "containers"))
     limits = {text_at(each, "name"): text_at(each, "resources", "limits", "memory") for each in specs}
-    owner = next((each for each in items_at(meta, "ownerReferences") if each.get("controller")), None)
+    owner = controller_of(pod)
     record = {
         **{name: meta.get(name) for name in ("uid", "labels", "deletionTimestamp", "finalizers")},
         **{name: status.get(name) for name in ("phase", "reason", "message", "startTime")},
@@ -105,8 +104,8 @@ def note_pod(tables: Tables, pod: Raw, status: Raw) -> None:
         "owner": owner and [text_at(owner, "kind"), text_at(owner, "name")],
         "protections": _protections(meta),
         "node": text_at(pod, "spec", "nodeName"),
-        "disruption": conditions.get("DisruptionTarget"),
-        "termination": conditions.get("TerminationTarget"),
+        "disruption": holding.get("DisruptionTarget"),
+        "termination": holding.get("TerminationTarget"),
         "containers": [
             {"name": each.get("name"), "limit": limits.get(text_at(each, "name")), **ending_of_container(each)}
             for each in containers

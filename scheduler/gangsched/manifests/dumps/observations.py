@@ -9,6 +9,7 @@ from gangsched.manifests.dumps import losses
 from gangsched.manifests.dumps.autoscalers import AUTOSCALER_KINDS, is_of_autoscaler, is_scaling_event, note_autoscaler
 from gangsched.manifests.dumps.facts import Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
 from gangsched.manifests.dumps.server import is_from_server, lacks_replicas
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.cron_job import CRON_JOB, CRON_JOB_API
@@ -115,21 +116,14 @@ def _keep_kueues_workload(facts: Facts, manifest: Raw) -> None:
     A finished Workload does not displace another one, because a job that was resized or edited may have both.
     """
     spec = {name: dig(manifest, "spec", name) for name in ("queueName", "active", "priority")}
-    short, itself = (
-        {**_trimmed(manifest), "spec": spec},
-        {"kind": "Workload", "name": dig(manifest, "metadata", "name")},
-    )
-    for owner in items_at(manifest, "metadata", "ownerReferences") or [itself]:
-        kind = kind_name(text_at(owner, "apiVersion"), text_at(owner, "kind"))
-        job = key_of(kind, text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
-        other = facts.manifest(f"Workload/{job}") if _is_finished(manifest) else None
-        if other is None or _is_finished(other) or dig(other, "metadata", "name") == itself["name"]:
+    short, workload = {**_trimmed(manifest), "spec": spec}, WorkloadView(manifest)
+    own_name = text_at(manifest, "metadata", "name")
+    owners = [(kind_name(owner.api_version, owner.kind), owner.name) for owner in workload.owners]
+    for kind, name in owners or [("Workload", own_name)]:
+        job = key_of(kind, text_at(manifest, "metadata", "namespace"), name)
+        other = facts.manifest(f"Workload/{job}") if workload.holds("Finished") else None
+        if other is None or WorkloadView(other).holds("Finished") or text_at(other, "metadata", "name") == own_name:
             facts.keep(short, f"Workload/{job}")
-
-
-def _is_finished(workload: Raw) -> bool:
-    conditions = items_at(workload, "status", "conditions")
-    return any((each.get("type"), each.get("status")) == ("Finished", "True") for each in conditions)
 
 
 def last_seen(manifest: Raw) -> str:

@@ -12,7 +12,8 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.kueue.objects import amount_in, priority_class_in
 from gangsched.manifests.kueue.store import is_of_kueue
-from gangsched.manifests.kueue.topology import ANNOTATIONS, MODE_KEYS
+from gangsched.manifests.kueue.topology import ANNOTATIONS
+from gangsched.manifests.kueue.workload import Assignment, PodSetView, WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.traces.podless import pod_counts
 from gangsched.traces.workload_timeline import Status, read_status, whole
@@ -66,7 +67,7 @@ class Workload(NamedTuple):
 
 def is_variant(manifest: Raw) -> bool:
     """Whether concurrent admission has made this copy of another Workload, to try one flavor."""
-    return any(each.get("kind") == "Workload" for each in items_at(manifest, "metadata", "ownerReferences"))
+    return WorkloadView(manifest).is_owned_by("Workload")
 
 
 class WorkloadReader:
@@ -91,42 +92,45 @@ class WorkloadReader:
             raise
 
     def _workload(self, manifest: Raw, namespace: str, name: str) -> Workload:
-        raw_sets, assignments = items_at(manifest, "spec", "podSets"), _assignments(manifest)
-        status, pod_sets = read_status(manifest), self._pod_sets(manifest, raw_sets, assignments)
-        status.doubts.extend(_not_modelled(manifest, raw_sets))
+        view = WorkloadView(manifest)
+        written, assignments = view.pod_sets, view.assignments
+        status, pod_sets = read_status(manifest), self._pod_sets(written, assignments)
+        status.doubts.extend(_not_modelled(manifest, written))
         if _uses_other_quota(assignments, pod_sets):
             status.doubts.append(_OTHER_USAGE)
-        owner = next(iter(items_at(manifest, "metadata", "ownerReferences")), None)
+        owner = next(iter(view.owners), None)
         return Workload(
             namespace=namespace,
             name=name,
-            owner="" if owner is None else f"{text_at(owner, 'kind')}/{text_at(owner, 'name')}",
-            is_replica=text_at(owner, "kind") == "Pod"
-            and all(dig(each, "template", "spec", "restartPolicy") == "Always" for each in raw_sets),
-            queue=intern(text_at(manifest, "spec", "queueName")),
+            owner="" if owner is None else f"{owner.kind}/{owner.name}",
+            is_replica=owner is not None
+            and owner.kind == "Pod"
+            and all(each.spec.get("restartPolicy") == "Always" for each in written),
+            queue=intern(view.local_queue),
             priority=whole(manifest, "spec", "priority", least=-(2**31)) or 0,
             priority_class=intern(priority_class_in(manifest.get("spec"))),
-            pods_preempt=any(dig(each, "template", "spec", "priorityClassName") for each in raw_sets),
+            pods_preempt=any(each.spec.get("priorityClassName") for each in written),
             time_limit=whole(manifest, "spec", "maximumExecutionTimeSeconds") or 0,
             pod_sets=pod_sets,
             status=status,
         )
 
-    def _pod_sets(self, manifest: Raw, raw_sets: list[Raw], assignments: Mapping[str, Raw]) -> tuple[PodSet, ...]:
+    def _pod_sets(self, written: list[PodSetView], assignments: Mapping[str, Assignment]) -> tuple[PodSet, ...]:
         """Those that have pods. A Ray worker group, for one, may have none."""
         pod_sets = []
-        for index, (raw, count) in enumerate(zip(raw_sets, pod_counts(manifest), strict=True)):
-            name = intern(text_at(raw, "name") or "main")
+        for index, (each, count) in enumerate(zip(written, pod_counts(written), strict=True)):
             try:
-                minimum = whole(raw, "minCount", most=count) or 0
-                spec = self._spec(dig(raw, "template", "spec"))
+                minimum = whole(each.raw, "minCount", most=count) or 0
+                spec = self._spec(each.spec)
             except InputError as problem:
                 raise problem.under("spec", "podSets", index) from None
-            admitted = dig(assignments.get(name), "count")
-            admitted = admitted if isinstance(admitted, int) and 0 < admitted < count else count
+            given = assignments.get(each.name, Assignment())
+            admitted = given.pods if given.pods and 0 < given.pods < count else count
             if count:
-                flavors = _flavors(assignments.get(name))
-                pod_sets.append(PodSet(name, count, minimum, admitted, spec, _topology(raw), flavors))
+                flavors = tuple(sorted({intern(name) for name in given.flavors.values() if isinstance(name, str)}))
+                annotations = each.annotations
+                topology = {key: text for key in ANNOTATIONS if annotations and (text := text_at(annotations, key))}
+                pod_sets.append(PodSet(intern(each.name), count, minimum, admitted, spec, topology, flavors))
         return tuple(pod_sets)
 
     def _spec(self, raw: Any) -> PodSpec:
@@ -152,29 +156,10 @@ class WorkloadReader:
         return self._specs[key]
 
 
-def _topology(pod_set: Raw) -> Mapping[str, str]:
-    """Kueue derives ``topologyRequest`` from these annotations. A prebuilt Workload may have only the request."""
-    annotations, request = dig(pod_set, "template", "metadata", "annotations"), pod_set.get("topologyRequest")
-    written = {key: text_at(annotations, key) for key in ANNOTATIONS} if annotations else {}
-    if request and not any(written.values()):
-        written = {key: text_at(request, mode) for mode, key in MODE_KEYS.items()}
-    return {key: text for key, text in written.items() if text}
-
-
-def _assignments(manifest: Raw) -> dict[str, Raw]:
-    return {text_at(each, "name"): each for each in items_at(manifest, "status", "admission", "podSetAssignments")}
-
-
-def _flavors(assignment: Raw | None) -> tuple[str, ...]:
-    by_resource = dig(assignment, "flavors")
-    names = by_resource.values() if isinstance(by_resource, Mapping) else ()
-    return tuple(sorted({intern(name) for name in names if isinstance(name, str)}))
-
-
-def _uses_other_quota(assignments: Mapping[str, Raw], pod_sets: tuple[PodSet, ...]) -> bool:
+def _uses_other_quota(assignments: Mapping[str, Assignment], pod_sets: tuple[PodSet, ...]) -> bool:
     for pod_set in pod_sets:
-        usage, requested = dig(assignments.get(pod_set.name), "resourceUsage"), pod_set.spec.requests.requested
-        for resource, quantity in usage.items() if isinstance(usage, Mapping) else ():
+        usage, requested = assignments.get(pod_set.name, Assignment()).usage, pod_set.spec.requests.requested
+        for resource, quantity in usage.items():
             try:
                 used = amount_in(resource, quantity)
             except InputError as problem:
@@ -184,11 +169,10 @@ def _uses_other_quota(assignments: Mapping[str, Raw], pod_sets: tuple[PodSet, ..
     return False
 
 
-def _not_modelled(manifest: Raw, raw_sets: list[Raw]) -> Iterator[str]:
+def _not_modelled(manifest: Raw, written: list[PodSetView]) -> Iterator[str]:
     """A warning for each thing that the Workload asks for, and that a table cannot say."""
     fields = [name for name in ("admissionChecks", "clusterName") if dig(manifest, "status", name)]
-    for raw in raw_sets:
-        spec = dig(raw, "template", "spec")
+    for spec in (each.spec for each in written):
         fields += [name for name in _NOT_MODELLED_IN_POD if dig(spec, name)]
         fields += [name for name in ("podAffinity", "podAntiAffinity") if dig(spec, "affinity", name)]
     return (

@@ -8,16 +8,17 @@ from itertools import islice
 from typing import Literal, NamedTuple
 
 from gangsched.host.owners import owner_chain
+from gangsched.manifests.dumps.common_fields import condition_of, conditions
 from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
 from gangsched.manifests.dumps.progress import has_completed_container, open_states, quoted, times_of_changes, why_down
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
 from gangsched.why.causes.not_started import bound_at, running_init, stuck_pods
-from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched.why.model import Cause, OpenStep
@@ -172,7 +173,7 @@ class Walk:
 
         ``runs`` is True if the job's pods are running.
         """
-        holds = _true_conditions(workload)
+        holds = conditions(workload, "True")
         if "Finished" in holds:
             text = "is Finished, so Kueue counts no quota for the pods that still run"
             return _Lack(text, "the job's controller", _changed_at(workload, "Finished"), "due") if runs else None
@@ -196,15 +197,14 @@ class Walk:
         if the pods run but the Workload has no status conditions, because the input then does not prove the lack of
         quota.
         """
-        since = _changed_at(workload, "QuotaReserved")
+        view, since = WorkloadView(workload), _changed_at(workload, "QuotaReserved")
         if runs:
             text = "is not admitted, so the pods that run use no quota"
-            return _Lack(text, "Kueue", since, "fault") if items_at(workload, "status", "conditions") else None
-        if dig(workload, "spec", "active") is False:
+            return _Lack(text, "Kueue", since, "fault") if conditions(workload) else None
+        if not view.is_active:
             return _Lack("is deactivated", "its owner", _changed_at(workload, "Evicted") or since, "wait")
-        backoff_end = text_at(workload, "status", "requeueState", "requeueAt")
-        if "Requeued" not in _true_conditions(workload) and (age(self._given, parsed(backoff_end)) or 0) > 0:
-            return _Lack("is not queued again, although its backoff has ended", "Kueue", backoff_end, "due")
+        if not view.holds("Requeued") and (age(self._given, parsed(view.backoff_end)) or 0) > 0:
+            return _Lack("is not queued again, although its backoff has ended", "Kueue", view.backoff_end, "due")
         return _Lack("has no quota", "Kueue", since, "wait")
 
     def _suspension(self) -> Iterator[OpenStep]:
@@ -216,9 +216,9 @@ class Walk:
         for key, manifest in suspended.items():
             if (owner := self._traces.owner_of(key)) in suspended:
                 continue
-            since = parsed(dig(_true_conditions(manifest).get("Suspended"), "lastTransitionTime"))
+            since = parsed(dig(conditions(manifest, "True").get("Suspended"), "lastTransitionTime"))
             queued = self._family.queued.get(key)
-            holds = _true_conditions(queued)
+            holds = conditions(queued, "True")
             if (admitted := holds.get("Admitted")) and "Evicted" not in holds:
                 since = max(filter(None, (since, parsed(admitted.get("lastTransitionTime")))), default=None)
                 yield self._step(key, "is still suspended, although it is admitted", "Kueue", since, "due")
@@ -340,7 +340,7 @@ class Walk:
         not being deleted.
         """
         if word := final_status(self._family.workloads[top])[0]:
-            holds = _true_conditions(self._family.queued.get(top))
+            holds = conditions(self._family.queued.get(top), "True")
             if "QuotaReserved" in holds and "Finished" not in holds:
                 yield self._step(top, "has ended, but its Workload holds quota", "Kueue", self._last_change, "due")
             if not all(pod.deleting for pod in self._pods):
@@ -352,7 +352,7 @@ class Walk:
         for pod in (each for each in self._pods if not each.node_name and not each.deleting):
             key, since = f"Pod/{pod.key}", self._time(pod.creation_timestamp)
             if gates := listed(pod.scheduling_gates):
-                is_admitted = any("Admitted" in _true_conditions(each) for each in self._family.queued.values())
+                is_admitted = any("Admitted" in conditions(each, "True") for each in self._family.queued.values())
                 urgency: Urgency = "due" if is_admitted and gates.startswith("kueue.") else "wait"
                 yield self._step(key, "is gated", f"the controller of the gate {gates}", self._last_change, urgency)
             elif self._cause == "quorum":
@@ -425,7 +425,7 @@ def _lack_of_checks(workload: Raw, *, runs: bool) -> _Lack:
 
     Usually an admission check is not Ready yet. ``runs`` is True if the job's pods are running.
     """
-    checks = [each for each in items_at(workload, "status", "admissionChecks") if each.get("state") != "Ready"]
+    checks = WorkloadView(workload).open_checks
     names = listed(text_at(each, "name") for each in checks)
     turn = f"the controller of the admission check {names}" if names else "Kueue"
     is_at_work = not runs and any(each.get("message") for each in checks)  # new nodes may take days to come
@@ -453,11 +453,6 @@ def _controller(key: str) -> str:
 
 def _created(manifest: Raw) -> int | None:
     return parsed(dig(manifest, "metadata", "creationTimestamp"))
-
-
-def _true_conditions(manifest: Raw | None) -> dict[str, Raw]:
-    conditions = items_at(manifest, "status", "conditions")
-    return {text_at(each, "type"): each for each in conditions if each.get("status") == "True"}
 
 
 def _finalizers(holder: Raw) -> str:

@@ -48,7 +48,7 @@ def shortfall(given: Cluster, job: Job) -> Shortfall | None:
     ended = given.ended_members.get((job.pods[0].namespace, name), {})
     failed = [pod for pod, phase in ended.items() if phase == "Failed"]
     queued = Queued.of(given, job)
-    reported = given.facts.succeeded_members(job.pods[0].namespace, name), sum(queued.reclaimed.values())
+    reported = given.facts.succeeded_members(job.pods[0].namespace, name), sum(queued.view.reclaimed.values())
     found = Shortfall(name, size, pods, failed, max(len(ended) - len(failed), *reported))
     if len(pods) + found.succeeded >= size or given.jobs.pending(pods):
         return None

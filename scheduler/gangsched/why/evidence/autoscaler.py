@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from gangsched.host.pools.simulation import LOWEST_PRIORITY
 from gangsched.manifests.dumps.autoscalers import REQUEST
+from gangsched.manifests.dumps.common_fields import condition_of
 from gangsched.manifests.dumps.facts import has_server_uid, items_at, text_at, workload_key
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.evidence.autoscaler_claims import POOL_LABEL, Launch, NodeClaims, quoted
 from gangsched.why.evidence.autoscaler_demand import Demand
 from gangsched.why.evidence.autoscaler_groups import NodeGroups, ScaleUp, short_name
-from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.model import Autoscaling, Cause
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal

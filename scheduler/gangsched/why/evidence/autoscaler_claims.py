@@ -6,10 +6,10 @@ import re
 from functools import cached_property
 
 from gangsched.manifests.dumps.autoscalers import NODE_CLAIM, NOMINATED, OF_CLUSTER_AUTOSCALER
+from gangsched.manifests.dumps.common_fields import condition_of
 from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.evidence.autoscaler_demand import Demand, Event
-from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.model import Autoscaling
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import broken_rules, requests_of

@@ -9,11 +9,12 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig, items_at, key_of, keys_of, text_at
+from gangsched.manifests.dumps.common_fields import condition_of, conditions
+from gangsched.manifests.dumps.facts import key_of, keys_of, text_at
 from gangsched.manifests.dumps.observations import KUEUE_API
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
-from gangsched.why.evidence.conditions import condition_of
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key
@@ -55,9 +56,10 @@ class Queued:
     def __init__(self, cluster: Cluster, keys: Sequence[str], pods: Sequence[Pod] = ()) -> None:
         facts, self._cluster = cluster.facts, cluster
         self.workload = next(filter(None, (facts.manifest(f"Workload/{key}") for key in keys)), None)
+        self.view = WorkloadView(self.workload)
         self._manifest = cluster.manifest(keys[-1]) if keys else None
         self.local = (
-            text_at(self.workload, "spec", "queueName")
+            self.view.local_queue
             or text_at(self._manifest, "metadata", "labels", KUEUE_QUEUE)
             or (pods[0].labels.get(KUEUE_QUEUE, "") if pods else "")
         )
@@ -79,21 +81,15 @@ class Queued:
 
     @property
     def is_admitted(self) -> bool:
-        return _holds(self.workload, "Admitted")
+        return self.view.holds("Admitted")
 
     @property
     def has_quota(self) -> bool:
-        return _holds(self.workload, "QuotaReserved")
+        return self.view.holds("QuotaReserved")
 
     @property
     def awaits_replacements(self) -> bool:
-        return _holds(self.workload, "WaitingForReplacementPods")
-
-    @property
-    def reclaimed(self) -> dict[str, int]:
-        """By pod set: how many pods have succeeded, by the status of the dumped Workload."""
-        entries = items_at(self.workload, "status", "reclaimablePods")
-        return {text_at(each, "name"): each["count"] for each in entries if isinstance(each.get("count"), int)}
+        return self.view.holds("WaitingForReplacementPods")
 
     def _read_local(self, namespace: str, name: str) -> Raw | None:
         return self._cluster.facts.manifest(key_of("LocalQueue", namespace, name))
@@ -103,7 +99,7 @@ class Queued:
         name = f"workload/{text_at(self.workload, 'metadata', 'name')}"
         explaining = [f"{name}: {text}" for text in self._open_checks()]
         routine, said = [], set()
-        for each in items_at(self.workload, "status", "conditions"):
+        for each in conditions(self.workload).values():
             message = text_at(each, "message")
             explains = (text_at(each, "type"), text_at(each, "status")) in _EXPLAINING and message not in said
             if explains:
@@ -124,9 +120,9 @@ class Queued:
             self.has_quota or text_at(condition_of(self.workload, "Requeued", "False"), "reason") == "AdmissionCheck"
         )
         clauses = []
-        for each in items_at(self.workload, "status", "admissionChecks"):
+        for each in self.view.open_checks:
             state, message = text_at(each, "state"), text_at(each, "message")
-            if state != "Ready" and (have_begun or state != "Pending"):
+            if have_begun or state != "Pending":
                 clauses.append(f"admission check {text_at(each, 'name')} is {state}{f': {message}' if message else ''}")
         return clauses
 
@@ -222,7 +218,7 @@ class Queued:
         if finished := condition_of(self.workload, "Finished", "True"):
             return f"it is {how}, but Kueue has ended its Workload and will not admit it ({_condition_text(finished)})."
         evicted = text_at(condition_of(self.workload, "Evicted", "True"), "message").rstrip(".")
-        if dig(self.workload, "spec", "active") is False:
+        if not self.view.is_active:
             return f"its Workload is deactivated (spec.active: false){f': {evicted}' if evicted else ''}."
         if evicted and self.has_quota:
             return f"Kueue is evicting it: {evicted}."
@@ -323,18 +319,14 @@ def gates_of_kueue(pod: Pod) -> list[str]:
 
 
 def is_held(workload: Raw | None) -> bool:
-    return workload is not None and not (_holds(workload, "Admitted") or _holds(workload, "Finished"))
-
-
-def _holds(workload: Raw | None, condition: str) -> bool:
-    return condition_of(workload, condition, "True") is not None
+    return workload is not None and conditions(workload, "True").keys().isdisjoint(("Admitted", "Finished"))
 
 
 def _not_ready(cluster: Cluster) -> Iterator[str]:
     """The jobs that Kueue has admitted, and of which it says that their pods are not ready."""
     for key in cluster.facts.keys("Workload"):
-        workload = cluster.facts.manifest(key)
-        if _holds(workload, "Admitted") and not (_holds(workload, "PodsReady") or _holds(workload, "Finished")):
+        workload = WorkloadView(cluster.facts.manifest(key))
+        if workload.holds("Admitted") and not (workload.holds("PodsReady") or workload.holds("Finished")):
             yield str(name_of_key(key.removeprefix("Workload/")))
 
 

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from gangsched.manifests.dumps.facts import Facts, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.dumps.server import final_status
-from gangsched.why.evidence.conditions import condition_of
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.wording import amount, listed
 
@@ -54,10 +54,9 @@ class StaleUsage:
         """A dict from a ClusterQueue's name to the names of the finished jobs that the ClusterQueue had admitted."""
         found: dict[str, list[str]] = {}
         for key in self._facts.keys("Workload"):
-            manifest = self._facts.manifest(key)
-            if condition_of(manifest, "Finished", "True"):
-                queue = text_at(manifest, "status", "admission", "clusterQueue")
-                found.setdefault(queue, []).append(str(name_of_key(key.removeprefix("Workload/"))))
+            workload = WorkloadView(self._facts.manifest(key))
+            if workload.holds("Finished"):
+                found.setdefault(workload.admitted_by, []).append(str(name_of_key(key.removeprefix("Workload/"))))
         return found
 
     @cached_property

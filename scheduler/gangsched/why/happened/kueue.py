@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched.manifests.dumps.facts import items_at, text_at
+from gangsched.manifests.dumps.common_fields import condition_of
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.why.happened.removers import Removal, eviction_by_kueue, is_kueues_preemption
 from gangsched.why.happened.traces import Traces
 from gangsched.why.state.times import parsed
@@ -24,13 +25,13 @@ class KueueEvictions:
         events = (event for key in keys for event in self._traces.of_others.get(key, ()) if event.reason == "Stopped")
         stops = {event.message: event.time for event in sorted(events, key=lambda each: each.time)}
         for key in keys:
-            for each in items_at(self._facts.manifest(f"Workload/{key}"), "status", "conditions"):
-                message = text_at(each, "message")
-                if each.get("type") == "Evicted" and each.get("status") == "True":
-                    return self._removal(message or text_at(each, "reason"), text_at(each, "lastTransitionTime"))
-                if each.get("type") == "Evicted" and message.startswith(_PREVIOUSLY):
-                    message = message.rpartition(_PREVIOUSLY)[2]
-                    return self._removal(message, stops.get(message, ""))
+            evicted = condition_of(self._facts.manifest(f"Workload/{key}"), "Evicted")
+            message = text_at(evicted, "message")
+            if text_at(evicted, "status") == "True":
+                return self._removal(message or text_at(evicted, "reason"), text_at(evicted, "lastTransitionTime"))
+            if message.startswith(_PREVIOUSLY):
+                message = message.rpartition(_PREVIOUSLY)[2]
+                return self._removal(message, stops.get(message, ""))
         latest = max(filter(is_kueues_preemption, stops), key=stops.__getitem__, default=None)
         return None if latest is None else self._removal(latest, stops[latest])
 

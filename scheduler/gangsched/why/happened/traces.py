@@ -11,7 +11,8 @@ from typing import Any
 from attrs import define, evolve, field
 
 from gangsched.host.owners import owner_chain
-from gangsched.manifests.dumps.facts import items_at, key_of_manifest, text_at
+from gangsched.manifests.dumps.common_fields import controller_of
+from gangsched.manifests.dumps.facts import key_of_manifest, text_at
 from gangsched.manifests.dumps.losses import Event
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
 from gangsched.manifests.reading.uncreated import expand_apart
@@ -186,8 +187,7 @@ class Traces:
     def owner_of(self, key: str) -> str:
         """The key of the workload's controller, or ''."""
         if key not in self._controllers:
-            references = items_at(self.given.manifest(key), "metadata", "ownerReferences")
-            owner = next((each for each in references if each.get("controller")), None)
+            owner = controller_of(self.given.manifest(key))
             kind = kind_name(text_at(owner, "apiVersion"), text_at(owner, "kind"))
             self._controllers[key] = f"{kind}/{key.split('/')[1]}/{text_at(owner, 'name')}" if owner else ""
         return self._controllers[key]

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
 from gangsched.why.documents import quantity
 from gangsched.why.evidence.kueue import Queued
@@ -132,7 +133,7 @@ def let_jobs_pass(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterat
 
 def reactivate(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     workload = _dumped_workload(cluster, prover)
-    if workload is not None and dig(workload, "spec", "active") is False:
+    if workload is not None and not WorkloadView(workload).is_active:
         patch = {"spec": {"active": True}}
         change = Change(patch=((workload.patched(patch), patch),))
         yield prover.proved(Remedy("reactivate-workload", f"set active to true in Workload {workload.name}", change))

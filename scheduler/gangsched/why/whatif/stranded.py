@@ -10,7 +10,7 @@ from attrs import define, evolve, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.host.owners import belongs_to_node
-from gangsched.manifests.dumps.facts import Facts, items_at, stands_for_dumped, workload_key
+from gangsched.manifests.dumps.facts import Facts, stands_for_dumped, workload_key
 from gangsched.manifests.objects.limit_range import KIND as LIMIT_RANGE
 from gangsched.manifests.objects.limit_range import with_default_resources
 from gangsched.manifests.reading.holds import Suspension
@@ -153,8 +153,8 @@ def _reclaimed_by_kueue(cluster: Cluster, job: Job) -> tuple[dict[str, int], boo
     kueue, first = cluster.engine.api_server.kueue, job.pods[0]
     if kueue is None or not kueue.manages(first) or not stands_for_dumped(first):
         return {}, False
-    queued = Queued.of(cluster, job)
-    counts, admitted = queued.reclaimed, items_at(queued.workload, "status", "admission", "podSetAssignments")
+    dumped = Queued.of(cluster, job).view
+    counts, admitted = dumped.reclaimed, dumped.assignments
     pod_sets = [each for each in kueue.members.of_pod[first.key][0].pod_sets if each.pods]
     is_only_set = len(pod_sets) == len(counts) == 1 and len(admitted) <= 1
     if is_only_set and not pod_sets[0].role:  # only Kueue has a name for it

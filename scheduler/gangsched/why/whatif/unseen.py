@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from gangsched.engine.inspection import Inspector
 from gangsched.host.owners import owner_chain
 from gangsched.host.victims import has_controller
-from gangsched.manifests.dumps.facts import Facts, dig
+from gangsched.manifests.dumps.facts import Facts
+from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.objects.limit_range import KIND as LIMIT_RANGE
 from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched.manifests.workloads.deployment import Deployment
@@ -46,9 +47,9 @@ def edits_without_effect(unchanged: Simulator, changed: Simulator) -> Iterator[s
         yield f"the edit of {listed(edited)}: the pods of the input keep its old values, but new pods would not"
 
     def is_active(facts: Facts, key: str) -> bool:
-        return dig(facts.manifest(key), "spec", "active") is not False
+        return WorkloadView(facts.manifest(key)).is_active
 
-    admitted = (key for key in before.keys("Workload") if dig(before.manifest(key), "status", "admission"))
+    admitted = (key for key in before.keys("Workload") if WorkloadView(before.manifest(key)).admitted_by)
     if stopped := [key.partition("/")[2] for key in admitted if is_active(before, key) and not is_active(after, key)]:
         yield f"the change deactivates the Workload of {listed(stopped)}, so Kueue would evict it; the model does not"
 

@@ -1,36 +1,16 @@
-"""Reads the topology requests and assignments of a dumped Workload. Any field may be missing."""
+"""Reads the topology assignments of a dumped Workload. Any field may be missing."""
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from itertools import islice, repeat
 
 from gangsched.host.kueue.workload import Leaf
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
-from gangsched.manifests.kueue import topology
-from gangsched.manifests.kueue.topology import HOSTNAME, TopologyRequest
+from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched.manifests.reading.context import MAX_PODS
 from gangsched.manifests.reading.fields import Raw
-
-_ANNOTATION_OF = {
-    **topology.MODE_KEYS,
-    "podSetSliceRequiredTopology": topology.SLICE_LEVEL,
-    "podSetSliceSize": topology.SLICE_SIZE,
-    "podsetSliceRequiredTopologyConstraints": topology.SLICE_LAYERS,
-    "podSetGroupName": topology.GROUP_NAME,
-}
-"""By field of ``topologyRequest``."""
-
-
-def request_of(pod_set: Raw) -> TopologyRequest | None:
-    """The request of an entry of ``spec.podSets``."""
-    values = {key: dig(pod_set, "topologyRequest", field) for field, key in _ANNOTATION_OF.items()}
-    texts = {
-        key: each if isinstance(each, str) else json.dumps(each) for key, each in values.items() if each is not None
-    }
-    return topology.request_in(texts)
 
 
 def leaves_of(assignment: object) -> dict[Leaf, int]:
