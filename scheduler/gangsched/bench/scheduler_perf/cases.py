@@ -42,6 +42,7 @@ class FileCase:
     test_case: dict[str, Any]
     workload: dict[str, Any]
     plugins: tuple[str, ...] = ()
+    has_threshold: bool = False
 
     @property
     def name(self) -> str:
@@ -66,6 +67,8 @@ class FileCase:
         gates = {**test_case.get("featureGates", {}), **self.workload.get("featureGates", {})}
         known = {name: on for name, on in gates.items() if name in FeatureGates.UPSTREAM}
         ignored = [f"feature gate {name} is unknown and ignored" for name in gates if name not in known]
+        if self.has_threshold:
+            ignored.append("the file's threshold is ignored, so a slow case does not fail")
         path = test_case.get("schedulerConfigPath")
         config = Path(self.document.locate(path)) if path else None
         feature_gates = FeatureGates(known, start=FeatureGates.UPSTREAM)
@@ -83,7 +86,8 @@ def find_in_file(file: str, patterns: Sequence[str]) -> list[FileCase]:
         test_case = document.fields(raw, TEST_CASE, (position,), "name", "workloadTemplate", "workloads")
         for index, workload in enumerate(test_case["workloads"]):
             path = (position, "workloads", index)
-            case = FileCase(document, position, test_case, document.fields(workload, WORKLOAD, path, "name"))
+            fields = document.fields(workload, WORKLOAD, path, "name")
+            case = FileCase(document, position, test_case, fields, has_threshold=bool(workload.get("threshold")))
             if cases.setdefault(case.name, case) is not case:
                 raise document.error(path, f"the name {case.name} is used twice")
     for pattern in patterns:

@@ -1,4 +1,4 @@
-"""Object templates: the fields, arithmetic and pipes of Go's text/template, without its control structures."""
+"""Object templates: the fields, arithmetic, pipes and ``if`` of Go's text/template."""
 
 from __future__ import annotations
 
@@ -8,9 +8,12 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from attrs import define
+
 from gangsched_framework.errors import InputError
 
 _ACTION = re.compile(r"(?:(?<!\s)\s*\{\{-\s|\{\{)(?P<body>.*?)(?:\s-\}\}\s*|\}\})", re.DOTALL)
+_CONTROL = re.compile(r"(?P<word>if|else\s+if|else|end|range|with|define|block)\b\s*(?P<condition>.*)", re.DOTALL)
 _TOKEN = re.compile(r'"[^"]*"|[()|]|[^\s()|]+')
 _NUMBER = re.compile(r"[-+]?[0-9]+(\.[0-9]*)?")
 
@@ -28,23 +31,80 @@ _FUNCTIONS: dict[str, Callable[..., float]] = {
 }
 
 
+@define
+class _If:
+    """An ``{{if}}`` whose ``{{end}}`` is still to come."""
+
+    action: re.Match[str]
+    is_decided: bool
+    """No later branch is rendered, because an earlier one was, or because the whole ``if`` is skipped."""
+    renders: bool = False
+    has_else: bool = False
+
+    def begin_branch(self, condition: str, values: Mapping[str, Any]) -> None:
+        """Render what follows if it is the first branch whose condition holds. A missing field is false."""
+        self.renders = not (self.is_decided or _is_missing(condition, values)) and bool(_value(condition, values))
+        self.is_decided |= self.renders
+
+
 def render(text: str, source: str, values: Mapping[str, Any], warn: Callable[[str], None]) -> str:
     """The text with every ``{{…}}`` evaluated. Raises InputError with the line of one that cannot be."""
 
-    def replace(action: re.Match[str]) -> str:
-        body = action["body"].strip()
-        if body.startswith("/*"):
-            return ""
-        if re.fullmatch(r"\.\w+", body) and body[1:] not in values:
-            warn(f"{source}: {body} is not in templateParams and stays empty in the rendered template")
-            return ""
-        try:
-            return _printed(_pipeline(iter(_TOKEN.findall(body)), values, nested=False))
-        except (ValueError, RecursionError) as error:
-            line = text.count("\n", 0, action.start("body")) + 1
-            raise InputError(source, line, f"{{{{{body}}}}}: {error}") from None
+    def error_at(action: re.Match[str], problem: object) -> InputError:
+        line = text.count("\n", 0, action.start("body")) + 1
+        return InputError(source, line, f"{{{{{action['body'].strip()}}}}}: {problem}")
 
-    return _ACTION.sub(replace, text)
+    parts: list[str] = []
+    open_ifs: list[_If] = []
+    position = 0
+    for action in _ACTION.finditer(text):
+        body, renders = action["body"].strip(), not open_ifs or open_ifs[-1].renders
+        if renders:
+            parts.append(text[position : action.start()])
+        position = action.end()
+        try:
+            if control := _CONTROL.fullmatch(body):
+                if control["word"] == "if":
+                    open_ifs.append(_If(action, is_decided=not renders))
+                _change_branch(open_ifs, control["word"], control["condition"], values)
+            elif not renders or body.startswith("/*"):
+                continue
+            elif _is_missing(body, values):
+                warn(f"{source}: {body} is not in templateParams and stays empty in the rendered template")
+            else:
+                parts.append(_printed(_value(body, values)))
+        except (ValueError, RecursionError) as error:
+            raise error_at(action, error) from None
+    if open_ifs:
+        raise error_at(open_ifs[-1].action, "its {{end}} is missing")
+    return "".join(parts) + text[position:]
+
+
+def _change_branch(open_ifs: list[_If], word: str, condition: str, values: Mapping[str, Any]) -> None:
+    """Apply ``if``, ``else if``, ``else`` or ``end`` to the innermost open ``if``. Raises ValueError."""
+    if word in ("range", "with", "define", "block"):
+        raise ValueError(f"{word} is not supported; the only control structure is if, with else if and else")
+    if not open_ifs:
+        raise ValueError("there is no open {{if}}")
+    if word in ("else", "end") and condition:
+        raise ValueError(f"expected nothing after {word}")
+    innermost = open_ifs[-1]
+    if word == "end":
+        open_ifs.pop()
+    elif innermost.has_else:
+        raise ValueError("expected {{end}}, because this {{if}} has had its {{else}}")
+    elif word == "else":
+        innermost.renders, innermost.has_else = not innermost.is_decided, True
+    else:
+        innermost.begin_branch(condition, values)
+
+
+def _is_missing(expression: str, values: Mapping[str, Any]) -> bool:
+    return bool(re.fullmatch(r"\.\w+", expression)) and expression[1:] not in values
+
+
+def _value(expression: str, values: Mapping[str, Any]) -> Any:
+    return _pipeline(iter(_TOKEN.findall(expression)), values, nested=False)
 
 
 def _pipeline(tokens: Iterator[str], values: Mapping[str, Any], *, nested: bool) -> Any:
