@@ -2,27 +2,29 @@
 
 from __future__ import annotations
 
-import os
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from statistics import median
 from typing import Any
 
+import numpy as np
+
 from gangsched.api import Engine, Source
+from gangsched.bench.applied import AppliedTrial
 from gangsched.bench.case import Case
 from gangsched.bench.cases import find
 from gangsched.bench.measure import measure_plugins
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.phases import Phase, PhasedTrial
 from gangsched.bench.plugin_times import PluginTimer
+from gangsched.bench.round_plugins import plugins_by_round
 from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
+from gangsched.config.plugin_loading import plugin_sources
 from gangsched.gc_tuning import calm_collector
 from gangsched.host.sources import flat
-from gangsched.manifests import Decoder, read_files
 from gangsched_framework.errors import GangschedError, GangschedWarning
-from gangsched_framework.objects import ClusterObject, Pod
 
 LEAST_OVERRUN = 2
 """The time of a stopped round is multiplied by at least this, so it is slower than any finished round.
@@ -43,22 +45,18 @@ def benchmark_engine(
     """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``."""
     if bool(sources) == (case is not None):
         raise GangschedError("gangsched_benchmark takes either manifests or case=, such as case='Churn'")
-    if case is None:
-        phases = _phases_of_sources(sources, Engine(**options).decoder)
-    else:
-        workload = _workload(case)
-        if workload.tiers:
-            options.setdefault("config", document_of(workload.tiers))
-        cluster = (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before)
-        phases = [Phase(cluster, until="attempted")]
-        phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
-    measured = frozenset(obj.key for phase in phases[1:] for obj in phase.add if isinstance(obj, Pod))
+    workload = None if case is None else _workload(case)
+    if workload is not None and workload.tiers:
+        options.setdefault("config", document_of(workload.tiers))
+    given = flat(sources)  # a generator can be read only once
+    plugins = plugins_by_round(plugin_sources(options.pop("plugins", ())), 1 if benchmark.disabled else rounds)
 
     def new_trial(timer: PluginTimer | None = None) -> PhasedTrial:
-        engine = Engine(**options) if timer is None else timer.engine(**options)
+        new_engine = Engine if timer is None else timer.engine
+        engine = new_engine(plugins=next(plugins), **options)
         if timer is not None and engine.config.volcano is not None:
             warnings.warn("by_plugin=True does not measure Volcano's session plugins.", GangschedWarning, stacklevel=5)
-        return PhasedTrial(engine, phases, measured, timer)
+        return AppliedTrial(engine, given, timer) if workload is None else _trial_of_workload(engine, workload, timer)
 
     outcome = benchmark_trials(benchmark, new_trial, rounds, limit)
     if by_plugin:
@@ -79,7 +77,7 @@ def _store_times_by_plugin(benchmark: Any, new_trial: Callable[..., Trial], limi
 
 
 def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int, limit: float) -> Outcome:
-    """Put the figures per pod into ``benchmark.extra_info``, and return the last round's outcome."""
+    """Put the figures into ``benchmark.extra_info``, and return the last round's outcome."""
     outcomes: list[Outcome] = []
     with ExitStack() as collector:
 
@@ -90,6 +88,7 @@ def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int
             return (trial,), {}
 
         benchmark.pedantic(lambda trial: outcomes.append(trial.run(limit)), setup=setup, rounds=rounds)
+    del outcomes[rounds:]  # --benchmark-cprofile adds an untimed round
     if not all(outcome.complete for outcome in outcomes):
         _count_stopped_rounds_in_full(benchmark, outcomes, limit)
     benchmark.extra_info.update(
@@ -97,15 +96,23 @@ def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int
         complete=all(outcome.complete for outcome in outcomes),
         us_per_pod=median(outcome.seconds for outcome in outcomes) * 1e6,
         cpu_us_per_pod=median(outcome.cpu_seconds for outcome in outcomes) * 1e6,
+        groups_per_second=median(outcome.groups_per_second for outcome in outcomes),
+        **_cycle_percentiles(outcomes),
     )
     return outcomes[-1]
+
+
+def _cycle_percentiles(outcomes: Sequence[Outcome]) -> dict[str, float]:
+    """Return percentiles of a cycle's wall time in microseconds, over the cycles of all rounds."""
+    times = [seconds * 1e6 for outcome in outcomes for seconds in outcome.cycle_seconds]
+    return {f"cycle_us_p{rank}": float(np.percentile(times, rank)) for rank in (50, 90, 99) if times}
 
 
 def _count_stopped_rounds_in_full(benchmark: Any, outcomes: Sequence[Outcome], limit: float) -> None:
     """Replace the time of each stopped round with an estimate. pytest-benchmark measured only up to the limit."""
     if benchmark.stats is not None:  # None under --benchmark-disable
         times = benchmark.stats.stats.data
-        for index, outcome in enumerate(outcomes[: len(times)]):  # --benchmark-cprofile adds an untimed round
+        for index, outcome in enumerate(outcomes):
             if not outcome.complete:
                 times[index] *= max(1 / outcome.progress, LEAST_OVERRUN)
     stopped = sum(not outcome.complete for outcome in outcomes)
@@ -126,20 +133,9 @@ def _workload(name: str) -> Workload:
     return case.build(case.sizes)
 
 
-def _phases_of_sources(sources: Sequence[Source], decoder: Decoder) -> list[Phase]:
-    sources = flat(sources)
-    files = [os.fspath(source) for source in sources if isinstance(source, str | os.PathLike)]
-    objects: list[ClusterObject] = list(read_files(files, decoder=decoder).objects) if files else []
-    for source in sources:
-        if isinstance(source, Mapping):
-            objects += decoder.decode(source)
-        elif isinstance(source, ClusterObject):
-            objects.append(source)
-        elif not isinstance(source, str | os.PathLike):
-            allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
-            raise GangschedError(f"gangsched_benchmark: found a {type(source).__name__}, but expected {allowed}")
-    cluster: list[ClusterObject] = []
-    pending: list[ClusterObject] = []
-    for obj in objects:
-        (pending if isinstance(obj, Pod) and not obj.node_name else cluster).append(obj)
-    return [Phase(cluster), Phase(pending, until="settled", timed=True)]
+def _trial_of_workload(engine: Engine, workload: Workload, timer: PluginTimer | None) -> PhasedTrial:
+    cluster = (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before)
+    phases = [Phase(cluster, until="attempted")]
+    phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
+    measured = frozenset(pod.key for step in workload.steps for pod in step.add)
+    return PhasedTrial(engine, phases, measured, timer)

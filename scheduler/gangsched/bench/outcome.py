@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Protocol
 
-from attrs import define, frozen
+from attrs import define, field, frozen
 
 from gangsched.bench.plugin_times import PluginTimer
 
@@ -38,6 +38,9 @@ class Outcome:
 
     ``complete`` is False if the time limit stopped the run, and ``progress`` is then the fraction of its pods that it
     had finished. ``bindings`` has each pod's node, for the comparison with the oracle.
+
+    ``groups_per_second`` counts each PodGroup of the attempted pods once. ``cycle_seconds`` has the wall time of each
+    cycle, which includes applying its decisions.
     """
 
     pods: int
@@ -46,6 +49,8 @@ class Outcome:
     complete: bool = True
     bindings: Mapping[str, str] = {}
     progress: float = 1.0
+    groups_per_second: float = 0.0
+    cycle_seconds: Sequence[float] = field(default=(), repr=False)
 
 
 class Trial(Protocol):

@@ -65,6 +65,8 @@ class PhasedTrial:
         self._timer = timer
         self.engine = engine
         self._measured = measured
+        self._group_of = {pod.key: pod.group_key for phase in phases for pod in phase.add if isinstance(pod, Pod)}
+        self._cycle_start = 0.0
         self._background = Background()
         self._decoding = Stopwatch()
         """The time that tickers took to make their objects. It is no part of the figures."""
@@ -79,12 +81,16 @@ class PhasedTrial:
         """Raises GangschedError when a required pod stays pending, or no measured pod is attempted."""
         watch, complete, timed = Stopwatch(timer=self._timer), True, False
         attempted: set[str] = set()
+        cycle_seconds: list[float] = []
         end = time.perf_counter() + (math.inf if limit is None else limit)
 
         def count(report: CycleReport) -> None:
+            now = time.perf_counter()
             if timed:
                 attempted.update(self._measured.intersection(report.pods))
-            if attempted and time.perf_counter() > end:
+                cycle_seconds.append(now - self._cycle_start)
+            self._cycle_start = now
+            if attempted and now > end:
                 raise _TimeIsUp
 
         self.engine.on_report.append(count)
@@ -111,7 +117,17 @@ class PhasedTrial:
         pods = len(attempted)
         finished = pods if complete else max(1, pods - self._nominated(attempted))
         progress = 1.0 if complete else finished / len(self._measured)
-        return Outcome(pods, watch.wall / finished, watch.cpu / finished, complete, self.engine.bindings, progress)
+        groups = {self._group_of.get(key) for key in attempted} - {None}
+        return Outcome(
+            pods,
+            watch.wall / finished,
+            watch.cpu / finished,
+            complete,
+            self.engine.bindings,
+            progress,
+            groups_per_second=len(groups) / watch.wall,
+            cycle_seconds=cycle_seconds,
+        )
 
     def _nominated(self, keys: Iterable[str]) -> int:
         """How many of these pods have preempted others, and still need the cycle that binds them."""
@@ -134,6 +150,7 @@ class PhasedTrial:
         for obj in delete:
             self.engine.delete(obj)
         self.engine.apply(*add)
+        self._cycle_start = time.perf_counter()
 
     def _sleep_until(self, end: int) -> None:
         while (tick := self._background.next_due()) is not None and tick <= end:

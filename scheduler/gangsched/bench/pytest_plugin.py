@@ -16,6 +16,11 @@ _Rows = dict[str, list[dict[str, Any]]]
 
 _MEASURED = pytest.StashKey[_Rows]()
 _SAVED = pytest.StashKey[_Rows]()
+_CYCLES = pytest.StashKey[dict[str, str]]()
+_CYCLE_LINE = (
+    "{groups_per_second:,.0f} groups/s; a cycle in us: p50 {cycle_us_p50:,.0f}, p90 {cycle_us_p90:,.0f}, "
+    "p99 {cycle_us_p99:,.0f}"
+)
 
 
 @pytest.fixture
@@ -33,6 +38,19 @@ def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[...
     yield partial(benchmark_engine, benchmark)
     if rows := _rows_in(benchmark.extra_info):
         request.config.stash.setdefault(_MEASURED, {})[benchmark.fullname] = rows
+    if benchmark.stats is not None and "cycle_us_p50" in benchmark.extra_info:
+        request.config.stash.setdefault(_CYCLES, {})[benchmark.fullname] = _CYCLE_LINE.format_map(benchmark.extra_info)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Add ``benchmark`` to the fixtures of a test that uses ours, since ``--benchmark-only`` skips all other tests.
+
+    Our fixture cannot declare it as a parameter: without pytest-benchmark, the error would not say what to install.
+    """
+    fixtures: list[str] = getattr(item, "fixturenames", [])
+    has_pytest_benchmark = hasattr(item.config.option, "benchmark_only")
+    if has_pytest_benchmark and "gangsched_benchmark" in fixtures and "benchmark" not in fixtures:
+        fixtures.append("benchmark")
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -45,7 +63,11 @@ def pytest_benchmark_compare_machine_info(config: pytest.Config, compared_benchm
 
 @pytest.hookimpl(tryfirst=True)  # pytest-benchmark ends the summary with an exception if a comparison fails
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    """Print the times by plugin, beside those of the compared run."""
+    """Print the times of the cycles, and the times by plugin beside those of the compared run."""
+    if cycles := config.stash.get(_CYCLES, {}):
+        terminalreporter.write_sep("-", "scheduling cycles")
+        for test, line in cycles.items():
+            terminalreporter.write_line(f"{test}\n  {line}")
     for test, rows in config.stash.get(_MEASURED, {}).items():
         from gangsched.bench.plugin_table import plugin_table
 

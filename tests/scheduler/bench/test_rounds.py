@@ -1,0 +1,121 @@
+"""What each round of the fixture is given, and what it reports."""
+
+import subprocess
+import sys
+import threading
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+
+from gangsched import Engine
+from gangsched.bench.applied import AppliedTrial
+from gangsched.bench.fixture import benchmark_engine, benchmark_trials
+from gangsched.bench.outcome import Outcome
+from gangsched_framework.api import unschedulable
+from gangsched_framework.errors import GangschedWarning
+from gangsched_framework.testing import make_node, make_pods
+from tests.kueue_manifests import flavor, job, node, queue
+
+NODE = make_node("n").capacity(cpu=64, pods=110).obj()
+
+
+class Benchmark:
+    """Runs the rounds as pytest-benchmark does, which itself runs only one in a worker of pytest-xdist."""
+
+    stats = None
+
+    def __init__(self, disabled=False, profiled_rounds=0):
+        self.disabled, self.profiled_rounds, self.extra_info = disabled, profiled_rounds, {}
+
+    def pedantic(self, target, setup, rounds):
+        for _ in range(1 if self.disabled else rounds + self.profiled_rounds):
+            target(*setup()[0])
+
+
+@pytest.mark.parametrize(
+    "options, owners", [({}, "ccoc"), ({"disabled": True}, "oc"), ({"profiled_rounds": 1}, "ccocc")]
+)
+def test_each_round_starts_from_the_first_state_and_the_last_timed_one_gets_the_instance(options, owners):
+    binders = []
+
+    class OneLicence:
+        def __init__(self):
+            self.holders = []
+
+        def filter(self, state, pod, node):
+            return unschedulable("no licence is free") if self.holders else None
+
+        def post_bind(self, pod, node_name):
+            self.holders.append(pod.name)
+            binders.append("o" if self is own else "c")
+
+    own = OneLicence()
+    pods = (pod for pod in make_pods(2, "p").obj())
+    benchmark_engine(Benchmark(**options), NODE, pods, plugins=iter([own]), rounds=3, by_plugin=True)
+    assert ("".join(binders), own.holders) == (owners, ["p-0"])
+
+
+def test_an_instance_that_cannot_be_copied_is_shared_with_one_warning():
+    class Locked:
+        def __init__(self):
+            self.lock, self.bound = threading.Lock(), 0
+
+        def post_bind(self, pod, node_name):
+            self.bound += 1
+
+    own = Locked()
+    with pytest.warns(GangschedWarning, match='"Locked" cannot be copied.*rounds share') as warned:
+        benchmark_engine(Benchmark(), NODE, make_pods(1).obj(), plugins=[own], rounds=3)
+    assert (own.bound, len(warned)) == (3, 1)
+
+
+def test_kueue_admits_as_under_apply_and_does_so_while_the_clock_runs():
+    sources = [node(), flavor(), *queue("team", 2), *(job(name, "team") for name in "abcd")]
+    engine = Engine()
+    engine.apply(sources)
+    engine.run()
+    assert len(engine.bindings) == 2
+    assert benchmark_engine(Benchmark(), sources, rounds=2).bindings == engine.bindings
+    assert len(AppliedTrial(Engine(), sources, None).engine.api_server.admission.held) == 4
+
+
+def test_queueing_the_pod_of_a_manifest_is_timed():
+    class Gate:
+        def pre_enqueue(self, pod): ...
+
+    spec = {"containers": [{"name": "c", "image": "x"}]}
+    pod, benchmark = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}, Benchmark()
+    benchmark_engine(benchmark, NODE, pod, plugins=[Gate], rounds=1, by_plugin=True)
+    assert [row["calls"] for row in benchmark.extra_info["plugins"] if row["plugin"] == "Gate"] == [1]
+
+
+def test_a_round_counts_pod_groups_and_times_each_cycle(monkeypatch):
+    monkeypatch.setattr("gangsched.bench.phases.time", SimpleNamespace(perf_counter=count().__next__))
+    outcome = benchmark_engine(Benchmark(), case="CPGGang/20Nodes_4x2x3", rounds=1, limit=99)
+    assert outcome.groups_per_second * outcome.seconds * outcome.pods == pytest.approx(8)
+    assert outcome.cycle_seconds == [1] * 4
+
+
+def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():
+    rounds = [range(50), range(50, 101), [9999]]
+    outcomes = (Outcome(1, 1, 1, cycle_seconds=[us / 1e6 for us in each]) for each in rounds)
+    benchmark = Benchmark(profiled_rounds=1)
+    benchmark_trials(benchmark, lambda: SimpleNamespace(run=lambda _: next(outcomes)), 2, 10)
+    assert [benchmark.extra_info[f"cycle_us_p{rank}"] for rank in (50, 90, 99)] == pytest.approx([50, 90, 99])
+
+
+@pytest.mark.parametrize(
+    "flag, says",
+    [
+        ("--benchmark-only", "groups/s; a cycle in us: p50"),
+        pytest.param("--benchmark-skip", "1 skipped", marks=pytest.mark.slow),
+        pytest.param("-pno:benchmark", "pip install pytest-benchmark", marks=pytest.mark.slow),
+    ],
+)
+def test_pytest_benchmark_takes_the_test_for_a_benchmark(tmp_path, monkeypatch, flag, says):
+    monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
+    test = "def test_it(gangsched_benchmark):\n    gangsched_benchmark(case='GangScheduling/2Nodes_1x2', rounds=1)\n"
+    (tmp_path / "test_it.py").write_text(test)
+    done = subprocess.run([sys.executable, "-m", "pytest", flag], cwd=tmp_path, capture_output=True, text=True)
+    assert says in done.stdout
