@@ -35,6 +35,12 @@ def lines(text: str, document: int = 0) -> dict[ValuePath, int]:
     return {tuple(path): line for number, path, line in _walk(text) if number == document}
 
 
+def item_lines(text: str) -> dict[tuple[int, int], int]:
+    """The line of each item of the documents' lists, by (document, index). A document that is no list is item 0."""
+    tops = ((number, path[0] if path else 0, line) for number, path, line in _walk(text) if len(path) <= 1)
+    return {(number, index): line for number, index, line in tops if isinstance(index, int)}
+
+
 def _walk(text: str) -> Iterator[tuple[int, list[str | int], int]]:
     """Yield the document number, path and line of each readable value. The path list is reused and changes."""
     document = -1

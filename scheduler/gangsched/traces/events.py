@@ -65,6 +65,8 @@ class TraceEvent:
     manifest: Manifest | None = None
     after_pod_of: str = ""
     """If set, the pod does not arrive at ``time``, but when the next pod of this controller has ended."""
+    dependents: tuple[Identity, ...] | None = None
+    """Set if a deleted group takes all below it along. It has the pods and groups that the trace has added there."""
 
 
 @frozen

@@ -49,7 +49,7 @@ class Joined(NamedTuple):
         a pod's manifest, and must return the latest timestamp in it. Raises InputError for a bad export.
         """
         listed = [(manifest, text.export) for manifest in text.manifests()]
-        if len({export for _, export in listed}) < 2:
+        if len({export for _, export in listed}) < 2 and not text.is_watch:
             return cls([manifest for manifest, _ in listed], {})
         latest: dict[Hashable, Raw] = {}
         for manifest, _ in listed:

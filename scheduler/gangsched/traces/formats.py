@@ -17,8 +17,9 @@ from gangsched.manifests.reading.json_documents import opens_with_items
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.event_forms import is_event_trace
 from gangsched.traces.events import EventSource
-from gangsched.traces.in_memory import rows_or_stream
+from gangsched.traces.in_memory import GivenObjects, rows_or_stream
 from gangsched.traces.job_list import JobList, has_pods_of_jobs, is_job_list
 from gangsched.traces.list_text import ListText
 from gangsched.traces.native import NativeTrace
@@ -30,6 +31,7 @@ from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
 from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.watches import is_watch
 from gangsched.traces.workload_list import FORMAT as WORKLOADS
 from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import InputError
@@ -54,7 +56,8 @@ def open_trace(
 
     ``known`` None = detect the format. Raises InputError.
     """
-    rows, stream = rows_or_stream(rows, complaints)
+    objects = None if rows is None else GivenObjects()
+    rows, stream = (None, None) if objects is None else rows_or_stream(rows, complaints, objects)
     allowed = FORMATS if rows is None else tuple(LAYOUTS)
     if known is not None and known not in allowed:
         raise not_one_of(known, allowed, "format")
@@ -67,33 +70,46 @@ def open_trace(
         digest = partial(parquet.sha256, complaints.path)
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints, stream)
-    if _is_list(text, known, given):
-        listed = ListText(text)
+    if known == "native" or (known is None and is_event_trace(text)):
+        return _open_events(text, given, pod_per_gpu, kinds, objects)
+    watched = known in (None, WORKLOADS) and is_watch(text) and not is_job_list(text)
+    if watched or _is_list(text, known, given):
+        listed = ListText(text, is_watch=watched)
         source = _open_list(listed, known, given, pod_per_gpu, kinds)
         note_dropped(source.decoder.context.facts, sorted(listed.dropped))
         return source
     return _open_text(text, known, given, pod_per_gpu, kinds)
 
 
+def _open_events(
+    text: TraceText,
+    given: Mapping[str, str],
+    pod_per_gpu: bool,
+    kinds: WorkloadKinds,
+    objects: GivenObjects | None = None,
+) -> NativeTrace:
+    if pod_per_gpu or given:
+        raise invalid(
+            "this option applies to job tables only; leave it out for a native trace, whose events already "
+            "describe each pod",
+            "--pod-per-gpu" if pod_per_gpu else "--columns",
+        )
+    return NativeTrace(text, kinds, objects)
+
+
 def _open_text(
     text: TraceText, known: Format | None, given: Mapping[str, str], pod_per_gpu: bool, kinds: WorkloadKinds
 ) -> EventSource:
     complaints = text.complaints
-    if known not in ("native", "swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
+    if known not in ("swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
         table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
     if known == "batsim" or (known in (None, "sacct") and json_records.begins_document(text.beginning)):
         table, layout = _json_object(json_records.joined(text.table_lines(), complaints), known, complaints)
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
-    if known == "native" or (known is None and text.beginning.startswith("{")):
-        if pod_per_gpu or given:
-            raise invalid(
-                "this option applies to job tables only; leave it out for a native trace, whose events already "
-                "describe each pod",
-                "--pod-per-gpu" if pod_per_gpu else "--columns",
-            )
-        return NativeTrace(text, kinds)
+    if known is None and text.beginning.startswith("{"):
+        return _open_events(text, given, pod_per_gpu, kinds)
     table, layout = _table(text, known, given)
     return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
 
@@ -196,8 +212,6 @@ def _json_list(items: json_records.Items, known: Format | None, complaints: Comp
         return philly_log.table(chain(first, items), complaints), LAYOUTS["philly-log"]
     if not first:
         raise complaints.at(1, found("an empty list", "a list of jobs"))
-    if isinstance(first[0][1], dict) and "gangsched_trace" in first[0][1]:
-        raise complaints.at(1, found("a native trace as one JSON list", "one object on each line, as from jq -c '.[]'"))
     table = json_records.table(chain(first, items), complaints)
     return table, LAYOUTS[known] if known else detect_layout(table.header)
 

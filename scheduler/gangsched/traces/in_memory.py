@@ -4,22 +4,51 @@ from __future__ import annotations
 
 import io
 import json
-from collections.abc import Iterable, Iterator, Mapping
-from itertools import chain, islice
+import math
+from collections.abc import Iterable, Iterator, KeysView, Mapping, ValuesView
+from datetime import date, timedelta
+from functools import partial
+from itertools import chain, count, islice
 from typing import TYPE_CHECKING, Any, BinaryIO
 
+import numpy as np
+
 from gangsched.documents.errors import invalid
+from gangsched.manifests.reading.files import is_watch_event
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.event_forms import VERBS
+from gangsched.traces.events import Identity
 from gangsched_framework.client_models import is_client_model
+from gangsched_framework.objects import ClusterObject
 from gangsched_framework.plain import plain_document
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
-_VERBS = ("add", "update", "delete")
+_OBJECT_NUMBER = "gangsched_object"
 
 
-def rows_or_stream(given: Any, complaints: Complaints) -> tuple[Any, BinaryIO | None]:
+class GivenObjects:
+    """Carries the framework objects of a trace past its JSON, in which each has only a stub."""
+
+    def __init__(self) -> None:
+        self._objects: dict[int, ClusterObject] = {}
+        self._numbers = count()
+
+    def stub_of(self, obj: ClusterObject) -> dict[str, Any]:
+        """Return a manifest that names the object. It has the object's text, so that the trace's digest covers that."""
+        number, (kind, namespace, name) = next(self._numbers), Identity.of(obj)
+        self._objects[number] = obj
+        metadata = {"name": name, "namespace": namespace or None}
+        return {"kind": kind, "metadata": metadata, _OBJECT_NUMBER: number, "text": repr(obj)}
+
+    def take(self, body: object) -> ClusterObject | None:
+        """Return the object of a stub, and forget it. Anything else gives None."""
+        number = body.get(_OBJECT_NUMBER) if isinstance(body, dict) else None
+        return self._objects.pop(number, None) if isinstance(number, int) else None
+
+
+def rows_or_stream(given: Any, complaints: Complaints, objects: GivenObjects) -> tuple[Any, BinaryIO | None]:
     """Prepare a trace that a program passed as Python objects, and return the pair (rows, stream).
 
     If ``given`` holds trace events or Kubernetes objects, ``stream`` is a binary stream of their JSON and ``rows`` is
@@ -28,17 +57,26 @@ def rows_or_stream(given: Any, complaints: Complaints) -> tuple[Any, BinaryIO | 
     The caller must read the returned rows instead of ``given``, because this function consumes the first item of an
     iterator.
     """
+
+    def stream(documents: Iterable[object]) -> BinaryIO:
+        return io.BufferedReader(_Lines(_encoded(documents, complaints, objects)))
+
     if _is_manifest(given):
-        return None, _stream([given], complaints)
+        return None, stream([given])
+    if hasattr(given, "itertuples") and ("gangsched_trace" in given.columns or {"t", "add"} <= set(given.columns)):
+        records = given.to_dict("records")
+        given = records if any(map(_is_line, records[:1])) else given
     if not isinstance(given, list | tuple | Iterator):
         return given, None
     rest = iter(given)
     head = list(islice(rest, 1))
     items = chain(head, rest)
     if head and _is_line(head[0]):
-        return None, _stream(items, complaints)
+        return None, stream(map(_without_empty_cells, items))
+    if head and isinstance(head[0], Mapping) and _is_manifest(head[0].get("object")) and is_watch_event(head[0]):
+        return None, stream(items)
     if head and _is_manifest(head[0]):
-        return None, _stream([{"apiVersion": "v1", "kind": "List", "items": list(items)}], complaints)
+        return None, stream([{"apiVersion": "v1", "kind": "List", "items": list(items)}])
     return items, None
 
 
@@ -50,8 +88,20 @@ def _is_line(item: object) -> bool:
     """
     if not isinstance(item, Mapping):
         return False
-    bodies = (item.get(verb) for verb in _VERBS)
-    return "gangsched_trace" in item or any(isinstance(body, Mapping) or is_client_model(body) for body in bodies)
+    bodies = (item.get(verb) for verb in VERBS)
+    has_objects = any(isinstance(body, Mapping | list | ClusterObject) or is_client_model(body) for body in bodies)
+    return "gangsched_trace" in item or has_objects
+
+
+def _without_empty_cells(line: object) -> object:
+    """Drop the NaN, NaT and NA with which a DataFrame fills a row. A line with one verb and ``t`` has no such cell."""
+    if not isinstance(line, Mapping) or len(line) <= 2:
+        return line
+    return {key: cell for key, cell in line.items() if not _is_empty(cell)}
+
+
+def _is_empty(cell: object) -> bool:
+    return math.isnan(cell) if isinstance(cell, float) else type(cell).__name__ in ("NaTType", "NAType")
 
 
 def _is_manifest(item: object) -> bool:
@@ -60,23 +110,33 @@ def _is_manifest(item: object) -> bool:
     return "apiVersion" in item and (isinstance(item.get("metadata"), Mapping) or isinstance(item.get("items"), list))
 
 
-def _stream(documents: Iterable[object], complaints: Complaints) -> BinaryIO:
-    return io.BufferedReader(_Lines(_encoded(documents, complaints)))
-
-
-def _encoded(documents: Iterable[object], complaints: Complaints) -> Iterator[bytes]:
+def _encoded(documents: Iterable[object], complaints: Complaints, objects: GivenObjects) -> Iterator[bytes]:
     """Yield each document as one line of JSON, so that an error's line number is the document's position."""
     for number, document in enumerate(documents, start=1):
         try:
-            text = json.dumps(plain_document(document), default=_refuse)
+            text = json.dumps(plain_document(document), default=partial(_for_json, objects))
         except (TypeError, ValueError, RecursionError) as problem:
             complaints.add(number, invalid(f"this item of the trace cannot be converted to JSON: {problem}"))
             text = ""
         yield f"{text}\n".encode()
 
 
-def _refuse(value: object) -> None:
-    raise TypeError(f"found a {type(value).__name__}, but expected dicts, lists, text and numbers, with t in seconds")
+def _for_json(objects: GivenObjects, value: Any) -> object:
+    """Convert a value that JSON lacks. Raises TypeError if a trace cannot hold it."""
+    if isinstance(value, ClusterObject):
+        return objects.stub_of(value)
+    if isinstance(value, timedelta):  # that of pandas also has nanoseconds
+        return f"{value // timedelta(microseconds=1) * 1000 + getattr(value, 'nanoseconds', 0)}ns"
+    if isinstance(value, np.timedelta64):
+        return f"{value.astype('timedelta64[ns]').astype(np.int64)}ns"
+    if isinstance(value, date | np.datetime64):
+        return str(value)
+    if isinstance(value, Iterator | KeysView | ValuesView):
+        if not (items := list(value)) and isinstance(value, Iterator):
+            raise TypeError("found an empty iterator, which an earlier replay may have used up; give a list")
+        return plain_document(items)
+    allowed = "manifests as dicts, framework objects (of a builder: its .obj()), names, or lists of these"
+    raise TypeError(f"found a {type(value).__name__}, but expected {allowed}")
 
 
 class _Lines(io.RawIOBase):

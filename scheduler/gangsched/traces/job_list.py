@@ -66,6 +66,18 @@ _CANNOT_SHOW = (
     "a list shows only what still exists. Jobs and pods that were deleted are missing, including those that were "
     "preempted, so the load is too low. Use gangsched record to capture them too"
 )
+_LAST_STATES = (
+    "a watch is read as a list of each object's last state, so the replay lacks the earlier changes, and what was "
+    "deleted before the watch began. Use gangsched record to capture each change"
+)
+_DELETED_EARLY = (
+    "[pod was deleted before it|pods were deleted before they] had finished, but the replay treats [it|them] like "
+    "any unfinished work"
+)
+_DELETED_FOR_GOOD = (
+    "[node or pod of a service was|nodes and pods of services were] deleted during the watch, so the replay leaves "
+    "[it|them] out"
+)
 _SERVICES_ELSEWHERE = (
     "[pod of a service or a DaemonSet is|pods of services and DaemonSets are] left out, because "
     "[its node is|their nodes are] not in the list"
@@ -114,7 +126,9 @@ class JobList:
         self._ran_so_far: dict[str, int] = {}
         self._timelines: dict[str, Timeline] = {}
         try:
-            gone, replaced = self._take_joined(Joined.of(text, _last_change))
+            joined = Joined.of(text, _last_change)
+            kept = [each for each in joined.manifests if not (text.watch.was_deleted(each) and self._never_ends(each))]
+            gone, replaced = self._take_joined(joined._replace(manifests=kept))
             work = [time for time in map(self._arrival_of, self._manifests) if time is not None]
             if not work:
                 expected = "the output of kubectl get jobs,pods or workloads; give a list of nodes to --nodes"
@@ -129,12 +143,20 @@ class JobList:
             REPLACED_NODES: len(text.replaced_nodes()),
             _GONE: sum(id(pod) in gone for pod in self._pods),
             _REPLACED: replaced,
+            _DELETED_FOR_GOOD: len(joined.manifests) - len(kept),
+            _DELETED_EARLY: sum(text.watch.was_deleted(pod) and not _has_ended(pod) for pod in self._pods),
         }
+        self._is_watch = text.is_watch
         start = datetime.fromtimestamp(self._zero // SECOND, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         self.header = TraceHeader("kubectl", start=start, recorded=True)
         self.decoder = Decoder(Defaults(start=start), kinds=kinds)
         self.decoder.context.has_cluster_pods = True
         self._nodes = {text_at(each, "metadata", "name") for each in self._others if each.get("kind") == "Node"}
+
+    def _never_ends(self, manifest: Raw) -> bool:
+        """Whether the object, in this state, would stay for the whole replay."""
+        kind = manifest.get("kind")
+        return kind == "Node" or (kind == "Pod" and _is_service(self._kinds, manifest) and not _has_ended(manifest))
 
     def _take_joined(self, joined: Joined) -> tuple[dict[int, int], int]:
         """Returns when each unfinished pod that is gone was last seen, by its ``id``, and how many were replaced."""
@@ -343,7 +365,7 @@ class JobList:
         return steps
 
     def _caveats(self) -> Iterator[str]:
-        yield _CANNOT_SHOW
+        yield _LAST_STATES if self._is_watch else _CANNOT_SHOW
         yield from (counted(count, text) for text, count in self._jobs.caveats.items() if count)
         yield from (counted(count, text) for text, count in (self._left_out | self._of_exports).items() if count)
         if not self._nodes:

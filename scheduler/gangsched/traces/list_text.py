@@ -18,6 +18,7 @@ from gangsched.manifests.reading.json_documents import JsonReader, Piece
 from gangsched.manifests.reading.lists import flattened, is_list, list_item
 from gangsched.manifests.reading.times import epoch_nanoseconds
 from gangsched.traces.reading import TraceText
+from gangsched.traces.watches import Watch
 from gangsched_framework.errors import InputError
 
 _NO_LIST = -1
@@ -34,7 +35,8 @@ class ListText:
     Its methods raise InputError.
     """
 
-    def __init__(self, text: TraceText) -> None:
+    def __init__(self, text: TraceText, *, is_watch: bool = False) -> None:
+        self.is_watch, self.watch = is_watch, Watch(text.complaints)
         self.complaints, self.sha256 = text.complaints, text.sha256
         self.export = _NO_LIST
         """The number of the list that the latest manifest came from. Users join several exports into one text."""
@@ -66,13 +68,13 @@ class ListText:
 
     def streamed(self) -> Iterator[Raw]:
         """The manifests in any order, and some maybe twice. kubectl's YAML is parsed item by item too."""
-        return self._without_snapshots(self._in_order() if self._is_json else self._yaml_items())
+        return self._without_snapshots(self._in_order() if self._is_json or self.is_watch else self._yaml_items())
 
     def _without_snapshots(self, numbered: Iterable[tuple[int, Raw]]) -> Iterator[Raw]:
         # An earlier pass may have stopped midway, and may have given the lists other numbers.
         for noted in (self.dump_times, self._heartbeats, self._nodes, self._with_jobs):
             noted.clear()
-        for export, manifest in numbered:
+        for export, manifest in self.watch.unwrapped(numbered):
             self.export = export
             if not is_snapshot_item(manifest):
                 self._note(manifest)

@@ -1,68 +1,60 @@
-"""The native trace: a header line, then one event a line."""
+"""The native trace: a header, and then events that add, update and delete objects."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from itertools import tee
-from typing import Any, NoReturn
+from itertools import chain, tee
+from typing import Any
 
-from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
+from gangsched.documents.errors import Step, describe, found, invalid, missing, unknown_field
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
 from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.kinds import CLASS_KINDS
+from gangsched.manifests.reading.lists import flattened
 from gangsched.manifests.reading.own_annotations import ONLY_RULES
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
-from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
+from gangsched.traces.deletions import deleted_identity, spelt_identities
+from gangsched.traces.event_forms import EVENT_FIELDS, HEADER_FIELDS, VERBS, json_texts
+from gangsched.traces.event_times import event_time
+from gangsched.traces.events import Identity, TraceEvent, TraceHeader
 from gangsched.traces.held_jobs import HeldJobs
 from gangsched.traces.history import as_submitted
+from gangsched.traces.in_memory import GivenObjects
+from gangsched.traces.json_lines import parse_line
 from gangsched.traces.listed_workloads import is_kueues_workload, is_listed_workload, workload_event
 from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.owners import with_submission
 from gangsched.traces.pod_work import Evidence
 from gangsched.traces.reading import TraceText
 from gangsched.traces.timeline import Assumptions
-from gangsched.traces.times import parse_seconds
 from gangsched.traces.waiting_groups import WaitingGroups
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import Pod
 
 VERSION = 1
-_HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
-_VERBS = ("add", "update", "delete")
-_EVENT_FIELDS = ("t", *_VERBS)
-_IDENTITY_FIELDS = ("apiVersion", "kind", "namespace", "name")
-_DEEPEST = 100
-"""Levels of nesting of one line; no API object comes near it."""
-
-
-class WrittenFloat(float):
-    """A number with the digits it was written with, so that a time need not go through a float."""
-
-    __slots__ = ("text",)
-    text: str
-
-    def __new__(cls, text: str) -> WrittenFloat:
-        number = super().__new__(cls, text)
-        number.text = text
-        return number
+Steps = tuple[Step, ...]
 
 
 class NativeTrace:
     """Reads a native trace. The header is read at once, events as they are asked for."""
 
-    def __init__(self, text: TraceText, kinds: WorkloadKinds = BUILT_IN) -> None:
-        self._text = text
+    def __init__(
+        self, text: TraceText, kinds: WorkloadKinds = BUILT_IN, given_objects: GivenObjects | None = None
+    ) -> None:
+        """``given_objects`` has the framework objects of a trace that a program holds."""
+        self._text, self._given_objects = text, given_objects
         self._complaints = text.complaints
-        line, header = text.first
+        self._lines = json_texts(text)
+        line, header = next(self._lines, (1, "{}"))
         try:
-            self._header = _header(parse_line(header))
+            self._header = _header(_without_nulls(parse_line(header)))
             self._decoder = _decoder(self._header.start, kinds)
             self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
@@ -72,8 +64,8 @@ class NativeTrace:
         self._groups = WaitingGroups(self._complaints.tell)
         self.assumptions = Assumptions()
         self._end = 0
-        self._lines: Iterator[tuple[int, str]] = iter(())
-        self._last_named: dict[object, int] | None = None
+        self._last_named: dict[object, int] = {}
+        self._has_searched_ahead = False
 
     @property
     def header(self) -> TraceHeader:
@@ -107,47 +99,69 @@ class NativeTrace:
 
     def _unadmitted(self, time: int, line: int, pods: Iterator[Raw]) -> list[TraceEvent]:
         try:
-            return [event for pod in pods for event in self._events_of(time, line, "add", pod)]
+            return [event for pod in pods for event in self._checked_events(time, line, ("add",), pod)]
         except InputError as problem:
             self._complaints.warn(line, problem, "this job, which was never admitted, is left out")
             return []
 
     def _events_as_written(self) -> Iterator[TraceEvent]:
-        last = 0
-        self._lines = self._whole_lines() if self._header.recorded else self._text.rest()
+        if self._header.recorded:
+            self._lines = self._whole_lines(self._lines)
         while (numbered := next(self._lines, None)) is not None:  # `_last_line_about` may replace the iterator
-            line, text = numbered
+            yield from self._events_of_line(*numbered)
+
+    def _events_of_line(self, line: int, text: str) -> list[TraceEvent]:
+        """Read one line. Each item of a list counts as an event of its own, which ``--lenient`` may skip."""
+        try:
+            time, verb, body = _event(parse_line(text), self._header.start)
+            if time < self._end:
+                raise invalid(
+                    "this event is earlier than the one on the line above; sort the events by t, the field that "
+                    "holds their time",
+                    "t",
+                )
+            items = _items(verb, body)
+        except InputError as problem:
+            self._complaints.add(line, problem)
+            return []
+        if self._objects.may_spare and not self._has_searched_ahead:
+            self._last_named.update(dict.fromkeys(_pods_and_groups_changed(verb, body), line))
+        events = []
+        for path, item in items:
             try:
-                time, verb, body = _event(parse_line(text))
-                if time < last:
-                    raise invalid(
-                        "this event is earlier than the one on the line above; sort the events by t, the field that "
-                        "holds their time",
-                        "t",
-                    )
-                events = list(self._events_of(time, line, verb, body))
-                for event in events if self._header.recorded else ():
-                    if isinstance(event.obj, Pod):
-                        duration_of(event.identity, event.obj)  # raises here, where the line is known
+                events += self._checked_events(time, line, path, item)
+                self._end = time
             except GangschedError as problem:
                 self._complaints.add(line, problem)
-                continue
-            last = self._end = time
-            yield from events
+        return events
+
+    def _checked_events(self, time: int, line: int, path: Steps, item: Any) -> list[TraceEvent]:
+        try:
+            events = list(self._events_of(time, line, path, item))
+        except InputError as problem:
+            raise problem.under(*path) from None
+        for event in events if self._header.recorded else ():
+            if isinstance(event.obj, Pod):
+                duration_of(event.identity, event.obj)  # raises here, where the line is known
+        return events
 
     def _last_line_about(self, identity: object) -> int:
         """The last line that updates or deletes this pod or group, or 0.
 
         The first call reads ahead to the end of the trace, and so keeps the rest of its text in memory.
         """
-        if self._last_named is None:
+        if not self._has_searched_ahead:
+            self._has_searched_ahead = True
             self._lines, ahead = tee(self._lines)
-            self._last_named = {named: number for number, text in ahead if (named := _pod_or_group_changed_by(text))}
+            for line, text in ahead:
+                with suppress(InputError):  # a bad line is reported when its turn comes
+                    if '"update"' in text or '"delete"' in text:
+                        _, verb, body = _event(parse_line(text), self._header.start)
+                        self._last_named.update(dict.fromkeys(_pods_and_groups_changed(verb, body), line))
         return self._last_named.get(identity, 0)
 
-    def _whole_lines(self) -> Iterator[tuple[int, str]]:
+    def _whole_lines(self, lines: Iterator[tuple[int, str]]) -> Iterator[tuple[int, str]]:
         """The lines of a recording. The last one is dropped if it is incomplete, as after the recorder was killed."""
-        lines = self._text.rest()
         if (last := next(lines, None)) is None:
             return
         for following in lines:
@@ -163,17 +177,33 @@ class NativeTrace:
         else:
             yield last
 
-    def _events_of(self, time: int, line: int, verb: str, body: Any) -> Iterator[TraceEvent]:
+    def _events_of(self, time: int, line: int, path: Steps, body: Any) -> Iterator[TraceEvent]:
+        """The events of one object or name. ``path`` is its place in the line, and begins with the verb."""
+        verb = path[0]
+        obj = None if self._given_objects is None else self._given_objects.take(body)
         if verb == "delete":
-            identity = _identity(body)
-            if self._header.recorded and is_kueues_workload(body):
-                self._held.end(identity.namespace, identity.name)
-            else:
-                self._groups.delete(identity)
-                yield from self._objects.delete(time, line, identity, text_at(body, "apiVersion"))
+            yield from self._deletions(time, line, body)
+        elif obj is not None:
+            yield from self._objects.apply_object(time, line, obj, update=verb == "update")
+        elif isinstance(body, Mapping):
+            yield from self._events_of_manifest(time, line, path, body)
+        else:
+            hint = "; a trace cannot name a file" if isinstance(body, str) else ""
+            raise found(describe(body), f"an object of the Kubernetes API, or a list of them{hint}")
+
+    def _deletions(self, time: int, line: int, body: Any) -> Iterator[TraceEvent]:
+        if isinstance(body, str):
+            yield from self._objects.delete_named(time, line, body)
             return
-        if not isinstance(body, Mapping):
-            raise found(describe(body), "an object of the Kubernetes API", verb)
+        identity = deleted_identity(body)
+        if self._header.recorded and is_kueues_workload(body):
+            self._held.end(identity.namespace, identity.name)
+        else:
+            self._groups.delete(identity)
+            yield from self._objects.delete(time, line, identity, text_at(body, "apiVersion"))
+
+    def _events_of_manifest(self, time: int, line: int, path: Steps, body: Raw) -> Iterator[TraceEvent]:
+        verb = path[0]
         if is_snapshot_item(body):
             note_dropped(self._decoder.context.facts, dropped_in(body))
             return
@@ -185,89 +215,11 @@ class NativeTrace:
             yield workload_event(kinds, time, line, body)
             if text_at(body, "metadata", "annotations", ONLY_RULES):
                 return
-        try:
-            for event in self._objects.apply(time, line, body, update=verb == "update"):
-                if self._header.recorded:
-                    self._groups.note(event, body)
-                    event = with_submission(event, body, kinds)
-                yield event
-        except InputError as problem:
-            raise problem.under(verb) from None
-
-
-def _pod_or_group_changed_by(text: str) -> Identity | None:
-    """A bad line gives None. It is reported when its turn comes."""
-    if '"Pod"' in text or '"PodGroup"' in text:
-        with suppress(InputError):
-            _, verb, body = _event(parse_line(text))
-            if verb != "add" and isinstance(body, Mapping):
-                return _identity(body) if verb == "delete" else identity_in(body)
-    return None
-
-
-def parse_line(text: str) -> Any:
-    """The JSON value of a line. Raises InputError: no JSON, a key twice, NaN, absurd numbers or nesting."""
-    try:
-        value = json.loads(text, parse_float=WrittenFloat, parse_constant=_refuse, object_pairs_hook=without_twins)
-    except json.JSONDecodeError as problem:
-        raise invalid(
-            f"found no JSON at column {problem.colno} ({problem.msg}), but expected one JSON object"
-        ) from None
-    except RecursionError:
-        raise _too_deep() from None
-    except ValueError:  # an integer of thousands of digits
-        raise found("a number of thousands of digits", "a number that fits in 64 bits") from None
-    if not isinstance(value, Mapping):
-        raise found(describe(value), "one JSON object")
-    if text.count("{") + text.count("[") > _DEEPEST:
-        _measure_depth(value)
-    if "\\u" in text:
-        _check_unicode(value)
-    return value
-
-
-def _refuse(name: str) -> NoReturn:
-    raise found(name, "finite numbers")
-
-
-def without_twins(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    result = dict(pairs)
-    if len(result) < len(pairs):
-        seen: dict[str, None] = {}
-        for key, _ in pairs:
-            if key in seen:
-                raise invalid(
-                    f'found the key "{printable(key)}" twice; remove one, because a JSON object may have each key '
-                    "only once"
-                )
-            seen[key] = None
-    return result
-
-
-def _measure_depth(value: Any) -> None:
-    level, depth = [value], 0
-    while level:
-        depth += 1
-        if depth > _DEEPEST:
-            raise _too_deep()
-        level = [
-            item
-            for parent in level
-            for item in (parent.values() if isinstance(parent, dict) else parent)
-            if isinstance(item, dict | list)
-        ]
-
-
-def _check_unicode(value: Any) -> None:
-    """Reject a lone surrogate such as ``\\ud800``. JSON can express it, but it is not valid Unicode."""
-    try:
-        json.dumps(value, ensure_ascii=False).encode("utf-8")
-    except UnicodeEncodeError:
-        raise found("half a surrogate pair", "Unicode text") from None
-
-
-def _too_deep() -> InputError:
-    return found("JSON nested too deeply", f"at most {_DEEPEST} levels")
+        for event in self._objects.apply(time, line, body, update=verb == "update", within=path[1:]):
+            if self._header.recorded:
+                self._groups.note(event, body)
+                event = with_submission(event, body, kinds)
+            yield event
 
 
 # --- the header -----------------------------------------------------------------------------------------------------
@@ -277,9 +229,9 @@ def _header(value: Mapping[str, Any]) -> TraceHeader:
     if "gangsched_trace" not in value:
         raise missing("gangsched_trace", f'a header line like {{"gangsched_trace": {VERSION}, "name": "…"}}')
     version = value["gangsched_trace"]
-    if version != VERSION or not isinstance(version, int) or isinstance(version, bool):
+    if version != VERSION or isinstance(version, bool):  # pandas writes 1.0
         raise found(f"version {describe(version)}", f"version {VERSION}", "gangsched_trace")
-    _known_fields(value, "the header", _HEADER_FIELDS)
+    _known_fields(value, "the header", HEADER_FIELDS)
     gates = _typed(value, "feature_gates", dict, "an object of gate names and true or false", {})
     for name, on in gates.items():
         if not isinstance(on, bool):
@@ -313,43 +265,48 @@ def _decoder(start: str, kinds: WorkloadKinds) -> Decoder:
 # --- events ---------------------------------------------------------------------------------------------------------
 
 
-def _event(value: Mapping[str, Any]) -> tuple[int, str, Any]:
-    """(time, verb, body) of one line."""
-    _known_fields(value, "an event", _EVENT_FIELDS)
-    verbs = [verb for verb in _VERBS if verb in value]
+def _event(value: Mapping[str, Any], start: str) -> tuple[int, str, Any]:
+    """(time, verb, body) of one line. ``start`` is the header's."""
+    if len(value) > 2:
+        value = _without_nulls(value)
+    _known_fields(value, "an event", EVENT_FIELDS)
+    verbs = [verb for verb in VERBS if verb in value]
     if len(verbs) != 1:
-        raise found(" and ".join(verbs) or "no verb", f"exactly one of {', '.join(_VERBS)}")
+        raise found(" and ".join(verbs) or "no verb", f"exactly one of {', '.join(VERBS)}")
     if "t" not in value:
         raise missing("t", "the seconds since the start of the trace")
-    return _time(value["t"]), verbs[0], value[verbs[0]]
+    return event_time(value["t"], start), verbs[0], value[verbs[0]]
 
 
-def _time(value: Any) -> int:
-    if isinstance(value, bool) or not isinstance(value, int | WrittenFloat):
-        raise found(describe(value), "a number of seconds", "t")
-    try:
-        return parse_seconds(value.text if isinstance(value, WrittenFloat) else str(value))
-    except ValueError as problem:
-        raise found(describe(value), f"seconds since the start of the trace ({problem})", "t") from None
+def _items(verb: str, body: Any) -> list[tuple[Steps, Any]]:
+    """Return each object or name under the verb, with its path.
+
+    Classes are applied first, since the other objects of a list may refer to them, as in ``Engine.apply``.
+    """
+    items: list[tuple[Steps, Any]] = [((verb,), body)]
+    if isinstance(body, list):
+        items = [((verb, index), item) for index, item in enumerate(body)]
+        if verb != "delete":
+            items.sort(key=lambda each: text_at(each[1], "kind") not in CLASS_KINDS)
+    if verb != "delete":
+        return items
+    unpacked = (flattened(item, path) if isinstance(item, Mapping) else [(path, item)] for path, item in items)
+    return list(chain.from_iterable(unpacked))
 
 
-def _identity(body: Any) -> Identity:
-    if not isinstance(body, Mapping):
-        raise found(describe(body), "an object with kind, namespace and name", "delete")
-    try:
-        _known_fields(body, "a deletion", _IDENTITY_FIELDS)
-        kind, name = _word(body, "kind"), _word(body, "name")
-        namespace = "" if kind in CLUSTER_WIDE else _word(body, "namespace") if "namespace" in body else "default"
-    except InputError as problem:
-        raise problem.under("delete") from None
-    return Identity(kind, namespace, name)
+def _pods_and_groups_changed(verb: str, body: Any) -> Iterator[Identity]:
+    """Yield the pods and PodGroups that an update or a deletion may mean. A bad item means none."""
+    for _, item in _items(verb, body) if verb != "add" else ():
+        if isinstance(item, str):
+            yield from spelt_identities(item, ["Pod", "PodGroup"])
+        elif text_at(item, "kind") in ("Pod", "PodGroup"):
+            with suppress(InputError):
+                yield deleted_identity(item) if verb == "delete" else identity_in(item)
 
 
-def _word(body: Mapping[str, Any], name: str) -> str:
-    value = body.get(name)
-    if not isinstance(value, str) or not value:
-        raise found(describe(value) if name in body else "nothing", "text").under(name)
-    return value
+def _without_nulls(value: Mapping[str, Any]) -> dict[str, Any]:
+    """Drop the keys that are null. pandas gives every line the keys of all lines."""
+    return {key: item for key, item in value.items() if item is not None}
 
 
 def _known_fields(value: Mapping[str, Any], owner: str, known: tuple[str, ...]) -> None:

@@ -16,21 +16,26 @@ from typing import Literal
 from attrs import evolve, frozen
 
 from gangsched.documents.errors import Step, found, invalid, not_one_of
+from gangsched.engine.model.group_gate import refuse_group
+from gangsched.host.names import means_volcano_job
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.store import READERS, is_of_kueue
+from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import CLASS_KINDS, kind_names
 from gangsched.manifests.reading.lists import is_list, list_items, warn_of_partial_page
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.keys import VOLCANO_JOB_GROUP
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.deletions import NameIndex
 from gangsched.traces.events import CLUSTER_WIDE, Identity, Manifest, TraceEvent
 from gangsched.traces.first_release import as_read, was_created, was_skipped
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, Group, Pod, PriorityClass
 
 Verb = Literal["add", "update"]
 
@@ -62,6 +67,9 @@ class NativeObjects:
         self._expanded: dict[Identity, dict[Identity, None]] = {}
         # The manifests that the engine reads, as far as a deletion needs them, by API group. Two groups have a Job.
         self._passed_on: dict[Identity, dict[str, Raw]] = {}
+        self._names: NameIndex | None = None  # only a trace that deletes by name pays for it
+        self.may_spare = False
+        """Whether a workload was changed or deleted, so that ``last_line_about`` may be asked about later lines."""
 
     @property
     def _kinds(self) -> WorkloadKinds:
@@ -77,7 +85,10 @@ class NativeObjects:
         """The events of a deletion. A workload takes its pods and groups with it."""
         identity = self._in_scope(identity)
         self._decoder.forget(identity.kind, identity.name, identity.namespace)
-        if (content := self._take_passed_on(identity, api_version)) is not None:
+        content = self._take_passed_on(identity, api_version)
+        if self._names is not None and identity not in self._passed_on:
+            self._names.remove(identity)
+        if content is not None:
             # The kinds that 0.1.0 skipped have always taken their pods with them.
             manifest = self._manifest(line, content, ("delete",), spares=not was_skipped(content))
             yield TraceEvent(time, line, "delete", identity, manifest=manifest)
@@ -89,9 +100,26 @@ class NativeObjects:
                     yield from self.delete(time, line, owned)
             return
         if identity.kind not in kind_names(self._kinds) and identity.kind not in READERS:
-            raise not_one_of(identity.kind, kind_names(self._kinds), "delete", "kind")
+            raise not_one_of(identity.kind, kind_names(self._kinds), "kind")
         yield TraceEvent(time, line, "delete", identity, optional=identity in self._optional)
         self._optional.discard(identity)
+
+    def delete_named(self, time: int, line: int, text: str) -> Iterator[TraceEvent]:
+        """The events that delete ``[KIND/][NAMESPACE/]NAME``. A group takes its pods and groups with it."""
+        if self._names is None:
+            self._names = NameIndex(self._kinds)
+            for known in (*self._expanded, *self._passed_on, *self._newest):
+                self._names.add(known, self._newest.get(known))
+        identity = self._names.resolve(text)
+        below = (event for each in self._names.dependents(identity) for event in self.delete(time, line, each))
+        dependents = tuple(event.identity for event in below)
+        api_of_job = f"{VOLCANO_JOB_GROUP}/v1alpha1" if means_volcano_job(text) else "batch/v1"
+        for event in self.delete(time, line, identity, api_of_job):
+            yield evolve(event, dependents=dependents) if identity.kind.endswith("PodGroup") else event
+
+    def _note_name(self, identity: Identity, obj: ClusterObject | None = None) -> None:
+        if self._names is not None:
+            self._names.add(identity, obj)
 
     def _take_passed_on(self, identity: Identity, api_version: str) -> Raw | None:
         """Of several with that name, this takes the one of ``api_version``, or else the latest."""
@@ -102,8 +130,10 @@ class NativeObjects:
             self._passed_on[identity] = by_group
         return content
 
-    def apply(self, time: int, line: int, body: Raw, *, update: bool) -> Iterator[TraceEvent]:
-        """The events of an added or updated manifest or list."""
+    def apply(
+        self, time: int, line: int, body: Raw, *, update: bool, within: tuple[Step, ...] = ()
+    ) -> Iterator[TraceEvent]:
+        """The events of an added or updated manifest or list. ``within`` is its path below the verb."""
         verb: Verb = "update" if update else "add"
         for steps, content, objects in self._decode_all(time, line, body, update):
             if objects is None or _is_class(content):
@@ -111,14 +141,29 @@ class NativeObjects:
                 self._passed_on.setdefault(named, {})[_group_of(content["apiVersion"])] = (
                     content if is_of_kueue(content) else _reference_to(named, content["apiVersion"])
                 )
-                manifest = self._manifest(line, content, (verb, *steps), spares=update)
+                self._note_name(named)
+                manifest = self._manifest(line, content, (verb, *within, *steps), spares=update)
                 yield TraceEvent(time, line, verb, named, optional=was_skipped(content), manifest=manifest)
             if objects is not None:
                 yield from self._events_of_objects(time, line, verb, content, objects)
 
+    def apply_object(self, time: int, line: int, obj: ClusterObject, *, update: bool) -> Iterator[TraceEvent]:
+        """The events of an added or updated framework object."""
+        verb: Verb = "update" if update else "add"
+        identity, context = Identity.of(obj), self._decoder.context
+        if not context.groups:
+            refuse_group(f"{self._complaints.place(line)}: {verb}", obj, GROUPS)
+        if isinstance(obj, PriorityClass):
+            context.learn_priority_class(obj)
+        # A builder derives the uid from the name, but a name that is used again is another object.
+        if not update and isinstance(obj, Pod | Group) and obj.uid.startswith(f"{identity.kind}|"):
+            obj = evolve(obj, uid=context.new_uid(identity.kind, f"{obj.namespace}/{obj.name}"))
+        return self._events(TraceEvent(time, line, verb, identity, obj))
+
     def _manifest(self, line: int, content: Raw, path: tuple[Step, ...], *, spares: bool) -> Manifest:
         if not _is_workload(self._kinds, content):
             return Manifest(content, path, is_class=not is_of_kueue(content))
+        self.may_spare |= spares
         # Until 0.3.0 no controller removed a workload's pods, so a stored trace does that itself, by name.
         return Manifest(content, path, spared=_NamedLater(line, self._last_line_about) if spares else ())
 
@@ -129,6 +174,7 @@ class NativeObjects:
         optional = [not was_created(obj, content) for obj in objects]
         if all(optional) and (named := self._in_scope(identity_in(content))) not in identities:
             self._expanded.setdefault(named, {}).update(dict.fromkeys(identities))
+            self._note_name(named)
         for identity, obj, may_fail in zip(identities, objects, optional, strict=True):
             yield from self._events(TraceEvent(time, line, verb, identity, obj, may_fail))
 
@@ -161,6 +207,7 @@ class NativeObjects:
         if isinstance(obj, Pod):
             obj = self._checked_pod(event, obj, current)
         self._newest[identity] = obj
+        self._note_name(identity, obj)
         yield event if obj is event.obj else evolve(event, obj=obj)
 
     def _checked_pod(self, event: TraceEvent, pod: Pod, current: ClusterObject | None) -> Pod:

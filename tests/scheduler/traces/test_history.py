@@ -83,7 +83,7 @@ def test_the_state_is_not_listed_as_unread():
     "text, cause",
     [
         ("NAMESPACE   NAME     STATUS     COMPLETIONS   AGE\nml   job/a   Complete   1/1   9s", "add -o json"),
-        ('[{"gangsched_trace": 1}, {"t": 0}]', "a native trace as one JSON list"),
+        ('[{"gangsched_trace": 1}, {"t": 0}]', "found no verb"),
     ],
 )
 def test_a_history_in_the_wrong_form_is_named(saved, text, cause):

@@ -36,6 +36,7 @@ Progress = Callable[[str, int, float], None]
 
 _PROGRESS_STEP = 1024
 _EVENTS = ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR")
+WATCH_ERROR = "the watch ended with an ERROR event, so later changes are missing"
 
 
 @frozen
@@ -169,11 +170,9 @@ class _Reading:
         """The objects of a document, each with its path and the type of its watch event."""
         if not isinstance(content, dict):
             raise found(describe(content), "an object with apiVersion and kind", *steps)
-        if not event and content.get("kind") in (None, "WatchEvent") and content.get("type") in _EVENTS:
+        if not event and is_watch_event(content):
             if content["type"] == "ERROR":
-                self._warn(
-                    source.name, "watch error", "the watch ended with an ERROR event, so later changes are missing"
-                )
+                self._warn(source.name, "watch error", WATCH_ERROR)
             if content["type"] in ("BOOKMARK", "ERROR"):
                 return []
             return self._members(source, content.get("object"), ("object",), content["type"])
@@ -260,6 +259,10 @@ class _Reading:
     def _warn(self, where: str, subject: str, message: str) -> None:
         self._context.where, self._context.label = where, ""
         self._context.warn_once(subject, message)
+
+
+def is_watch_event(document: Raw) -> bool:
+    return document.get("kind") in (None, "WatchEvent") and document.get("type") in _EVENTS
 
 
 def _needs_no_other_object(pod: Raw) -> bool:

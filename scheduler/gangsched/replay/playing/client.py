@@ -74,7 +74,9 @@ class Client(Observer):
         known = self.known.get(identity)
         if known is None:
             raise missing(event)
-        if new is None:
+        if event.dependents is not None:
+            self._delete_tree(known, event.dependents)
+        elif new is None:
             del self.known[identity]
             self._api.remove(known)
         else:
@@ -83,6 +85,12 @@ class Client(Observer):
                 self._api.update(new if self._api.admission.known(new) else _with_uid_of(known, new))
             elif (current := self._api.admission.pod(new.key)) is not None:  # otherwise it has ended
                 self._update_pod(event, current, new)
+
+    def _delete_tree(self, root: ClusterObject, added: tuple[Identity, ...]) -> None:
+        """Delete a group, what is left of the members that the trace has ``added``, and those that workloads made."""
+        members = dict.fromkeys((*added, *map(Identity.of, self._api.targets.with_dependents(root))))
+        pods_first = sorted(members, key=lambda member: member.kind != "Pod")
+        self._api.carry_out(Deletion([self.known.pop(member) for member in pods_first if member in self.known]))
 
     def _update_pod(self, event: TraceEvent, current: Pod, new: Pod) -> None:
         self._api.update(_in_same_workload(current, new))

@@ -11,7 +11,7 @@ from typing import Any
 
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.native import parse_line, without_twins
+from gangsched.traces.json_lines import parse_line, without_twins
 from gangsched.traces.tables.columns import count_known
 from gangsched.traces.tables.reader import MOST_ROWS
 from gangsched.traces.tables.rows import Line, Row, Table
@@ -91,10 +91,7 @@ def document(text: str, complaints: Complaints) -> dict[str, Any]:
     try:
         value = json.loads(text, parse_float=Decimal)
     except (ValueError, ArithmeticError, RecursionError) as problem:
-        cause = invalid(
-            f"the JSON is broken or cut ({problem}); correct the file or, if it is a trace in gangsched's own format, "
-            "write one whole object on each line"
-        )
+        cause = invalid(f"the JSON is broken or cut ({problem}); correct the file")
         raise complaints.at(getattr(problem, "lineno", 1), cause) from None
     if not isinstance(value, dict):
         raise complaints.at(1, found(describe(value), "a JSON object"))
