@@ -20,14 +20,6 @@ from gangsched_plugins import names
 from gangsched_plugins.backfill.plan import Plan, PlannedJob, Promise
 from gangsched_plugins.backfill.reserving import ReservingBackfill
 
-# These filters accept every planned node, if the pod has no affinity terms, spread constraints or claims.
-_KNOWN_FILTERS = {
-    *(names.NODE_NAME, names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY, names.NODE_PORTS),
-    *(names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD, names.INTER_POD_AFFINITY, names.DYNAMIC_RESOURCES),
-    *(names.VOLUME_RESTRICTIONS, names.NODE_VOLUME_LIMITS, names.VOLUME_BINDING, names.VOLUME_ZONE),
-    *(names.NODE_DECLARED_FEATURES, names.CONSERVATIVE_BACKFILL),
-}
-
 
 class ConservativeBackfill(ReservingBackfill):
     """Backfill and PreFilter. Takes no arguments.
@@ -87,7 +79,7 @@ class ConservativeBackfill(ReservingBackfill):
         plan, now = self._update(waiting), self._handle.clock.time
         yield from (job.waiting for job in self._jobs.values() if job.start == now)
         for job in [job for job in self._jobs.values() if not job.rows]:
-            if job.searched_at != plan.gains and plan.timeline.place(job.demands, now, job.length) is None:
+            if job.searched_at != plan.gains and not plan.can_start(job):
                 plan.move_up(job)
             if not job.rows:
                 yield job.waiting
@@ -105,7 +97,7 @@ class ConservativeBackfill(ReservingBackfill):
             for job in reserved:
                 plan.cancel(job)
             self._released = True
-        if self._released or not all(map(plan.is_running, self._starting)):
+        if self._released or plan.sped_up or not all(map(plan.is_running, self._starting)):
             for job in reserved:
                 plan.move_up(job)
         self._released, self._starting = False, []
@@ -123,7 +115,7 @@ class ConservativeBackfill(ReservingBackfill):
         if plan is None or plan.classes is not space.table.classes or len(resources) > len(plan.timeline.resources):
             self._unbooked, old, changed = self._promises(), {}, list(waiting)
             plan = self._plan = Plan(space, sorted(resources), self._handle.clock.time, self._times)
-        new = {each: PlannedJob(each, space, self._times) for each in changed}
+        new = {each: PlannedJob(each, space, self._times, self._handle.forest) for each in changed}
         self._jobs = {each.job.key: new.get(each) or old.pop(each.job.key) for each in waiting}
         for key, job in old.items():  # changed or gone
             if job.rows:
@@ -167,20 +159,14 @@ class ConservativeBackfill(ReservingBackfill):
 
     def _plan_suffices(self, job: PlannedJob, rows: Sequence[int]) -> bool:
         """False if a rule that the plan does not know may refuse the nodes that it chose."""
-        waiting, forest, table = job.waiting, self._handle.forest, self._handle.snapshot.table
-        framework = self._handle.framework_for(waiting.shape.scheduler_name)
-        assert framework is not None
-        groups = forest.tree(waiting.job.key).walk() if forest.group(waiting.job.key) else ()
+        waiting, table = job.waiting, self._handle.snapshot.table
         specs = {pod.spec for pod in job.pods}
         ports = {port for spec in specs for port in spec.host_ports}
         neighbours = (pod for row in rows if ports for pod in table.pods[row].values())
         return (
             waiting.untried
             and len(job.pods) == len(waiting.job.pods)
-            and not table.affinity_pods
-            and all(plugin.name in _KNOWN_FILTERS for plugin in framework.filter_plugins)
-            and not any(each.group.topology_key for each in groups)
-            and not any(spec.has_affinity or spec.has_claims or spec.topology_spread_constraints for spec in specs)
+            and self._only_resources_decide(waiting.job)
             and all(ports.isdisjoint(pod.spec.host_ports) for pod in neighbours)
         )
 

@@ -7,8 +7,10 @@ from typing import Any
 
 from gangsched_framework.backfill import JobShape, request_of
 from gangsched_framework.durations import FOREVER
+from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Sortable
+from gangsched_framework.objects import EntityKey
 from gangsched_framework.status import unresolvable
 from gangsched_plugins import names
 from gangsched_plugins.backfill.reservation import ExpectedEnds, Reservation
@@ -19,7 +21,8 @@ class EasyBackfill(ReservingBackfill):
     """Backfill and PreFilter. With the argument ``shortestFirst``, the shortest job that may pass is tried first.
 
     A job that is expected to end by the time of the reservation may use any node. A longer one is kept to the nodes
-    that the first job can spare. The estimate of a pod is its time limit, or else its duration.
+    that the first job can spare. The estimate of a pod is its time limit, or else its duration. If the first
+    job could reach its minimum in several ways, the reservation is for the way that fits soonest.
     """
 
     name = names.EASY_BACKFILL
@@ -49,12 +52,35 @@ class EasyBackfill(ReservingBackfill):
         self._restrict(job, None)
         if ahead_of is not None:
             reservation = self._reserve(ahead_of)
-            if reservation.time < min(FOREVER, self._handle.clock.time + self.planned_time(job)):
+            if reservation.time < min(FOREVER, self._handle.clock.time + self._longest_time(job, ahead_of)):
                 self._restrict(job, lambda pod: reservation.allowed_rows(request_of(pod.incoming.requested)))
+
+    def _longest_time(self, job: Sortable, first: JobShape) -> int:
+        """Return how long the job may run if it starts now. It is slower if only some of its pods get a node."""
+        at_full_size = self.planned_time(job)
+        at_minimum = self._times.at_minimum(job.pods, at_full_size)
+        if at_minimum == at_full_size:
+            return at_full_size
+        is_sure = self._only_resources_decide(job) and self._space(first).has_room_for_all(job.pods)
+        return at_full_size if is_sure and self._is_complete(job) else at_minimum
+
+    def _is_complete(self, job: Sortable) -> bool:
+        """Whether no gate, missing pod or limit of its queue can keep a part of the job from starting."""
+        forest, pods = self._handle.forest, job.pods
+        framework = self._handle.framework_for(pods[0].scheduler_name)
+        assert isinstance(framework, Framework)
+        tree = forest.tree(EntityKey(job.key))
+        members = [pod for leaf in tree.leaves() for pod in forest.pods(leaf.key).values()]
+        return (
+            framework.fair_order is None
+            and all(forest.ready(group.key) for group in tree.walk())
+            and not any(pod.scheduling_gates or pod.spec.host_ports for pod in members)
+        )
 
     def _reserve(self, first: JobShape) -> Reservation:
         space, now = self._space(first), self._handle.clock.time
         if self._reservation is None or self._valid_for != (first, space.version, now):
-            self._reservation = Reservation(first, space, self._ends, now)
+            ways = (Reservation(each, space, self._ends, now) for each in space.alternatives(first) or [first])
+            self._reservation = min(ways, key=lambda reservation: reservation.time)
             self._valid_for, self._limits = (first, space.version, now), {}
         return self._reservation

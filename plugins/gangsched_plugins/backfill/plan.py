@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
+from typing import NamedTuple
 
 from attrs import evolve
 
-from gangsched_framework.backfill import Need, Request, WaitingJob, need_of, request_of
-from gangsched_framework.durations import FOREVER, estimate_of
+from gangsched_framework.backfill import Need, Request, WaitingJob, minimum_of, need_of, request_of
+from gangsched_framework.durations import FOREVER
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_plugins.backfill.run_times import RunTimes
-from gangsched_plugins.backfill.running import PodChanges, end_of
+from gangsched_plugins.backfill.running import PodChanges, start_of
 from gangsched_plugins.backfill.timeline import Demand, Timeline
 from gangsched_plugins.common.free_space import FreeSpace
 
@@ -18,29 +20,58 @@ Promise = tuple[int, dict[str, str]]
 """A reservation that outlasts a plan: its start, and the node of each pod by UID."""
 
 
-class PlannedJob:
-    """The pods that a job needs to start, largest first. If it has a reservation, ``rows`` holds their nodes."""
+class _PlannedWay(NamedTuple):
+    """Pods with which a job could start, largest first, with the request of each."""
 
-    def __init__(self, waiting: WaitingJob, space: FreeSpace, times: RunTimes) -> None:
-        self.waiting = waiting
-        self.length = max(1, times.of_waiting(waiting.job.pods, waiting.time_limit))
+    pods: list[Pod]
+    requests: list[Request]
+    demands: list[Demand]
+
+    @staticmethod
+    def of(largest_first: Iterable[Pod], space: FreeSpace) -> _PlannedWay:
         kinds: dict[tuple[Need, Hashable], list[Pod]] = {}
-        for pod in sorted(waiting.job.pods, key=_size, reverse=True)[-waiting.minimum :]:
+        for pod in largest_first:
             kinds.setdefault((need_of(pod.spec), pod.spec.host_ports), []).append(pod)
-        self.pods = [pod for pods in kinds.values() for pod in pods]
-        self.requests = [need.request for (need, _), pods in kinds.items() for _ in pods]
-        self.demands = [
-            Demand(evolve(need, count=len(pods)), space.slots(need, space.allocatable))
-            for (need, _), pods in kinds.items()
-        ]
+        return _PlannedWay(
+            pods=[pod for pods in kinds.values() for pod in pods],
+            requests=[need.request for (need, _), pods in kinds.items() for _ in pods],
+            demands=[
+                Demand(evolve(need, count=len(pods)), space.slots(need, space.allocatable))
+                for (need, _), pods in kinds.items()
+            ],
+        )
+
+
+class PlannedJob:
+    """A waiting job. ``pods`` are those of one of its ``ways``. If it has a reservation, ``rows`` holds their nodes."""
+
+    def __init__(self, waiting: WaitingJob, space: FreeSpace, times: RunTimes, forest: Forest) -> None:
+        self.waiting = waiting
+        pods = waiting.job.pods
+        self.length = max(1, times.at_minimum(pods, times.of_waiting(pods, waiting.time_limit)))
+        self.ways = [_PlannedWay.of(each, space) for each in _pod_sets(waiting, space, forest)]
+        self.pods, self.requests, self.demands = self.ways[0]
         self.start = FOREVER
         self.rows: list[int] = []
         self.searched_at = -1
         """The value of ``Plan.gains`` when this job last searched for an earlier start."""
 
+    def choose(self, way: _PlannedWay) -> None:
+        self.pods, self.requests, self.demands = way
+
     @property
     def end(self) -> int:
         return min(FOREVER, self.start + self.length)
+
+
+def _pod_sets(waiting: WaitingJob, space: FreeSpace, forest: Forest) -> list[list[Pod]]:
+    """Return each set of pods with which the job could start. There is at least one, with its largest pod first."""
+    pods = waiting.job.pods
+    if waiting.shape.choice is not None:  # equal jobs share a shape, so its pods may be those of another job
+        ways = space.possible_ways(minimum_of(forest.tree(waiting.job.key), pods, forest)).found
+        pod_sets = [way.pods for way in ways if way.pods] or [tuple(pods)]
+        return [sorted(each, key=_size, reverse=True) for each in pod_sets]
+    return [sorted(pods, key=_size, reverse=True)[-waiting.minimum :]]
 
 
 def _size(pod: Pod) -> tuple[int, int, int, str]:
@@ -51,7 +82,8 @@ def _size(pod: Pod) -> tuple[int, int, int, str]:
 class Plan:
     """The bookings of running pods and waiting jobs. It is valid for one set of nodes and of requested resources.
 
-    ``gains`` counts how often booked time was given back.
+    ``gains`` counts how often booked time was given back. ``sped_up`` says whether the last ``follow_pods`` found a
+    job that will end sooner than planned, because more of its pods run.
     """
 
     def __init__(self, space: FreeSpace, resources: Iterable[str], now: int, times: RunTimes) -> None:
@@ -59,10 +91,11 @@ class Plan:
         self.timeline = Timeline(space, resources, now)
         self.classes = space.table.classes
         self.gains = 0
+        self.sped_up = False
         self._now = now
         self._names = list(space.table.names)
         self._table = space.table
-        self._changes = PodChanges(space.table)
+        self._changes = PodChanges(space.table, times)
         self._running: dict[str, tuple[int, int, Request]] = {}
         """By pod key: its expected end, its row and its request."""
 
@@ -74,11 +107,14 @@ class Plan:
             self._changes.again |= {key: row for key, (end, row, _) in self._running.items() if end <= now}
         by_end: dict[tuple[int, int], list[tuple[int, Request]]] = {}
         self._times.pods_moved()
+        self.sped_up = False
         for key, row, pod in self._changes.read(self._running):
             old, new = self._running.pop(key, None), None
             if pod is not None:  # a pod that has overrun its estimate is expected to end at any moment
-                end = max(now + 1, end_of(pod, self._times.of_running(pod, row, estimate_of(pod)), now))
+                end = max(now + 1, self._times.expected_end(pod, row, start_of(pod, now), with_limits=True))
                 new = self._running[key] = end, row, request_of(pod.usage.requested)
+                if old is not None and end < old[0] and self._times.whole_job_of(pod) is not None:
+                    self.sped_up = True
             for booking, sign in ((old, -1), (new, 1)):
                 if old != new and booking is not None and booking[0] > now:
                     by_end.setdefault((booking[0], sign), []).append(booking[1:])
@@ -90,19 +126,33 @@ class Plan:
     def is_running(self, pod_key: str) -> bool:
         return pod_key in self._running
 
+    def can_start(self, job: PlannedJob) -> bool:
+        """Whether a job without a reservation can start now and delay no other. If so, choose its pods for that."""
+        for way in job.ways:
+            if self.timeline.place(way.demands, self._now, job.length) is not None:
+                job.choose(way)
+                return True
+        return False
+
     def move_up(self, job: PlannedJob) -> None:
         """Give a job the earliest reservation that delays no other. It keeps its own unless the new one is earlier."""
         if job.searched_at == self.gains or job.start <= self._now:
             return
-        if starts := self.timeline.possible_starts(job.demands, job.length, job.start):
+        for way in job.ways:
+            if job.start > self._now:
+                self._move_up_with(job, way)
+        job.searched_at = self.gains
+
+    def _move_up_with(self, job: PlannedJob, way: _PlannedWay) -> None:
+        if starts := self.timeline.possible_starts(way.demands, job.length, job.start):
             self._book(job, -1)
             for start in starts:
-                if (rows := self.timeline.place(job.demands, start, job.length)) is not None:
+                if (rows := self.timeline.place(way.demands, start, job.length)) is not None:
                     self.gains += bool(job.rows)
                     job.start, job.rows = start, rows
+                    job.choose(way)
                     break
             self._book(job, 1)
-        job.searched_at = self.gains
 
     def cancel(self, job: PlannedJob) -> None:
         self._book(job, -1)
@@ -136,6 +186,7 @@ class Plan:
     def keep(self, job: PlannedJob, promise: Promise) -> None:
         """Book a saved reservation again, unless the job's pods have changed or a node no longer accepts its pod."""
         start, nodes = promise
+        job.choose(next((way for way in job.ways if all(pod.uid in nodes for pod in way.pods)), job.ways[0]))
         rows = [self._table.row_of.get(nodes.get(pod.uid, ""), -1) for pod in job.pods]
         ceilings = (demand.ceiling for demand in job.demands for _ in range(demand.need.count))
         if all(row >= 0 and ceiling[row] for row, ceiling in zip(rows, ceilings, strict=True)):

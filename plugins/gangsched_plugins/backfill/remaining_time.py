@@ -8,14 +8,14 @@ from math import inf
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from gangsched_framework.backfill import JobShape, WaitingJob, missing_pods
+from gangsched_framework.backfill import JobShape, WaitingJob, missing_pods, shape_of_job
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
-from gangsched_framework.durations import duration_of
 from gangsched_framework.fair_order import Job
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
+from gangsched_framework.job_times import is_planned_as_whole, longest_time
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.status import Code, Status, unschedulable
 from gangsched_plugins import names
@@ -57,7 +57,8 @@ class RemainingTimePreemption(NoBackfill):
         space = self._space(shape)
         if not victims:
             return space.fits_now(shape)
-        free = {name: space.free(name).copy() for need in shape.needs for name, _ in need.request}
+        needs = (need for each in (shape, *space.alternatives(shape)) for need in each.needs)
+        free = {name: space.free(name).copy() for name in {name for need in needs for name, _ in need.request}}
         for job in victims:
             for _, row, request in job.pods.values():
                 for name, amount in request:
@@ -89,11 +90,15 @@ class RemainingTimePreemption(NoBackfill):
         return fits
 
     def _planned_duration(self, waiting: WaitingJob) -> int:
-        if not self._handle.speeds:
+        if not self._handle.speeds and not is_planned_as_whole(waiting.job.source):
             return waiting.duration
         if waiting not in self._durations:
-            self._durations[waiting] = self._times.of_waiting(waiting.job.pods, waiting.duration)
+            self._durations[waiting] = self._longest_time(waiting.job.pods, waiting.duration)
         return self._durations[waiting]
+
+    def _longest_time(self, pods: Sequence[Pod], duration: int) -> int:
+        """Return the job's run time at its minimum, for which alone it evicts. So no victim can evict it in turn."""
+        return self._times.at_minimum(pods, self._times.of_waiting(pods, duration))
 
     def released(self) -> None:
         self._hopeless.clear()
@@ -106,7 +111,7 @@ class RemainingTimePreemption(NoBackfill):
     def post_filter(
         self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
     ) -> tuple[PostFilterResult | None, Status | None]:
-        found = self._preempt(pod.entity_key, [pod], 1, lambda: self._first_node(pod))
+        found = self._preempt(pod.entity_key, [pod], JobShape.of([pod], 1, 0), lambda: self._first_node(pod))
         if found is None:
             return PostFilterResult(""), _NO_VICTIMS
         return PostFilterResult(found.nominations[pod.key], found.victims), _PREEMPTING
@@ -129,21 +134,22 @@ class RemainingTimePreemption(NoBackfill):
             attempt = schedule()
             return {each.pod.key: each.node_name for each in attempt.assignments} if attempt.status.ok else {}
 
-        minimum = max(1, missing_pods(root.tree, self._handle.forest))
+        missing = missing_pods(root.tree, self._handle.forest)
         pods = [info.pod for info in root.members()]
-        found = None if root.tree.group.preemption_policy == "Never" else self._preempt(root.key, pods, minimum, place)
+        shape = shape_of_job(root.key, pods, missing, 0, self._handle.forest)
+        found = None if root.tree.group.preemption_policy == "Never" else self._preempt(root.key, pods, shape, place)
         return found, _NO_VICTIMS if found is None else _PREEMPTING
 
     def _preempt(
-        self, key: EntityKey, pods: Sequence[Pod], minimum: int, place: Callable[[], Nominations]
+        self, key: EntityKey, pods: Sequence[Pod], shape: JobShape, place: Callable[[], Nominations]
     ) -> PodGroupPostFilterResult | None:
         """Remove the longest jobs until the pods fit. Then reprieve as many as possible, shortest first."""
         if any(pod.preemption_policy == "Never" for pod in pods):
             return None
         if nominations := self._being_emptied(pods):
             return PodGroupPostFilterResult(nominations)
-        shape = JobShape.of(pods, minimum, 0)
-        longer = self._running(shape).longer_than(key, self._times.of_waiting(pods, max(map(duration_of, pods))))
+        duration = longest_time(pods, self._handle.forest.group(key) or pods[0])
+        longer = self._running(shape).longer_than(key, self._longest_time(pods, duration))
         if not longer or not self._fits_without(shape, longer):
             return None
         count = bisect_left(range(len(longer)), True, 1, key=lambda count: self._fits_without(shape, longer[:count]))

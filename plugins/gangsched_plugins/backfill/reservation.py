@@ -11,10 +11,11 @@ from sortedcontainers import SortedList
 
 from gangsched_framework.backfill import JobShape, Need, Request, request_of
 from gangsched_framework.columns import Mask
-from gangsched_framework.durations import FOREVER, estimate_of
+from gangsched_framework.durations import FOREVER
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_plugins.backfill.run_times import RunTimes
+from gangsched_plugins.backfill.running import ProgressWatch, start_of
 from gangsched_plugins.common.free_space import Column, FreeSpace, Space
 
 End = tuple[int, str, int, Request]
@@ -26,6 +27,7 @@ class ExpectedEnds:
 
     def __init__(self, table: NodeTable, times: RunTimes) -> None:
         self._table, self._times = table, times
+        self._watch = ProgressWatch(times)
         self._cursor = table.move_cursor()
         self._ends: SortedList[End] = SortedList()
         self._by_pod: dict[str, End] = {}
@@ -38,24 +40,25 @@ class ExpectedEnds:
             self._ends.clear()
             self._by_pod.clear()
             self._unstarted.clear()
+            self._watch = ProgressWatch(self._times)
             moves = [(pod, row, 1) for row, pods in enumerate(self._table.pods) for pod in pods.values()]
-        changed, self._unstarted = self._unstarted | {pod.key: row for pod, row, _ in moves}, {}
         self._times.pods_moved()
+        changed = self._watch.changed() | self._unstarted | {pod.key: row for pod, row, _ in moves}
+        self._unstarted = {}
         for key, row in changed.items():
             if key in self._by_pod:
                 self._ends.remove(self._by_pod.pop(key))
             pod = self._table.pods[row].get(key)
-            if pod is not None and (end := _end_of(pod, self._times.of_running(pod, row, estimate_of(pod)))) < FOREVER:
+            self._watch.note(key, row, pod)
+            if pod is not None and (end := self._end_of(pod, row)) < FOREVER:
                 if pod.status.start_time is None:
                     self._unstarted[key] = row
                 self._by_pod[key] = end, key, row, request_of(pod.usage.requested)
                 self._ends.add(self._by_pod[key])
         return iter(self._ends)
 
-
-def _end_of(pod: Pod, estimate: int) -> int:
-    start = pod.status.start_time
-    return FOREVER if estimate == FOREVER else (pod.creation_timestamp if start is None else start) + estimate
+    def _end_of(self, pod: Pod, row: int) -> int:
+        return self._times.expected_end(pod, row, start_of(pod, pod.creation_timestamp), with_limits=True)
 
 
 class Reservation:

@@ -13,11 +13,20 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import ClusterEventWithHint
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Sortable
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status
+from gangsched_plugins import names
 from gangsched_plugins.backfill.no_backfill import NoBackfill
+
+# These filters accept every planned node, if the pod has no affinity terms, spread constraints or claims.
+_KNOWN_FILTERS = {
+    *(names.NODE_NAME, names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY, names.NODE_PORTS),
+    *(names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD, names.INTER_POD_AFFINITY, names.DYNAMIC_RESOURCES),
+    *(names.VOLUME_RESTRICTIONS, names.NODE_VOLUME_LIMITS, names.VOLUME_BINDING, names.VOLUME_ZONE),
+    *(names.NODE_DECLARED_FEATURES, names.CONSERVATIVE_BACKFILL, names.EASY_BACKFILL),
+}
 
 
 class ReservingBackfill(NoBackfill):
@@ -37,6 +46,20 @@ class ReservingBackfill(NoBackfill):
             table = self._handle.snapshot.table
             uids, epoch = {pod.uid for pod in job.pods}, table.epoch
             self._allowed.mask = lambda pod: mask(pod) if pod.uid in uids and table.epoch == epoch else None
+
+    def _only_resources_decide(self, job: Sortable) -> bool:
+        """False if a topology, an affinity, a claim or an unknown filter may refuse a node that has room."""
+        forest, key, pods = self._handle.forest, EntityKey(job.key), job.pods
+        framework = self._handle.framework_for(pods[0].scheduler_name)
+        assert framework is not None
+        groups = forest.tree(key).walk() if forest.group(key) else ()
+        specs = {pod.spec for pod in pods}
+        return (
+            not self._handle.snapshot.table.affinity_pods
+            and all(plugin.name in _KNOWN_FILTERS for plugin in framework.filter_plugins)
+            and not any(each.group.topology_key for each in groups)
+            and not any(spec.has_affinity or spec.has_claims or spec.topology_spread_constraints for spec in specs)
+        )
 
     def pre_filter(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]

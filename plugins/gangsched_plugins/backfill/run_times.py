@@ -6,9 +6,13 @@ from collections.abc import Hashable, Sequence
 from fractions import Fraction
 
 from gangsched_framework.backfill import request_of
+from gangsched_framework.durations import FOREVER, duration_of, estimate_of
 from gangsched_framework.handle import Handle
+from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.job_columns import ROW
+from gangsched_framework.job_times import JobProgress, ends_with, is_planned_as_whole, longest_time
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any, matches_selector
-from gangsched_framework.objects import Node, Pod
+from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.speeds import NORMAL, at_speed, runs_with
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
@@ -19,6 +23,7 @@ class RunTimes:
         self._handle = handle
         self._slowest: dict[Hashable, Fraction] = {}
         self._of_gangs: dict[Hashable, Fraction] = {}
+        self._progress: dict[EntityKey, JobProgress | None] = {}
 
     def of_waiting(self, pods: Sequence[Pod], length: int) -> int:
         """Return how many nanoseconds a waiting job would run on the slowest node that one of its pods could use.
@@ -28,6 +33,32 @@ class RunTimes:
         if not self._handle.speeds:
             return length
         return at_speed(length, min(map(self._slowest_for, {pod.spec: pod for pod in pods}.values())))
+
+    def whole_job_of(self, pod: Pod) -> Group | None:
+        """Return the root group of the pod's job, if the job's run time is read from that group."""
+        if pod.group_key is None or ROW in pod.annotations:
+            return None
+        forest = self._handle.forest
+        key = forest.root(pod.group_key)
+        root = None if key is None else forest.group(key)
+        return root if root is not None and is_planned_as_whole(root) else None
+
+    def at_minimum(self, pods: Sequence[Pod], length: int) -> int:
+        """Return how long a job runs with the fewest pods that give it its minimum, if it takes ``length`` with all."""
+        if (root := self.whole_job_of(pods[0])) is None:
+            return length
+        fewest, members = self._working_pods(self._handle.forest.tree(root.key), root)
+        fewest = max(1, fewest)
+        return at_speed(length, Fraction(fewest, members)) if fewest < members else length
+
+    def _working_pods(self, tree: PodGroupInfo, root: Group) -> tuple[int, int]:
+        """Count the pods that share the job's work: the fewest that run if the group has its minimum, and all."""
+        if tree.is_leaf:
+            pods = self._handle.forest.pods(tree.key).values()
+            with_own_timer = sum(not ends_with(pod, root) for pod in pods)
+            return max(0, tree.group.required - with_own_timer), len(pods) - with_own_timer
+        children = sorted(self._working_pods(child, root) for child in tree.children)
+        return sum(fewest for fewest, _ in children[: tree.group.required]), sum(members for _, members in children)
 
     def _slowest_for(self, pod: Pod) -> Fraction:
         speeds, spec = self._handle.speeds, pod.spec
@@ -40,11 +71,33 @@ class RunTimes:
         return self._slowest[key]
 
     def pods_moved(self) -> None:
-        """Clear the cached speed of each running gang, because the gang's pods may have changed nodes.
+        """Clear the cached speed and progress of each running gang, because the gang's pods may have changed nodes.
 
-        Call this method before each series of calls to ``of_running``.
+        Call this method before each series of calls to ``expected_end`` and ``progress_of``.
         """
         self._of_gangs.clear()
+        self._progress.clear()
+
+    def progress_of(self, root: EntityKey) -> JobProgress | None:
+        if root not in self._progress:
+            self._progress[root] = self._handle.job_progress(root)
+        return self._progress[root]
+
+    def expected_end(self, pod: Pod, row: int, start: int, *, with_limits: bool = False) -> int:
+        """Return when a pod that started at ``start`` will end, or FOREVER. ``with_limits`` prefers its time limit.
+
+        A pod that ends with its job does so when the job's work is done at its present pace.
+        """
+        root = self.whole_job_of(pod)
+        if root is None:
+            length = estimate_of(pod) if with_limits else duration_of(pod)
+        elif (progress := self.progress_of(root.key)) is not None and pod.key in progress.time_limits:
+            limit = progress.time_limits[pod.key] if with_limits else FOREVER
+            left = max(0, (progress.duration if limit == FOREVER else limit) - progress.done)
+            return min(FOREVER, progress.since + at_speed(left, progress.rate))
+        else:
+            length = longest_time([pod], root, with_limits=with_limits)
+        return FOREVER if length == FOREVER else min(FOREVER, start + self.of_running(pod, row, length))
 
     def of_running(self, pod: Pod, row: int, length: int) -> int:
         """Return a running pod's total run time in nanoseconds, given that it takes ``length`` at speed 1.

@@ -8,12 +8,12 @@ from attrs import define, field
 from sortedcontainers import SortedList
 
 from gangsched_framework.backfill import Request, request_of
-from gangsched_framework.durations import FOREVER, duration_of
+from gangsched_framework.durations import FOREVER
 from gangsched_framework.handle import Handle
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import POD, EntityKey, Pod
 from gangsched_plugins.backfill.run_times import RunTimes
-from gangsched_plugins.backfill.running import PodChanges, end_of
+from gangsched_plugins.backfill.running import PodChanges, start_of
 
 _Rank = tuple[int, int, EntityKey]
 """A job's end, its arrival and its key."""
@@ -33,7 +33,7 @@ class RunningJobs:
     def __init__(self, handle: Handle, scheduler_name: str, times: RunTimes) -> None:
         self._handle, self._times = handle, times
         self._scheduler_name = scheduler_name
-        self._changes = PodChanges(handle.snapshot.table)
+        self._changes = PodChanges(handle.snapshot.table, times)
         self._jobs: dict[EntityKey, RunningJob] = {}
         self._job_of: dict[str, EntityKey] = {}
         self._ranks: SortedList[_Rank] = SortedList()
@@ -42,6 +42,7 @@ class RunningJobs:
         return key in self._jobs
 
     def refresh(self) -> None:
+        self._times.pods_moved()
         changed: dict[EntityKey, RunningJob] = {}
         for key, row, pod in self._changes.read(self._job_of):
             if (root := self._job_of.pop(key, None)) is not None:
@@ -56,7 +57,6 @@ class RunningJobs:
             self._job_of[key] = root
             changed[root] = self._jobs.setdefault(root, RunningJob())
             changed[root].pods[key] = pod, row, request_of(pod.usage.requested)
-        self._times.pods_moved()
         for root, job in changed.items():
             self._rerank(root, job)
 
@@ -67,8 +67,8 @@ class RunningJobs:
         if not pods:
             del self._jobs[root]
             return
-        now, time_of = self._handle.clock.time, self._times.of_running
-        end = max(end_of(pod, time_of(pod, row, duration_of(pod)), now) for pod, row, _ in job.pods.values())
+        now = self._handle.clock.time
+        end = max(self._times.expected_end(pod, row, start_of(pod, now)) for pod, row, _ in job.pods.values())
         job.rank = end, (self._handle.forest.group(root) or pods[0]).creation_timestamp, root
         self._ranks.add(job.rank)
 

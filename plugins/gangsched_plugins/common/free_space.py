@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 
 import numpy as np
+from attrs import evolve
 from numpy.typing import NDArray
 
-from gangsched_framework.backfill import JobShape, Need
+from gangsched_framework.backfill import MAX_SLOTS, JobShape, Need, need_of, shape_of_way
 from gangsched_framework.columns import ColumnarPlugin, Mask
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
+from gangsched_framework.minimums import Minimum, Ways, ways_to
 from gangsched_framework.objects import Pod
 from gangsched_plugins import names
 
@@ -20,7 +22,6 @@ Space = Callable[[str], Column]
 
 _NODE_RULES = (names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY)
 _UNLIMITED = 1 << 62
-_MAX_SLOTS = 1 << 31  # per node, so that their sum cannot overflow
 _MAX_CACHED = 4096
 
 
@@ -44,6 +45,7 @@ class FreeSpace:
         self._classes = table.classes
         self._masks: dict[Hashable, Mask] = {}
         self._fits_empty: dict[JobShape, bool] = {}
+        self._ways: dict[Minimum, tuple[list[JobShape], bool]] = {}
         self._free: dict[str, Column] = {}
         self._most_free: dict[str, int] = {}
         self._fits_now: dict[JobShape, bool] = {}
@@ -55,8 +57,8 @@ class FreeSpace:
         if self._cursor.read() != [] or nodes_changed:
             self.version += 1
             self._free, self._most_free, self._fits_now = {}, {}, {}
-            if nodes_changed or len(self._masks) + len(self._fits_empty) > _MAX_CACHED:
-                self._classes, self._masks, self._fits_empty = self.table.classes, {}, {}
+            if nodes_changed or len(self._masks) + len(self._fits_empty) + len(self._ways) > _MAX_CACHED:
+                self._classes, self._masks, self._fits_empty, self._ways = self.table.classes, {}, {}, {}
 
     def allocatable(self, resource: str) -> Column:
         ignored = "/" in resource and not self._ignored.isdisjoint((resource, resource.partition("/")[0]))
@@ -72,12 +74,32 @@ class FreeSpace:
 
     def slots(self, need: Need, space: Space) -> Column:
         """How many of the need's pods each node can take."""
-        slots: Column = self._mask(need) * np.int64(1 if need.one_per_node and self._checks_ports else _MAX_SLOTS)
+        slots: Column = self._mask(need) * np.int64(1 if need.one_per_node and self._checks_ports else MAX_SLOTS)
         for resource, amount in need.request:
             slots = np.minimum(slots, space(resource) // min(amount, _UNLIMITED))
         return np.maximum(slots, 0)
 
+    def possible_ways(self, minimum: Minimum) -> Ways:
+        """Return the ways to a job's minimum that fit on the empty cluster."""
+        return ways_to(minimum, lambda _, way: not way.pods or self.fits_empty_cluster(shape_of_way(way)))
+
+    def alternatives(self, shape: JobShape) -> list[JobShape]:
+        """Return a shape without a choice for each possible way in which the job could start, smallest first."""
+        return [shape] if shape.choice is None else self._shapes_of(shape.choice)[0]
+
+    def _shapes_of(self, choice: Minimum) -> tuple[list[JobShape], bool]:
+        """Return the shapes of the possible ways, and whether the job has no others."""
+        if (known := self._ways.get(choice)) is None:
+            ways = self.possible_ways(choice)
+            known = self._ways[choice] = list(map(shape_of_way, ways.found)), ways.are_all
+        return known
+
     def fits(self, shape: JobShape, space: Space) -> bool:
+        """False only if the job is sure not to fit."""
+        if shape.choice is not None:
+            shapes, are_all = self._shapes_of(shape.choice)
+            if are_all:
+                return any(self.fits(each, space) for each in shapes)
         return all(self.slots(need, space).sum() >= need.count for need in shape.needs)
 
     def fits_now(self, shape: JobShape) -> bool:
@@ -90,8 +112,15 @@ class FreeSpace:
     def fits_empty_cluster(self, shape: JobShape) -> bool:
         fits = self._fits_empty.get(shape)
         if fits is None:
-            fits = self._fits_empty[shape] = self.fits(shape, self.allocatable)
+            fits = self._fits_empty[shape] = any(self.fits(each, self.allocatable) for each in self.alternatives(shape))
         return fits
+
+    def has_room_for_all(self, pods: Sequence[Pod]) -> bool:
+        """Whether all the pods fit now, whichever nodes they choose. Each counts as large as the largest."""
+        needs = [need_of(spec) for spec in {pod.spec for pod in pods}]
+        largest = dict(sorted(amount for need in needs for amount in need.request))
+        slots = (self.slots(evolve(need, request=tuple(largest.items())), self.free) for need in needs)
+        return all(each.sum() >= len(pods) for each in slots)
 
     def _most(self, resource: str) -> int:
         if resource not in self._most_free:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gangsched_framework.accounting.vectors import Vector, plus
-from gangsched_framework.backfill import JobShape, missing_pods
+from gangsched_framework.backfill import JobShape, missing_pods, shape_of_job
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.state.hierarchy import Forest
@@ -55,7 +55,7 @@ class Traits(NamedTuple):
             request = reduce(plus, vectors)
         new = not entity.unschedulable_count or entity.consecutive_errors > 0 or minimum > len(pods)
         return Traits(
-            JobShape.of(pods, minimum, entity.priority),
+            shape_of_job(entity.key, pods, missing, entity.priority, forest),
             "" if fair is None else fair.tenant_of(entity),
             request,
             new or any(not info.attempts or info.pod.status.nominated_node_name for info in entity.members()),
