@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 
+from gangsched.config.plugin_loading import plugin_registry
 from gangsched.documents.errors import not_one_of
 from gangsched.experiments.inputs import is_path
 from gangsched.host.pools.members import grown_to
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.fleet import Fleet
 from gangsched.replay.options import ReplayOptions, nanoseconds
@@ -23,11 +25,14 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.formats import open_trace
 from gangsched.traces.job_list import JobList
+from gangsched.traces.native import NativeTrace
 from gangsched.traces.outages import read_outages
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import PERIODS, Resample, Variation
+from gangsched.traces.varied_events import FIXED_RECORDING, MovableJobs
 from gangsched.traces.workload_list import WorkloadList
+from gangsched_framework.errors import InputError
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.objects import Namespace, Node, Pool, Queue
 
@@ -46,16 +51,24 @@ class Preview:
         self._name, rows = (str(options.trace), None) if is_path(options.trace) else ("<rows>", options.trace)
         complaints = Complaints(self._name, lenient=bool(options.lenient))
         known = None if options.format == "auto" else options.format
-        self._source = open_trace(complaints, known, columns=options.columns, rows=rows)
+        kinds = workload_kinds(plugin_registry(options.plugins).kind_plugins)
+        self._source = open_trace(complaints, known, columns=options.columns, rows=rows, kinds=kinds)
         self._load = options.load
         self._until = None if options.until is None else nanoseconds(options.until, "until")
 
     @cached_property
-    def _arrivals(self) -> list[int] | None:
-        """The sorted arrival times of the jobs. None for a trace that cannot be resampled."""
+    def _arrivals(self) -> list[int]:
+        """The sorted arrival times of the jobs that a resample can move."""
         if isinstance(self._source, TableTrace):
             return [job.submit for job in self._source.reader.read()]
-        return [job.arrival for job in self._source.submissions()] if isinstance(self._source, JobList) else None
+        if isinstance(self._source, NativeTrace) and not self.is_recorded:
+            return self._movable_jobs.arrivals
+        return [job.arrival for job in self._source.submissions()] if isinstance(self._source, JobList) else []
+
+    @cached_property
+    def _movable_jobs(self) -> MovableJobs:
+        assert isinstance(self._source, NativeTrace)
+        return self._source.movable_jobs()
 
     @property
     def is_recorded(self) -> bool:
@@ -124,19 +137,18 @@ class Preview:
             raise not_one_of(by, known, "--by")
         return known[by]
 
-    def resample(self, asked: Resample | None, seeds: int, has_outages: bool, tell: Tell) -> Resample:
-        """What ``seeds`` seeds do to the trace: as ``asked``, and by default they shuffle its days if it has enough."""
-        arrivals, resample = self._arrivals, asked or "days"
+    def resample(self, asked: Resample | None, seeds: Sequence[int], has_outages: bool, tell: Tell) -> Resample:
+        """What the ``seeds`` do to the trace: as ``asked``, and by default they shuffle its days if it has enough."""
+        resample = asked or "days"
         # Without outages to draw, a seed that cannot move the jobs would vary nothing.
         instead: Resample = "none" if has_outages else "chance"
         outages_or_chance = "only the outages" if has_outages else "only what a scheduler leaves to chance"
         if resample in ("none", "chance"):
             return resample
-        if arrivals is None:
+        if reason := self._why_jobs_stay(asked, seeds):
             tell(
                 as_warning(
-                    f"the seeds cannot vary this trace's jobs, so the seeds vary {outages_or_chance} instead; to vary "
-                    "the jobs, give a job table, such as a CSV file, or a list of objects from kubectl"
+                    f"the seeds cannot vary this trace's jobs, so the seeds vary {outages_or_chance} instead; {reason}"
                 )
             )
             return instead
@@ -151,9 +163,9 @@ class Preview:
         if resample not in PERIODS:
             return resample
         variation = Variation(self._load, 0, resample, self._until)
-        periods = variation.whole_periods(arrivals)
-        if asked is not None:
-            variation.arrivals(arrivals)  # raises now what each resample would raise
+        periods = variation.whole_periods(self._arrivals)
+        if asked is not None and not isinstance(self._source, NativeTrace):
+            variation.arrivals(self._arrivals)  # raises now what each resample would raise
         if periods < 2:
             up_to_until = "" if self._until is None else "up to the time of --until, "
             tell(
@@ -163,7 +175,7 @@ class Preview:
                 )
             )
             return instead
-        if (orders := math.factorial(min(periods, 10))) < seeds:
+        if (orders := math.factorial(min(periods, 10))) < len(seeds):
             tell(
                 as_warning(
                     f"each seed shuffles the trace's {periods} whole {resample}, but there are only {orders} possible "
@@ -171,6 +183,22 @@ class Preview:
                 )
             )
         return resample
+
+    def _why_jobs_stay(self, asked: Resample | None, seeds: Sequence[int]) -> str:
+        """Say why the seeds cannot move the jobs of an event trace. Return '' if they can, or for another trace."""
+        if not isinstance(self._source, NativeTrace):
+            return ""
+        if self.is_recorded:
+            return FIXED_RECORDING
+        if asked is None or asked not in PERIODS:
+            return "to reorder the jobs of an event trace, add --resample days or weeks"
+        jobs = self._movable_jobs
+        try:
+            for seed in seeds:
+                jobs.varied(Variation(self._load, seed, asked, self._until))
+        except InputError as problem:
+            return str(problem)
+        return ""
 
 
 def check_fleets(runs: Iterable[ReplayOptions]) -> None:

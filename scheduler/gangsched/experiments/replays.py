@@ -108,7 +108,7 @@ def _look_ahead(every: Sequence[ReplayOptions], plan: Plan, log: NoteLog) -> tup
     if not plan.seeds:
         return column, "none", ()
     has_outages = any(options.mtbf is not None for options in every)
-    resample = preview.resample(plan.resample, len(plan.seeds), has_outages, log)
+    resample = preview.resample(plan.resample, plan.seeds, has_outages, log)
     if resample == "none" and not has_outages:
         # Equal resamples would give an interval of no width, which would pass for certainty.
         log(

@@ -195,11 +195,9 @@ class ReplayOptions:
     """Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs."""
     load: float = field(
         default=1,
-        metadata=row(
-            READING, "number", "FACTOR", "For a job table, multiply the rate at which jobs arrive by this factor."
-        ),
+        metadata=row(READING, "number", "FACTOR", "Multiply the rate at which jobs arrive by this factor."),
     )
-    """The factor by which the arrival rate of a table's jobs is multiplied."""
+    """The factor by which the arrival rate of the jobs is multiplied."""
     seed: int | None = field(
         default=None,
         metadata=row(

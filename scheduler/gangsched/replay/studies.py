@@ -13,17 +13,20 @@ from gangsched.documents.errors import invalid, printable
 from gangsched.host.options import HostOptions
 from gangsched.manifests.objects.pools import HOSTNAME
 from gangsched.manifests.reading.times import epoch_nanoseconds
-from gangsched.notes import Tell
+from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
 from gangsched.replay.playing.failures import Failures
 from gangsched.replay.playing.player import ReplayResult
 from gangsched.replay.results.records import Records
 from gangsched.traces.events import EventSource
+from gangsched.traces.native import NativeTrace
 from gangsched.traces.outage_times import Calendar
 from gangsched.traces.outages import Outage, read_outages
 from gangsched.traces.tables.kueue_requests import KueueRequests
 from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.tables.variation import PERIODS, Variation
 from gangsched.traces.times import SECOND
+from gangsched.traces.varied_events import FIXED_RECORDING
 from gangsched_framework.objects import HyperNode, Node, Queue
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, NETWORK_TOPOLOGY_AWARE, VOLCANO, PluginOption
 
@@ -42,6 +45,24 @@ def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
             "each pod",
             flag,
         )
+
+
+def vary_events(trace: NativeTrace, variation: Variation, options: ReplayOptions) -> None:
+    """Give an event trace its load and resample. Raises InputError if an option could have no effect.
+
+    A seed moves the jobs only with ``days`` or ``weeks``. Otherwise it is for the outages, or for chance.
+    """
+    is_recorded, has_outages = trace.header.recorded, options.mtbf is not None
+    reorders = variation.resample in PERIODS and not is_recorded
+    if variation.seed is not None and not (reorders or has_outages or variation.resample == "chance"):
+        needs_mode = "a seed alone does not vary an event trace; add --resample days or weeks to reorder its jobs"
+        raise invalid(f"{FIXED_RECORDING if is_recorded else needs_mode}, or add --resample chance", "seed")
+    if is_recorded and variation.load != 1:
+        raise invalid(FIXED_RECORDING, "load")
+    if is_recorded and variation.seed is not None and variation.resample in PERIODS:
+        options.note(as_warning(f"the seed varies only the outages: {FIXED_RECORDING}"))
+    trace.variation = variation if reorders else evolve(variation, resample="none")
+    trace.has_random_outages = has_outages
 
 
 def retry_of(options: ReplayOptions) -> str | None:

@@ -33,7 +33,9 @@ from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.owners import with_submission
 from gangsched.traces.pod_work import Evidence
 from gangsched.traces.reading import TraceText
+from gangsched.traces.tables.variation import Variation
 from gangsched.traces.timeline import Assumptions
+from gangsched.traces.varied_events import MovableJobs
 from gangsched.traces.waiting_groups import WaitingGroups
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import Pod
@@ -63,6 +65,9 @@ class NativeTrace:
         self._held = HeldJobs(self._decoder.context, self._complaints.tell)
         self._groups = WaitingGroups(self._complaints.tell)
         self.assumptions = Assumptions()
+        self.variation = Variation()
+        self.has_random_outages = False
+        """Whether a seed varies the replay even if it can move no job."""
         self._end = 0
         self._last_named: dict[object, int] = {}
         self._has_searched_ahead = False
@@ -82,7 +87,21 @@ class NativeTrace:
         """Every event of the trace, except the bad ones that ``--lenient`` skips."""
         if self._header.recorded:  # a pod's last line says how long it runs, so a recording is read to its end first
             return iter(self._submitted(list(self._events_as_written())))
-        return self._events_as_written()
+        return iter(self._varied()) if self.variation.changes_jobs else self._events_as_written()
+
+    def movable_jobs(self) -> MovableJobs:
+        """Read the whole trace, in place of ``events``."""
+        return MovableJobs(self._events_as_written(), self._decoder.context.kinds, self._complaints)
+
+    def _varied(self) -> list[TraceEvent]:
+        jobs = self.movable_jobs()
+        try:
+            return jobs.varied(self.variation)
+        except InputError as problem:
+            if not self.has_random_outages or self.variation.load != 1:
+                raise
+            self._complaints.warn(0, problem, "the seed varies only the outages")  # released programs rely on that
+            return jobs.events
 
     def _submitted(self, events: list[TraceEvent]) -> list[TraceEvent]:
         held, groups = self._held, self._groups

@@ -18,7 +18,7 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 
 _GROUP = r"pod-?group(-?name)?|/group-name|^pod-group\..*/name"
-_NAMES_A_GROUP = re.compile(f"({_GROUP})$", re.IGNORECASE)
+NAMES_A_GROUP = re.compile(f"({_GROUP})$", re.IGNORECASE)
 _NAMES_A_MEMBER = re.compile(f"({_GROUP}|uid|job-?name|jobset-name|resourceClaimName)$", re.IGNORECASE)
 _HOLDS_A_TIME = ("Timestamp", "Time", "At")
 
@@ -69,14 +69,17 @@ def _groups(manifest: Raw) -> Iterator[str]:
     if kind.endswith("PodGroup"):
         yield text_at(manifest, "metadata", "name")
     if kind == "Pod" or kind.endswith("PodGroup"):
-        yield from (text for key, text in _texts(manifest) if text and _NAMES_A_GROUP.search(key))
+        yield from (text for key, text in texts_in(manifest) if text and NAMES_A_GROUP.search(key))
 
 
-def _texts(value: object, key: str = "") -> Iterator[tuple[str, str]]:
-    """Each text in the nested mappings, with its key."""
+def texts_in(value: object, key: str = "") -> Iterator[tuple[str, str]]:
+    """Each text in the nested mappings and lists, with its key."""
     if isinstance(value, dict):
         for name, each in value.items():
-            yield from _texts(each, str(name))
+            yield from texts_in(each, str(name))
+    elif isinstance(value, list):
+        for each in value:
+            yield from texts_in(each, key)
     elif isinstance(value, str):
         yield key, value
 
@@ -94,16 +97,16 @@ def varied(manifests: Sequence[Raw], jobs: Sequence[Submission], variation: Vari
         draws[index] += 1
         seconds = (time - times[index]) // SECOND  # a list's times are whole seconds
         for each in own:
-            moved = {part: _later(each[part], seconds) for part in ("metadata", "status") if part in each}
+            moved = {part: later_by(each[part], seconds) for part in ("metadata", "status") if part in each}
             result.append({**each, **moved})
     return result
 
 
-def _later(value: Any, seconds: int, key: str = "") -> Any:
+def later_by(value: Any, seconds: int, key: str = "") -> Any:
     if isinstance(value, dict):
-        return {name: _later(each, seconds, str(name)) for name, each in value.items()}
+        return {name: later_by(each, seconds, str(name)) for name, each in value.items()}
     if isinstance(value, list):
-        return [_later(each, seconds) for each in value]
+        return [later_by(each, seconds) for each in value]
     if not isinstance(value, str) or not key.endswith(_HOLDS_A_TIME):
         return value
     try:

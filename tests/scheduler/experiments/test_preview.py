@@ -25,7 +25,7 @@ def list_of_pods():
 
 def resampled(trace, asked=None, seeds=2, has_outages=False, **options):
     notes = []
-    how = Preview(ReplayOptions(trace=trace, **options)).resample(asked, seeds, has_outages, notes.append)
+    how = Preview(ReplayOptions(trace=trace, **options)).resample(asked, range(1, seeds + 1), has_outages, notes.append)
     return how, *(str(note).removeprefix("warning: ") for note in notes)
 
 
@@ -61,8 +61,8 @@ def test_seeds_shuffle_the_days_of_a_table_that_has_enough(days, options, want):
 def test_the_seeds_of_a_native_trace_move_no_job():
     trace = native((0, pod("a")))
     warning = (
-        f"the seeds cannot vary this trace's jobs, {OUTAGES} instead; to vary the jobs, give a job table, such as a "
-        "CSV file, or a list of objects from kubectl"
+        f"the seeds cannot vary this trace's jobs, {OUTAGES} instead; to reorder the jobs of an event trace, "
+        "add --resample days or weeks"
     )
     assert resampled(trace, "jobs", has_outages=True) == ("none", warning)
     assert [resampled(trace, asked) for asked in ("none", "chance")] == [("none",), ("chance",)]

@@ -79,7 +79,6 @@ def test_a_replay_without_a_trace_is_refused():
 FOR_TABLES = (
     "this option applies to job tables only; leave it out for a native trace, whose events already describe each pod"
 )
-FOR_LISTS = "this option applies to job tables and lists of Jobs only; leave it out for a native trace"
 
 
 @pytest.mark.parametrize(
@@ -87,8 +86,6 @@ FOR_LISTS = "this option applies to job tables and lists of Jobs only; leave it 
     [
         ({"gangs": "flat"}, f"--gangs: {FOR_TABLES}"),
         ({"topology": "rack"}, f"--topology: {FOR_TABLES}"),
-        ({"load": 2}, f"load: {FOR_LISTS}"),
-        ({"seed": 1}, f"seed: {FOR_LISTS}, or add --resample chance"),
     ],
 )
 def test_an_option_for_tables_is_refused_for_a_native_trace(tmp_path, options, error):
