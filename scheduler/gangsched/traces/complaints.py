@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
 
 from attrs import define, field
 
@@ -31,6 +33,8 @@ class Complaints:
     first: str = ""
     tell: NoteLog = field(factory=lambda: NoteLog(lambda _line: None), converter=_as_log, eq=False)
     _warnings: int = 0
+    last_warned_line: int = field(default=0, init=False, eq=False)
+    _defer: Callable[[Callable[[], None]], None] | None = field(default=None, init=False, eq=False)
 
     @property
     def name(self) -> str:
@@ -46,8 +50,21 @@ class Complaints:
         problem.where = problem.where or self.place(line)
         return problem
 
+    @contextmanager
+    def deferred(self, keep: Callable[[Callable[[], None]], None]) -> Iterator[None]:
+        """In the block, report no warning or skipped fault. Instead, ``keep`` gets a function that reports it."""
+        self._defer = keep
+        try:
+            yield
+        finally:
+            self._defer = None
+
     def warn(self, line: int, problem: InputError, consequence: str) -> None:
         """Warn of a fault that does not end the replay."""
+        self.last_warned_line = line
+        if self._defer is not None:
+            self._defer(partial(self.warn, line, problem, consequence))
+            return
         self._warnings += 1
         if self._warnings <= _MOST_WARNINGS:
             self.tell(as_warning(f"{self.at(line, problem)} ({consequence})"))
@@ -71,5 +88,11 @@ class Complaints:
             problem = self.at(line, problem)
         if not self.lenient or isinstance(problem, PluginError):  # skipping a line cannot fix a plugin
             raise problem
+        if self._defer is None:
+            self._count_skipped(str(problem))
+        else:
+            self._defer(partial(self._count_skipped, str(problem)))
+
+    def _count_skipped(self, message: str) -> None:
         self.skipped += 1
-        self.first = self.first or str(problem)
+        self.first = self.first or message

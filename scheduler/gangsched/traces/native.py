@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import chain, tee
+from pathlib import Path
 from typing import Any
 
 from gangsched.documents.errors import Step, describe, found, invalid, missing, unknown_field
@@ -16,6 +17,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import CLASS_KINDS
 from gangsched.manifests.reading.lists import flattened
 from gangsched.manifests.reading.own_annotations import ONLY_RULES
+from gangsched.manifests.reading.sources import STDIN
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import as_warning
@@ -32,7 +34,9 @@ from gangsched.traces.listed_workloads import is_kueues_workload, is_listed_work
 from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.owners import with_submission
 from gangsched.traces.pod_work import Evidence
+from gangsched.traces.read_ahead import read_ahead
 from gangsched.traces.reading import TraceText
+from gangsched.traces.siblings import Siblings
 from gangsched.traces.tables.variation import Variation
 from gangsched.traces.timeline import Assumptions
 from gangsched.traces.varied_events import MovableJobs
@@ -69,6 +73,7 @@ class NativeTrace:
         self.has_random_outages = False
         """Whether a seed varies the replay even if it can move no job."""
         self._end = 0
+        self._siblings: Siblings | None = None
         self._last_named: dict[object, int] = {}
         self._has_searched_ahead = False
 
@@ -87,7 +92,12 @@ class NativeTrace:
         """Every event of the trace, except the bad ones that ``--lenient`` skips."""
         if self._header.recorded:  # a pod's last line says how long it runs, so a recording is read to its end first
             return iter(self._submitted(list(self._events_as_written())))
-        return iter(self._varied()) if self.variation.changes_jobs else self._events_as_written()
+        if self.variation.changes_jobs:
+            return iter(self._varied())
+        path = self._complaints.path
+        if self._given_objects is None and path != STDIN and Path(path).is_file():
+            return read_ahead(self._events_as_written(), self._complaints, self.variation.until)
+        return self._events_as_written()  # the next line of a pipe or a generator may depend on the replay
 
     def movable_jobs(self) -> MovableJobs:
         """Read the whole trace, in place of ``events``."""
@@ -127,7 +137,12 @@ class NativeTrace:
         if self._header.recorded:
             self._lines = self._whole_lines(self._lines)
         while (numbered := next(self._lines, None)) is not None:  # `_last_line_about` may replace the iterator
-            yield from self._events_of_line(*numbered)
+            line, text = numbered
+            if self._siblings is not None and (name := self._siblings.name_in(text)):
+                yield from self._objects.add_sibling(self._end, line, self._siblings.first, name)
+            else:
+                self._siblings = None
+                yield from self._events_of_line(line, text)
 
     def _events_of_line(self, line: int, text: str) -> list[TraceEvent]:
         """Read one line. Each item of a list counts as an event of its own, which ``--lenient`` may skip."""
@@ -152,6 +167,9 @@ class NativeTrace:
                 self._end = time
             except GangschedError as problem:
                 self._complaints.add(line, problem)
+        has_warned = self._decoder.context.has_warned_of_object or self._complaints.last_warned_line == line
+        if not has_warned and not self._header.recorded:  # a copy would not repeat the warning
+            self._siblings = Siblings.of(text, body, events)
         return events
 
     def _checked_events(self, time: int, line: int, path: Steps, item: Any) -> list[TraceEvent]:

@@ -34,6 +34,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.deletions import NameIndex
 from gangsched.traces.events import CLUSTER_WIDE, Identity, Manifest, TraceEvent
 from gangsched.traces.first_release import as_read, was_created, was_skipped
+from gangsched.traces.siblings import renamed
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Group, Pod, PriorityClass
 
@@ -159,6 +160,11 @@ class NativeObjects:
         if not update and isinstance(obj, Pod | Group) and obj.uid.startswith(f"{identity.kind}|"):
             obj = evolve(obj, uid=context.new_uid(identity.kind, f"{obj.namespace}/{obj.name}"))
         return self._events(TraceEvent(time, line, verb, identity, obj))
+
+    def add_sibling(self, time: int, line: int, first: Pod, name: str) -> Iterator[TraceEvent]:
+        """The events of a line that adds the pod ``first`` again, under another name."""
+        pod = renamed(first, name, self._decoder.context.new_uid("Pod", f"{first.namespace}/{name}"))
+        return self._events(TraceEvent(time, line, "add", Identity("Pod", pod.namespace, name), pod))
 
     def _manifest(self, line: int, content: Raw, path: tuple[Step, ...], *, spares: bool) -> Manifest:
         if not _is_workload(self._kinds, content):

@@ -157,6 +157,7 @@ class Context:
         known = self._warned.get(subject)
         text, count = known or (": ".join(part for part in (self.where, self.label, message) if part), 0)
         self._warned[subject] = (text, count + 1)
+        self._warned_of_object[subject] = None
         if not subject.startswith(_NO_CAVEATS) and subject not in self._not_heeded:
             self.note_caveat(f"{self.label}: {message}" if self.label else message)
 
@@ -195,8 +196,12 @@ class Context:
     def warn_per_object(self, subject: str, message: str) -> None:
         """Like ``warn_once``, but repeated calls for the current object count as one."""
         if subject not in self._warned_of_object:
-            self._warned_of_object[subject] = None
             self.warn_once(subject, message)
+
+    @property
+    def has_warned_of_object(self) -> bool:
+        """Whether the current object has caused a warning, or has added to the count of one."""
+        return bool(self._warned_of_object)
 
     def warn_not_heeded(self, missing: str, mark: str) -> None:
         """Warn that the feature ``missing`` is not modelled.
