@@ -71,7 +71,6 @@ if TYPE_CHECKING:
 LONG_REPLAY = 5000
 """For a table of at least this many jobs, a note says why the faster job-level path was not used."""
 
-_FOR_TABLES_ONLY = "this option applies to job tables and lists of Jobs only; leave it out for a native trace"
 _SKIPPED_LOOPS = (
     f"jobs kept evicting each other. After {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay "
     "jumped over each loop to the next arrival or job end, so it counts too few victims; "
@@ -412,10 +411,8 @@ def _vary(source: EventSource, options: ReplayOptions) -> None:
         )
     elif isinstance(source, TableTrace | JobList):
         source.variation = variation
-    elif options.seed is not None and options.mtbf is None and options.resample != "chance":
-        raise invalid(f"{_FOR_TABLES_ONLY}, or add --resample chance", "seed")  # with `mtbf`, it is for the outages
-    elif options.load != 1:
-        raise invalid(_FOR_TABLES_ONLY, "load")
+    elif isinstance(source, NativeTrace):
+        studies.vary_events(source, variation, options)
 
 
 def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints) -> Engine:
@@ -474,7 +471,7 @@ def _publish(
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]
     inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}
-    variation = source.variation if isinstance(source, TableTrace | JobList) else Variation(seed=seed)
+    variation = source.variation if isinstance(source, TableTrace | JobList | NativeTrace) else Variation(seed=seed)
     run = {
         "gangsched": version("gangsched"),
         "inputs": [{"path": path, "sha256": digest} for path, digest in inputs.items()],

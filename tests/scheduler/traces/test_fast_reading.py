@@ -61,10 +61,10 @@ def test_a_copied_pod_equals_a_decoded_one(tmp_path, monkeypatch, lines):
 
 
 FAULTS = [
-    add(0, [node("n"), job("j", 1)]),
+    add(0, [node("n"), job("j", 1, completionMode="Indexed")]),
     delete(1, "Job", "j"),  # the player warns that a later line names its pod
     *pods("a", 2, annotations=BAD_LIMIT),  # the reader warns
-    delete(3, "Pod", "j-0"),
+    delete(3, "Pod", "j-0-00000"),
     delete(4, "Pod", "missing"),  # the player's error
     "no JSON",  # the reader's error
     *pods("b", 5, annotations=MISSPELT),
