@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from itertools import takewhile
 from typing import Any, cast
 
 from gangsched_framework.custom_objects import declared_kinds
@@ -28,6 +29,7 @@ from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
 from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin
+from gangsched_framework.runtime.guards import warnings_of
 from gangsched_framework.runtime.key_watch import KeyWatch, WatchedClock
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable, Unprepared
 from gangsched_framework.runtime.run_podgroup import Candidate
@@ -38,6 +40,11 @@ __all__ = ["Framework", "NodePlugin"]
 
 _WAIT = Code.WAIT  # a module constant is faster to look up than an enum member
 _PLACING = "TopologyAwareWorkloadScheduling"
+_BREAKS_TOPOLOGY = (
+    'plugin "{plugin}": generate_placements overrides the topology constraint {key} of a group, whose pods may now '
+    "run in several domains; keep each placement within one domain, which must be that of the group's running pods, "
+    "or return ((), skip()) for such a group"
+)
 
 
 class Framework:
@@ -52,6 +59,7 @@ class Framework:
         """``shared`` holds plugins that another profile has built already, and that this one uses too."""
         self.profile = profile
         self._handle = handle
+        self._warnings: dict[str, None] = {}
         self.plugins: dict[str, Plugin] = {}
         self.own_plugins: dict[str, Plugin] = {}
         """The plugins that this profile has built, and whose state it therefore saves."""
@@ -85,6 +93,8 @@ class Framework:
         self._bind = self._at("bind")
         self._post_bind = [(each, post_bind_takes_state(registry.class_of(each.name))) for each in self._at("postBind")]
         self._generate = self._at("placementGenerate")
+        self._users_generators = tuple(takewhile(lambda each: registry.is_third_party(each.name), self._generate))
+        self._generate = self._generate[: len(self._users_generators) + 1]  # an in-tree generator passes no group on
         self.evaluates_placements = bool(self._generate) or handle.feature_gates.get(_PLACING, False)
         """Whether groups are evaluated inside placements, even if a group only inherits its parent's placement."""
         self._feasible = self._at("placementFeasible")
@@ -150,7 +160,15 @@ class Framework:
         """
         if point in ("score", "placementScore"):
             return tuple(plugin for plugin, _ in (self.score_plugins if point == "score" else self.placement_scorers))
+        if point == "placementGenerate":
+            return self._generate
         return self.filter_plugins if point == "filter" else self._at(point)
+
+    def warnings(self) -> list[str]:
+        """Return the warnings about what this profile's plugins have done so far."""
+        of_keys = self.key_watch.warnings() if self.key_watch else ()
+        of_guards = (text for plugin in self.own_plugins.values() for text in warnings_of(plugin))
+        return [*of_keys, *of_guards, *self._warnings]
 
     # --- queueing -------------------------------------------------------------------------------------------------
 
@@ -239,7 +257,7 @@ class Framework:
     def run_post_filter(
         self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
     ) -> tuple[PostFilterResult | None, Status | None]:
-        return run_pod.run_post_filter(self._post_filter, state, pod, statuses)
+        return run_pod.run_post_filter(self._post_filter, state, pod, statuses, self._warnings)
 
     def prepare(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> None:
         """Run PreFilter, unless it has run on this state."""
@@ -297,15 +315,31 @@ class Framework:
     ) -> tuple[tuple[Placement, ...], Status | None]:
         """Return the candidate placements for the group, and a status that is None unless the plugin failed or refused.
 
-        Only the first PlacementGenerate plugin runs. Without one, the parent's placement is the only candidate.
+        The first plugin that answers decides. A plugin passes the group on with Skip, or by proposing only ``parent``.
+        If no plugin answers, the parent's placement is the only candidate.
         """
-        if not self._generate:
-            return (parent,), None
-        placements, status = self._generate[0].generate_placements(state, group, parent)
-        if status is not None and not status.ok:
-            code = status.code if status.rejected else Code.ERROR
-            return (), Status(code, status.reasons, self._generate[0].name)
-        return placements, None
+        for plugin in self._generate:
+            placements, status = plugin.generate_placements(state, group, parent)
+            if status is not None and not status.ok:
+                if status.code is Code.SKIP:
+                    continue
+                return (), Status(status.code if status.rejected else Code.ERROR, status.reasons, plugin.name)
+            if plugin not in self._users_generators:
+                return placements, None
+            if placements != (parent,):
+                if self._breaks_topology(state, group, parent, placements):
+                    self._warnings[_BREAKS_TOPOLOGY.format(plugin=plugin.name, key=group.group.topology_key)] = None
+                return placements, None
+        return (parent,), None
+
+    def _breaks_topology(
+        self, state: PodGroupCycleState, group: PodGroupInfo, parent: Placement, placements: Sequence[Placement]
+    ) -> bool:
+        """Return whether a user's placements allow more than the in-tree generator, which they displace, would."""
+        if not group.group.topology_key or len(self._generate) == len(self._users_generators):
+            return False
+        domains, _ = self._generate[-1].generate_placements(state, group, parent)
+        return not run_podgroup.lie_within(placements, domains, len(self._handle.snapshot.all_nodes))
 
     def run_placement_feasible(
         self, state: PlacementCycleState, group: PodGroupInfo, progress: Progress
@@ -351,7 +385,7 @@ class Framework:
     def run_pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
     ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
-        return run_podgroup.run_pod_group_post_filter(self._group_post_filter, state, root, schedule)
+        return run_podgroup.run_pod_group_post_filter(self._group_post_filter, state, root, schedule, self._warnings)
 
 
 def _waits_longest(entity: Sortable) -> tuple[int, ...]:

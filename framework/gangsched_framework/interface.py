@@ -316,7 +316,9 @@ class PostBindPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PlacementGeneratePlugin(Plugin, Protocol):
-    """Proposes sets of nodes for a group, within its parent's placement. Only the first such plugin runs.
+    """Proposes sets of nodes for a group, within its parent's placement. The first plugin that answers decides.
+
+    Skip, or a tuple of only ``parent``, passes the group on to the next plugin, such as the in-tree one.
 
     An empty tuple rejects the group with "no feasible placements found". A rejection or an Error is the group's.
     """

@@ -12,7 +12,10 @@ from gangsched_framework.values import value
 
 @frozen(eq=False)
 class Placement:
-    """A set of nodes that a group may use. ``rows`` holds their ``NodeInfo.row``, ascending, or None for all nodes."""
+    """A set of nodes that a group may use. ``rows`` holds their ``NodeInfo.row``, ascending, or None for all nodes.
+
+    A PlacementGenerate plugin may also give the ``NodeInfo`` objects or their names, in any order.
+    """
 
     name: str
     rows: tuple[int, ...] | None = None

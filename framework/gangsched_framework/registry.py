@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections import UserDict
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 from importlib.metadata import entry_points
 from pkgutil import resolve_name
 from typing import Any
@@ -16,6 +16,7 @@ from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.fair_order import DYNAMIC_SORT
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Plugin
+from gangsched_framework.preemption.base import complete_preemption
 from gangsched_framework.profile import POINTS
 from gangsched_framework.runtime.guards import CONTRACT, Guard
 
@@ -236,9 +237,11 @@ class Registry:
                 f'plugin "{name}": its constructor takes {_count(takes)}, but is called with 2: args, '
                 "handle; define it as __init__(self, args, handle)"
             )
-        make = _guarded(Guard(name, self._classes[name], handle.give_up)) if name in self._guests else constructor
+        if name in self._guests:
+            guard = Guard(name, self._classes[name], handle.give_up)
+            constructor = partial(_build_guest, guard, guard.guest(handle.snapshot))
         try:
-            plugin: Plugin = make(args, handle)
+            plugin: Plugin = constructor(args, handle)
         except ConfigurationError as refusal:
             raise ConfigurationError(f'initializing plugin "{name}": {refusal}') from None
         called = getattr(plugin, "name", None)
@@ -293,14 +296,11 @@ def _completed(cls: Any, name: str) -> type[Any]:
     return type(cls.__name__, (cls,), {**body, "__module__": cls.__module__}) if body else cls
 
 
-def _guarded(guard: Guard) -> Callable[..., Any]:
-    guest = guard.guest()
-
-    def make(*arguments: Any) -> Any:
-        with guard.blaming("constructor", ConfigurationError):
-            return guest(*arguments)
-
-    return make
+def _build_guest(guard: Guard, guest: type[Any], args: Mapping[str, Any], handle: Handle) -> Any:
+    with guard.blaming("constructor", ConfigurationError):
+        plugin = guest(args, handle)
+        complete_preemption(plugin, args, handle)
+    return plugin
 
 
 def _positional(function: Any, *, bound: bool) -> range | None:

@@ -37,7 +37,7 @@ from gangsched.host.sources import ClientObject
 from gangsched.host.targets import Target
 from gangsched.host.units import seconds_warning
 from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
-from gangsched.host.view import ClusterView
+from gangsched.host.view import ClusterView, summary_of
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.dropped import dropped_keys
 from gangsched.manifests.dumps.facts import Facts
@@ -81,6 +81,8 @@ class Engine:
       configuration.
     - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
     - ``idle`` lets ``run_until`` skip retries that are known to fail.
+    - ``accelerators``: False switches every cache and fast path off. The decisions are the same, unless a plugin's
+      declaration is untrue.
     - ``operator_gangs``: whether operators such as Kubeflow's create gangs: ``auto``, ``always``, ``never``.
     - ``finish_by_duration`` ends a pod or a job when its ``gangsched.dev/duration`` has passed, as a replay does.
     - ``on_warning`` receives the configuration's warnings, in place of ``warnings.warn``.
@@ -113,6 +115,7 @@ class Engine:
         on_warning: Callable[[str], object] | None = None,
         finish_by_duration: bool = False,
         plugin_args: PluginArguments = None,
+        accelerators: bool = True,
     ) -> None:
         one_of("operator_gangs", operator_gangs, get_args(OperatorGangs))
         one_of("node_order", node_order or "name", ("name", "upstream"))
@@ -123,12 +126,17 @@ class Engine:
         for warning in config.warnings:
             tell(warning)
         order = node_order or config.node_order
-        settings = config.settings(node_order=order, tracing=tracing, logging=logging, idle=idle)
+        settings = config.settings(
+            node_order=order, tracing=tracing, logging=logging, idle=idle, oracle=not accelerators
+        )
         self._build(config, settings, registry)
         self.decoder.context.operator_gangs = operator_gangs
         if finish_by_duration:
             self.api_server.start_clock()
         self.api_server.start_kueue()
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {summary_of(self)}>"
 
     def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
         """Create the parts of an empty engine. Copies are built here too, so every option must be in the arguments."""
@@ -470,9 +478,8 @@ class Engine:
     @property
     def surprises(self) -> list[str]:
         """Warnings about surprising rules that affected the result, such as a Volcano constraint that did nothing."""
-        watch = next(iter(self.core.frameworks.values())).key_watch  # one QueueSort serves all profiles
         return [
-            *(watch.warnings() if watch else ()),
+            *dict.fromkeys(text for profile in self.core.frameworks.values() for text in profile.warnings()),
             *(self.core.volcano.surprises() if self.core.volcano else ()),
             *release_caveats(self.api_server, Facts(self.decoder.context.facts).release),
             *self.api_server.eviction_effects.failed.values(),

@@ -517,6 +517,7 @@ def test_the_first_generator_decides() -> None:
         "placementGenerate",
         answering("generate_placements", "A", (racks, None)),
         answering("generate_placements", "B", ((), ERROR)),
+        handle=FakeHandle(make_snapshot(make_node(name).obj() for name in "ab")),
     )
     assert framework.generates_placements
     assert framework.run_generate_placements(PodGroupCycleState(), GROUP, ALL_NODES) == (racks, None)

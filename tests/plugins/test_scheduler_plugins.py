@@ -22,8 +22,8 @@ PUBLIC_NAMES = Path(__file__).parent.parent / "public_names.txt"
 
 PUBLIC_OF_HANDLE = {
     "handle": {"lister", "clock", "nominations", "forest", "snapshot"},
-    "snapshot": {"requested_by"},
-    "forest": {"root"},
+    "snapshot": {"requested_by", "scheduled"},
+    "forest": {"root", "pods"},
 }
 """What the plugins may read of the classes that also have members for the engine alone."""
 

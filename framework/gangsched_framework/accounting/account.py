@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from attrs import define, field
 
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Pod, PodSpec, Queue
+from gangsched_framework.resources import CPU, MEMORY, PODS, known_to_pods
 
 
 @define(eq=False)
@@ -24,6 +26,22 @@ class TenantAccount:
     allocated: Vector = ()
     running: dict[int, int] = field(factory=dict)
     """How many of the tenant's jobs hold resources, by priority."""
+    resource_names: Sequence[str] = field(default=(), repr=False)
+    """``Accounts.names``, which gives the order of the amounts in ``request`` and ``allocated``."""
+
+    def holds(self, resource: str) -> int:
+        """Return what the tenant's placed pods request of a resource, in the units of ``Resources.get``."""
+        return self._amount(self.allocated, resource)
+
+    def demands(self, resource: str) -> int:
+        """Return what the tenant's placed and waiting pods request of a resource, in the same units."""
+        return self._amount(self.request, resource)
+
+    def _amount(self, vector: Vector, resource: str) -> int:
+        if resource != PODS and not known_to_pods(resource):
+            raise GangschedError(f'"{resource}" is not a resource; use its full name, such as "nvidia.com/gpu"')
+        stored = dict(zip(self.resource_names, vector, strict=False)).get(resource, 0)
+        return stored if resource in (CPU, MEMORY, PODS) else stored // 1000
 
 
 @define(eq=False)

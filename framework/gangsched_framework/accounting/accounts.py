@@ -66,7 +66,9 @@ class Accounts:
         self.tenant_override: Callable[[Pod], str | None] | None = None
         """If set, it names the tenant of each pod that is counted from now on. For None, the usual rule applies."""
         self._forest = forest
-        self._tenants: dict[str, TenantAccount] = {DEFAULT_QUEUE: TenantAccount(DEFAULT_QUEUE, Queue(DEFAULT_QUEUE))}
+        self._tenants: dict[str, TenantAccount] = {
+            DEFAULT_QUEUE: TenantAccount(DEFAULT_QUEUE, Queue(DEFAULT_QUEUE), resource_names=self.names)
+        }
         self._jobs: dict[EntityKey, JobAccount] = {}
         self._waiting: dict[str, PodBatch] = {}
         self._placed: dict[str, PodBatch] = {}
@@ -301,7 +303,7 @@ class Accounts:
         self._forget_tenant(old)
 
     def _tenant(self, name: str) -> TenantAccount:
-        return self._tenants.get(name) or self._tenants.setdefault(name, TenantAccount(name))
+        return self._tenants.get(name) or self._tenants.setdefault(name, TenantAccount(name, resource_names=self.names))
 
     def _forget_tenant(self, tenant: TenantAccount) -> None:
         if tenant.queue is None and not tenant.pods:

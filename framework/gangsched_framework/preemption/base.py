@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
@@ -114,6 +114,23 @@ class LowerPriorityPreemption(Preemption):
         if type(self).why_not_eligible is not Preemption.why_not_eligible:
             return False
         return UnitFinder(self.handle.forest, self.handle.snapshot).none_to_evict(priority)
+
+
+def complete_preemption(plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
+    """Run the base class's constructor for a ``Preemption`` whose own constructor has not called it."""
+    if isinstance(plugin, Preemption) and not hasattr(plugin, "_victim_search"):
+        Preemption.__init__(plugin, args, handle)
+
+
+def overruled(declined: Iterable[Any], evicting: Any) -> Iterator[str]:
+    """Yield a warning for each rule of preemption that found no victims, if DefaultPreemption then evicts some."""
+    for plugin in declined:
+        name = plugin.name
+        if isinstance(plugin, Preemption) and evicting.name == "DefaultPreemption":
+            yield (
+                f'plugin "{name}" found no victims for a job, but DefaultPreemption then evicted pods '
+                "for it; if only that plugin's rule should count, disable DefaultPreemption in the configuration"
+            )
 
 
 def guard_preemption(plugins: Iterable[object], guard: Guard) -> None:

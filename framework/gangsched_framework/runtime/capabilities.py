@@ -194,7 +194,7 @@ def _blockers(
     scorers = at("placementScore")
     impure = (scorer for scorer in scorers if not isinstance(scorer, PodsPlacementScorePlugin))
     placements = [
-        *_undeclared((*at("placementGenerate")[:1], *at("placementFeasible"), *scorers), "keeps_to_placement"),
+        *_undeclared((*at("placementGenerate"), *at("placementFeasible"), *scorers), "keeps_to_placement"),
         *_each(impure, "is not a PodsPlacementScorePlugin"),
     ]
     per_node = (each.plugin for each in node_plugins if each.columnar is None)

@@ -2,6 +2,8 @@
 
 A plugin added by ``Registry.register`` is built as a guarded subclass. In-tree plugins are called directly. The
 functions of a columnar form are guarded against exceptions, but their results are not checked.
+
+A guard also undoes what a call leaves behind (``side_effects.py``), and repairs its answer (``repairs.py``).
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from numbers import Real
 from types import new_class
 from typing import Any, cast
 
-from attrs import evolve, fields, frozen
+from attrs import evolve, field, fields, frozen
 
 from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, ResourceFit, ScoreColumn
 from gangsched_framework.errors import ConfigurationError, InvariantError, PluginError, on_one_line
@@ -27,6 +29,9 @@ from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterRe
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
 from gangsched_framework.plain import plain_scalar
+from gangsched_framework.runtime.repairs import Repairs
+from gangsched_framework.runtime.side_effects import SideEffects, own_copy
+from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Code, Status
 
 
@@ -83,6 +88,16 @@ def _is_placements(found: object) -> bool:
     return isinstance(found, tuple) and _all(Placement, found)
 
 
+def _as_placements(found: object) -> object:
+    """Accept a list of placements, and None beside a refusal or a Skip."""
+    if not (isinstance(found, tuple) and len(found) == 2):
+        return found
+    placements, status = found
+    if isinstance(placements, list) or (placements is None and isinstance(status, Status) and not status.ok):
+        return tuple(placements or ()), status
+    return found
+
+
 def _is_order(found: object) -> bool:
     """Whether ``found`` is a tuple of numbers. NaN is refused, because it would silently break the order."""
     return isinstance(found, tuple) and all(isinstance(each, Real) and each == each for each in found)
@@ -116,7 +131,8 @@ class Method:
 
     ``parameters`` is its number of arguments. ``allowed`` describes the valid results, and ``fits`` tests for them.
     ``convert`` turns a result into the engine's types before that test. With ``scores_in_place``, the last argument is
-    a list of integers whose values the method may change, but not its length.
+    a list of integers whose values the method may change, but not its length. ``copied`` is the position, from the
+    end, of an argument of which the plugin gets its own copy.
     """
 
     parameters: int
@@ -124,14 +140,15 @@ class Method:
     fits: Callable[[Any], bool]
     scores_in_place: bool = False
     convert: Callable[[Any], Any] = plain_scalar
+    copied: int | None = None
 
 
 def _ignored(parameters: int) -> Method:
     return Method(parameters, "anything", lambda _: True)
 
 
-def _verdict(parameters: int, *, scores_in_place: bool = False) -> Method:
-    return Method(parameters, "Status or None", _is_status, scores_in_place)
+def _verdict(parameters: int, *, scores_in_place: bool = False, copied: int | None = None) -> Method:
+    return Method(parameters, "Status or None", _is_status, scores_in_place, copied=copied)
 
 
 def _of(kind: type, parameters: int, words: str = "") -> Method:
@@ -151,15 +168,17 @@ CONTRACT: Mapping[str, Method] = {
     "events_to_register": Method(0, "ClusterEventWithHint for each event", _is_events),
     "pre_queueing_hint": _of(PreHint, 3),
     "pre_filter": Method(
-        3, "(frozenset of node names or None, Status or None)", lambda found: _with_status(found, _is_names)
+        3, "(frozenset of node names or None, Status or None)", lambda found: _with_status(found, _is_names), copied=-1
     ),
     "add_pod": _verdict(4),
     "remove_pod": _verdict(4),
     "filter": _verdict(3),
-    "post_filter": Method(3, "(PostFilterResult or None, Status or None)", lambda found: _with_status(found, _is_room)),
-    "pre_score": _verdict(3),
+    "post_filter": Method(
+        3, "(PostFilterResult or None, Status or None)", lambda found: _with_status(found, _is_room), copied=-1
+    ),
+    "pre_score": _verdict(3, copied=-1),
     "score": Method(3, "int or Status", _is_score),
-    "normalize_score": _verdict(4, scores_in_place=True),
+    "normalize_score": _verdict(4, scores_in_place=True, copied=-2),
     "reserve": _verdict(3),
     "unreserve": _ignored(3),
     "permit": _verdict(3),
@@ -167,14 +186,20 @@ CONTRACT: Mapping[str, Method] = {
     "bind": _verdict(3),
     "post_bind": _ignored(2),
     "generate_placements": Method(
-        3, "(tuple of Placement, Status or None)", lambda found: _with_status(found, _is_placements)
+        3,
+        "(tuple of Placement, Status or None)",
+        lambda found: _with_status(found, _is_placements),
+        convert=_as_placements,
     ),
     "placement_feasible": _verdict(3),
     "score_placement": Method(4, "int or Status", _is_score),
-    "score_pods": Method(3, "int", _is_int),
+    "score_pods": Method(3, "int", _is_int, copied=-1),
     "normalize_placement_score": _verdict(2, scores_in_place=True),
     "pod_group_post_filter": Method(
-        3, "(PodGroupPostFilterResult or None, Status or None)", lambda found: _with_status(found, _is_group_room)
+        3,
+        "(PodGroupPostFilterResult or None, Status or None)",
+        lambda found: _with_status(found, _is_group_room),
+        copied=-2,
     ),
     "export_state": _ignored(0),
     "restore_state": _ignored(1),
@@ -194,6 +219,7 @@ CONTRACT: Mapping[str, Method] = {
 
 _PER_NODE = {"filter": type(None), "score": int, "reserve": type(None), "unreserve": type(None)}
 """Methods that run for many nodes per pod, with the type of answer that needs no check."""
+_WARNINGS = "_gangsched_warnings"
 _HINT = _of(Hint, 3)
 _COLUMNAR = (Columns, FilterColumn, ScoreColumn, DomainFilter, DomainScore)
 
@@ -205,8 +231,12 @@ class Guard:
     name: str
     cls: type[Any]
     give_up: Callable[[PluginError], None]
+    _warnings: dict[str, None] = field(factory=dict, init=False, eq=False)
 
-    def guest(self) -> type[Any]:
+    def _warn(self, text: str) -> None:
+        self._warnings[f'plugin "{self.name}": {text}'] = None
+
+    def guest(self, snapshot: Snapshot) -> type[Any]:
         """A subclass whose methods raise PluginError, and nothing else.
 
         Raises ConfigurationError when the class refuses to have subclasses.
@@ -214,6 +244,7 @@ class Guard:
         cls = self.cls
         body: dict[str, Any] = {key: getattr(cls, key, None) for key in ("__module__", "__qualname__", "__doc__")}
         body["__slots__"] = ()
+        body[_WARNINGS] = self._warnings
         if not hasattr(cls, "reserves_always") and _returns_only_none(getattr(cls, "reserve", None)):
             body["reserves_always"] = True
         for method in CONTRACT:
@@ -221,11 +252,11 @@ class Guard:
                 continue
             static = inspect.getattr_static(cls, method)
             if isinstance(static, staticmethod | classmethod):
-                body[method] = type(static)(self._method(method, static.__func__))
+                body[method] = type(static)(self._method(method, static.__func__, snapshot))
             elif method in _PER_NODE and inspect.isfunction(static):
-                body[method] = self._per_node(method, static)
+                body[method] = self._per_node(method, static, snapshot)
             else:
-                body[method] = self._method(method, _inherited(method))
+                body[method] = self._method(method, _inherited(method), snapshot)
         try:
             return new_class(cls.__name__, (cls,), {}, lambda namespace: namespace.update(body))
         except Exception as refusal:
@@ -234,29 +265,35 @@ class Guard:
                 "creates one to catch the plugin's errors"
             ) from None
 
-    def _method(self, method: str, call: Callable[..., Any]) -> Callable[..., Any]:
+    def _method(self, method: str, call: Callable[..., Any], snapshot: Snapshot) -> Callable[..., Any]:
         contract = CONTRACT[method]
         if method == "columns":
-            form = self._checked(method, contract, call)
+            form = self._checked(method, contract, call, snapshot)
             return lambda *arguments: self._columnar(form(*arguments))
         if method != "events_to_register":
-            return self._checked(method, contract, call)
+            return self._checked(method, contract, call, snapshot)
         # Consume a generator inside the guard. The hints are called much later, so each needs its own guard.
-        asked = self._checked(method, contract, lambda *arguments: tuple(call(*arguments)))
+        asked = self._checked(method, contract, lambda *arguments: tuple(call(*arguments)), snapshot)
 
         def events(*arguments: Any) -> tuple[ClusterEventWithHint, ...]:
             return tuple(
-                each if each.hint is None else evolve(each, hint=self._checked("hint", _HINT, each.hint))
+                each if each.hint is None else evolve(each, hint=self._checked("hint", _HINT, each.hint, snapshot))
                 for each in asked(*arguments)
             )
 
         return events
 
-    def _checked(self, method: str, contract: Method, call: Callable[..., Any]) -> Callable[..., Any]:
+    def _checked(
+        self, method: str, contract: Method, call: Callable[..., Any], snapshot: Snapshot
+    ) -> Callable[..., Any]:
+        contained = SideEffects(method, snapshot, self._warn).call
+        repair = getattr(Repairs(snapshot, self._warn, self._broken), method, None)
+
         def guard(*arguments: Any) -> Any:
             count = len(arguments[-1]) if contract.scores_in_place else 0
+            given = arguments if contract.copied is None else _with_copy(arguments, contract.copied)
             try:
-                found = contract.convert(call(*arguments))
+                found = contract.convert(contained(call, given))
             except BaseException:
                 with self.blaming(method):
                     raise
@@ -266,22 +303,24 @@ class Guard:
             if suspect:
                 arguments[-1][:] = map(plain_scalar, arguments[-1])
             if not contract.fits(found):
-                raise self._broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
+                wrong = _wrong_part(found) or f"{_kind(found)}, but expected {contract.allowed}"
+                raise self._broken(f"{method} returned {wrong}")
             if suspect and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
                 left = ", ".join(dict.fromkeys(_kind(each) for each in arguments[-1]))
                 held = f"{len(arguments[-1])} scores ({left})"
                 raise self._broken(f"{method} left {held}; it must leave one int for each score, {count} in all")
-            return found
+            return found if repair is None else repair(found, *arguments[len(arguments) - contract.parameters :])
 
         return guard
 
-    def _per_node(self, method: str, call: Callable[..., Any]) -> Callable[..., Any]:
+    def _per_node(self, method: str, call: Callable[..., Any], snapshot: Snapshot) -> Callable[..., Any]:
         """A faster ``_checked`` for the methods in ``_PER_NODE``. ``_checked`` would cost more than a small plugin."""
         contract, usual = CONTRACT[method], _PER_NODE[method]
+        effects = SideEffects(method, snapshot, self._warn)
 
         def guard(plugin: object, state: object, pod: object, node: object) -> Any:
             try:
-                found = call(plugin, state, pod, node)
+                found = effects.call(call, (plugin, state, pod, node))
             except BaseException:
                 with self.blaming(method):
                     raise
@@ -289,9 +328,15 @@ class Guard:
                 return found
             raise self._broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
 
+        def ask_all(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
+            return [call(plugin, state, pod, node) for node in nodes]
+
         def for_nodes(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
+            nodes = list(nodes)
             try:
-                answers = [call(plugin, state, pod, node) for node in nodes]
+                answers: list[Any] = [] if effects.has_undone else effects.call(ask_all, (plugin, state, pod, nodes))
+                if effects.has_undone:  # what one call leaves behind must not affect the next
+                    answers = [effects.call(call, (plugin, state, pod, node)) for node in nodes]
             except BaseException:
                 with self.blaming(method):
                     raise
@@ -352,6 +397,17 @@ class _OfColumns:
             return self._call(*arguments)
 
 
+def warnings_of(plugin: object) -> Iterable[str]:
+    """Return the warnings about the mistakes that a plugin has made so far. An in-tree plugin has none."""
+    return getattr(type(plugin), _WARNINGS, ())
+
+
+def _with_copy(arguments: tuple[Any, ...], position: int) -> tuple[Any, ...]:
+    given = list(arguments)
+    given[position] = own_copy(given[position])
+    return tuple(given)
+
+
 def call_for_nodes(method: Any, state: object, pod: Pod, nodes: Iterable[object]) -> list[Any]:
     """Call a plugin's bound ``filter`` or ``score`` for each node.
 
@@ -396,6 +452,26 @@ def _place(failure: BaseException, cls: type[Any]) -> str:
     steps = [step for step in traceback.extract_tb(failure.__traceback__) if step.filename != __file__]
     steps = [step for step in steps if step.filename == file] or steps
     return f" ({steps[-1].filename}:{steps[-1].lineno})" if steps else ""
+
+
+def _wrong_part(found: object) -> str:
+    """Describe the field of a post-filter's result that has the wrong type, or return '' if there is none."""
+    result = found[0] if isinstance(found, tuple) and found else None
+    if not isinstance(result, PostFilterResult | PodGroupPostFilterResult):
+        return ""
+    for name in ("victims", "cleared"):
+        pods = getattr(result, name, ())
+        if not (isinstance(pods, tuple) and _all(Pod, pods)):
+            return f"{name} as {_kind(pods)}, but expected a tuple of Pod objects"
+    if isinstance(result, PostFilterResult):
+        node: object = result.nominated_node
+        return "" if isinstance(node, str | None) else f"nominated_node as {_kind(node)}, but expected a node's name"
+    expected = "a dict from each pod's key to a node's name"
+    return (
+        ""
+        if _is(Mapping, result.nominations)
+        else f"nominations as {_kind(result.nominations)}, but expected {expected}"
+    )
 
 
 def _kind(found: object) -> str:

@@ -18,6 +18,7 @@ from gangsched_framework.interface import (
     ScorePlugin,
 )
 from gangsched_framework.objects import Pod
+from gangsched_framework.preemption.base import overruled
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status, error, unresolvable
 
@@ -151,15 +152,21 @@ def run_extension(
 
 
 def run_post_filter(
-    plugins: Sequence[PostFilterPlugin], state: CycleState, pod: Pod, statuses: Mapping[str, Status]
+    plugins: Sequence[PostFilterPlugin],
+    state: CycleState,
+    pod: Pod,
+    statuses: Mapping[str, Status],
+    warnings: dict[str, None],
 ) -> tuple[PostFilterResult | None, Status | None]:
     """Run the plugins until one returns Success or UnschedulableAndUnresolvable. Collects the Unschedulable reasons."""
     reasons: list[str] = []
     kept: PostFilterResult | None = None
     rejector = ""
-    for plugin in plugins:
+    for at, plugin in enumerate(plugins):
         result, status = plugin.post_filter(state, pod, statuses)
         if status is None or status.ok or status.code is _UNRESOLVABLE:
+            if result is not None and result.victims:
+                warnings.update(dict.fromkeys(overruled(plugins[:at], plugin)))
             return result, status
         if not status.rejected:
             return None, error(status.message, plugin=plugin.name)

@@ -17,7 +17,7 @@ from gangsched_framework.interface import (
     SchedulingFunction,
 )
 from gangsched_framework.placement import Assignment, Placement
-from gangsched_framework.preemption.base import Preemption
+from gangsched_framework.preemption.base import Preemption, overruled
 from gangsched_framework.preemption.guard import NOT_CACHED
 from gangsched_framework.runtime.run_pod import invalid_score
 from gangsched_framework.status import Code, Status, error
@@ -37,6 +37,16 @@ class PlacementScores:
         """One candidate's total as a sum of weighted scores, for a trace."""
         parts = (f"{name} {scores[at]}×{weight}" for name, (weight, scores) in self.by_plugin.items())
         return f"{self.totals[at]} = {' + '.join(parts)}"
+
+
+def lie_within(placements: Sequence[Placement], domains: Sequence[Placement], node_count: int) -> bool:
+    """Return whether each of the placements lies inside one of the ``domains``, which do not overlap."""
+    domain_of = {row: domain for domain in domains for row in domain.rows or range(node_count)}
+    for placement in placements:
+        found = set(map(domain_of.get, placement.rows or range(node_count)))
+        if len(found) > 1 or None in found:
+            return False
+    return True
 
 
 def run_placement_score(
@@ -91,6 +101,7 @@ def run_pod_group_post_filter(
     state: PodGroupCycleState,
     root: PoppedPodGroupInfo,
     schedule: SchedulingFunction,
+    warnings: dict[str, None],
 ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
     """Run the plugins until one returns Success or UnschedulableAndUnresolvable.
 
@@ -104,6 +115,8 @@ def run_pod_group_post_filter(
     for at, plugin in enumerate(plugins):
         result, status = plugin.pod_group_post_filter(state, root, schedule)
         if status is None or status.ok:
+            if result is not None and result.victims:
+                warnings.update(dict.fromkeys(overruled(plugins[:at], plugin)))
             return result, status
         if not status.rejected:
             return None, error(f'error in "{plugin.name}" PodGroupPostFilter plugins: {status.message}')

@@ -17,6 +17,7 @@ from gangsched_framework.state.change_log import Mark
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.namespace_requests import NamespaceRequests
 from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_list import NodeListCopy
 from gangsched_framework.state.node_order import NodeOrder, by_name
 from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.state.node_table import KeptRow, Move, NodeTable
@@ -48,6 +49,11 @@ class Snapshot:
         self.cycle = 0
         self.followed = False
         """True if the undo log has a reader. ``vacate`` then logs a step for each pod."""
+        self.floor: int | None = None
+        """While a user's plugin is called, the mark at which the call began. The steps before it are the engine's."""
+        self.hit_floor = False
+        """True if that plugin has tried to undo or commit the engine's steps."""
+        self._copies: dict[str, tuple[object, NodeListCopy]] = {}
         self._order = order
         self._undo: list[Step] = []
         self._claim_steps: list[tuple[int, str]] = []  # (length of the undo log, pod UID) of each `assume_claims`
@@ -68,7 +74,16 @@ class Snapshot:
         """Nodes of the current placement in the configured order (name order unless ``nodeOrder: upstream``)."""
         if self._nodes is None:
             self._nodes = self._select()
-        return self._nodes
+        return self._nodes if self.floor is None else self._copy_of("nodes", self._nodes)
+
+    def _copy_of(self, name: str, nodes: Sequence[NodeInfo]) -> Sequence[NodeInfo]:
+        """Return a copy of one of our lists, which a user's plugin may sort or change."""
+        classes, copy = self._copies.get(name, (None, None))
+        if copy is None or copy.original is not nodes or classes is not self.table.classes:
+            copy = NodeListCopy(nodes)
+            copy.original = nodes
+            self._copies[name] = self.table.classes, copy
+        return copy
 
     def _select(self) -> Sequence[NodeInfo]:
         infos = self.table.infos
@@ -84,7 +99,7 @@ class Snapshot:
     @property
     def all_nodes(self) -> Sequence[NodeInfo]:
         """Every node, whatever the placement, in name order."""
-        return self.table.infos
+        return self.table.infos if self.floor is None else self._copy_of("all_nodes", self.table.infos)
 
     def node(self, name: str) -> NodeInfo | None:
         """Return the node of that name, or None if there is none."""
@@ -179,6 +194,8 @@ class Snapshot:
 
     def rollback(self, mark: int) -> None:
         """Undo every tentative step since ``mark``, newest first."""
+        if self.floor is not None and mark < self.floor:
+            mark, self.hit_floor = self.floor, True
         undo, table = self._undo, self.table
         while self._claim_steps and self._claim_steps[-1][0] > mark:
             self.store.forget(self._claim_steps.pop()[1])
@@ -235,6 +252,9 @@ class Snapshot:
 
     def commit(self) -> None:
         """Make the tentative steps permanent. The assumed pods stay, and the undo log is cleared."""
+        if self.floor is not None:
+            self.hit_floor = True
+            return
         self._undo.clear()
         self._claim_steps.clear()
         self._group_delta.clear()

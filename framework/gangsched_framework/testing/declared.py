@@ -8,8 +8,9 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.objects import Node, Pod
+from gangsched_framework.objects import Node, Pod, PriorityClass
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime import run_pod
 from gangsched_framework.runtime.stateless import is_stateless
@@ -25,7 +26,12 @@ _CLOCK_STEPS = (timedelta(seconds=1), timedelta(minutes=7), timedelta(hours=13),
 
 
 def check_declarations(
-    plugin_class: type[Any], nodes: Iterable[Node], pods: Iterable[Pod], args: Mapping[str, Any] | None = None
+    plugin_class: type[Any],
+    nodes: Iterable[Node],
+    pods: Iterable[Pod],
+    args: Mapping[str, Any] | None = None,
+    *,
+    objects: Iterable[Stored | PriorityClass] = (),
 ) -> None:
     """Raise AssertionError if the examples disprove one of the plugin's declarations.
 
@@ -33,8 +39,10 @@ def check_declarations(
 
     Pods with a node name run on that node; the others are tried on every node. The check finds only what the examples
     show, so give pods that differ in all the plugin might read. It takes (pods x nodes)^2 calls.
+
+    The plugin's listers return ``objects``, such as the ``CustomObject``s that it reads.
     """
-    pods = list(pods)
+    pods, objects = list(pods), list(objects)
     snapshot = make_snapshot(nodes, pods)
     waiting = [pod for pod in pods if not pod.node_name]
     if len(waiting) < 2 or len(snapshot.nodes) < 2:
@@ -44,6 +52,7 @@ def check_declarations(
 
     def check_in(cluster: Snapshot) -> _Check:
         handle = FakeHandle(cluster)
+        handle.add_to_listers(*objects)
         return _Check(registry.build(name, args or {}, handle), handle)
 
     check = check_in(snapshot)

@@ -9,7 +9,9 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.config.model import SchedulerConfig
+from gangsched.config.plugin_code import misspelt, stale_answers
 from gangsched_framework.errors import ConfigurationError, did_you_mean
+from gangsched_framework.preemption.base import LowerPriorityPreemption
 from gangsched_framework.profile import POINTS, PluginRef, Profile
 from gangsched_framework.registry import INSTANCE, Registry, wrong_signature
 from gangsched_framework.runtime.guards import CONTRACT
@@ -36,6 +38,7 @@ _NEEDS = {
     "remove_pod": "add_pod",
     "normalize_score": "score",
     "normalize_placement_score": "score_placement",
+    "score_pods": "score_placement",
     "export_state": "restore_state",
     "restore_state": "export_state",
 }
@@ -121,6 +124,9 @@ def _enable(profile: Profile, added: Sequence[str], registry: Registry) -> Profi
         if new and point == "queueSort":
             old = tuple(ref for ref in old if registry.sorts_dynamically(ref.name))
             _check_one_order([ref.name for ref in (*new, *old)], registry)
+        if PluginRef(names.PREEMPTION_TOLERATION) in new and not registry.is_third_party(names.PREEMPTION_TOLERATION):
+            # It is DefaultPreemption with exemptions, and DefaultPreemption would evict the exempt pods.
+            old = tuple(ref for ref in old if ref.name != names.DEFAULT_PREEMPTION)
         if new or old:
             points[point] = (*new, *old) if point in _FIRST_ANSWER_WINS else (*old, *new)
     return evolve(profile, points=points)
@@ -138,20 +144,41 @@ def _check_one_order(sorts: Sequence[str], registry: Registry) -> None:
 def never_called(plugins: Sequence[str], profiles: Sequence[Profile], registry: Registry) -> Iterator[str]:
     """A warning for each of these enabled plugins, or method of one, that the scheduler will never call."""
     for name in plugins:
+        yield from _beside_default_preemption(name, profiles, registry)
         if not registry.is_third_party(name):
             continue
         if not _points_of(name, registry):
             yield _serves_nothing(name, registry)
             continue
-        yield from (f'plugin "{name}": {text}' for text in _unused_methods(registry.class_of(name)))
+        cls = registry.class_of(name)
+        yield from (f'plugin "{name}": {text}' for text in (*_unused_methods(cls), *stale_answers(_users_class(cls))))
+        if hasattr(cls, "sort_key") and registry.sorts_dynamically(name):
+            yield f'plugin "{name}": sort_key is never called beside tenant_key or job_key; order the jobs with job_key'
         for profile in profiles:
-            for point in ("bind", "placementGenerate"):
-                order = [ref.name for ref in profile.points.get(point, ())]
-                if name in order[1:] and (point != "bind" or order[0] == names.DEFAULT_BINDER):
-                    yield (
-                        f'plugin "{name}" is never called at {point}: {order[0]} answers first;'
-                        " disable that plugin at this point"
-                    )
+            yield from _behind_another(name, profile, registry)
+
+
+def _behind_another(name: str, profile: Profile, registry: Registry) -> Iterator[str]:
+    """Yield a warning for each extension point at which an earlier plugin answers in this plugin's place."""
+    for point in ("bind", "placementGenerate"):
+        order = [ref.name for ref in profile.points.get(point, ())]
+        earlier = order[: order.index(name)] if name in order else []
+        if final := next((each for each in earlier if not registry.is_third_party(each)), None):
+            fix = "disable that plugin at this point"
+            yield f'plugin "{name}" is never called at {point}: {final} answers first; {fix}'
+        elif earlier and point == "placementGenerate":
+            yield f'plugin "{name}" is called at {point} only for the groups that {earlier[-1]} passes on'
+
+
+def _beside_default_preemption(name: str, profiles: Sequence[Profile], registry: Registry) -> Iterator[str]:
+    """Warn if the plugin's rule only spares some lower priorities, but DefaultPreemption runs too and evicts them."""
+    points = (profile.points.get(point, ()) for profile in profiles for point in ("postFilter", "podGroupPostFilter"))
+    both_run = any({name, names.DEFAULT_PREEMPTION} <= {ref.name for ref in refs} for refs in points)
+    if both_run and name != names.DEFAULT_PREEMPTION and issubclass(registry.class_of(name), LowerPriorityPreemption):
+        yield (
+            f'plugin "{name}" protects no pod, because DefaultPreemption evicts those that it spares; '
+            "disable DefaultPreemption in the configuration"
+        )
 
 
 def _points_of(name: str, registry: Registry) -> list[str]:
@@ -170,14 +197,21 @@ def _nearest(method: str) -> str:
 
 
 def _unused_methods(cls: type[Any]) -> Iterator[str]:
+    near = misspelt(_users_class(cls))
     for method in _methods(cls):
         meant = _SPELLINGS.get(method.replace("_", "").lower())
         if meant is not None and not hasattr(cls, meant):
-            yield f'{method} is never called; did you mean "{meant}"?'
+            near[method] = meant
         elif method in _NEEDS and not hasattr(cls, _NEEDS[method]):
             yield f"{method} is never called without {_NEEDS[method]}"
+    for member, meant in near.items():
+        yield f'{member} is never {"called" if member in _methods(cls) else "read"}; did you mean "{meant}"?'
+
+
+def _users_class(cls: type[Any]) -> type[Any]:
+    """Return the class that the user wrote. The class that stands for an instance would run its properties."""
+    return type(getattr(cls, INSTANCE)[0]) if hasattr(cls, INSTANCE) else cls
 
 
 def _methods(cls: type[Any]) -> list[str]:
-    cls = type(getattr(cls, INSTANCE)[0]) if hasattr(cls, INSTANCE) else cls  # an instance's properties must not run
-    return [name for name, _ in inspect.getmembers(cls, inspect.isroutine) if not name.startswith("_")]
+    return [name for name, _ in inspect.getmembers(_users_class(cls), inspect.isroutine) if not name.startswith("_")]

@@ -61,6 +61,12 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
             yield SlowPath(profile, name, "may depend on the time", "a replay runs every retry that may call it")
 
 
+def lacking_keeps_to_placement(framework: Framework) -> set[str]:
+    """Return the names of the placement plugins that do not declare ``keeps_to_placement``."""
+    names = (blocker.plugin for blocker in framework.capabilities.blockers.get("keeps_to_placements", ()))
+    return {name for name in names if not getattr(framework.plugins[name], "keeps_to_placement", False)}
+
+
 def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
     """The plugins that may end a retry differently on an unchanged cluster, as by reading the clock.
 

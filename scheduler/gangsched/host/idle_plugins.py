@@ -33,6 +33,7 @@ class IdlePlugins(Controller):
         self._api, self._config, self._registry = api, config, registry
         self._schedulers = {profile.scheduler_name for profile in config.profiles}
         self._has_members = self._has_plain_pods = self._has_topology = self._has_kueues_pods = False
+        self._priorities: set[int] = set()
 
     def applied(self, obj: ClusterObject) -> None:
         if isinstance(obj, Group):
@@ -40,6 +41,7 @@ class IdlePlugins(Controller):
         elif isinstance(obj, Pod) and obj.scheduler_name in self._schedulers:
             if obj.node_name or obj.terminal or belongs_to_node(obj):
                 return
+            self._priorities.add(obj.priority)
             self._has_members |= obj.group_key is not None
             self._has_plain_pods |= obj.group_key is None
             self._has_kueues_pods |= self._api.kueue is not None and self._api.kueue.manages(obj)
@@ -47,6 +49,8 @@ class IdlePlugins(Controller):
     def surprises(self) -> Iterable[str]:
         if self._has_kueues_pods and not self._config.queues_in_kueue:  # the configuration warns under that policy
             yield from idle_behind_kueue(self._config, self._registry)
+        if len(self._priorities) > 1:
+            yield from self._displaced_priorities()
         if self._has_members and not self._has_plain_pods:
             yield from self._idle_for_groups()
         elif self._has_plain_pods and not self._has_members:
@@ -55,6 +59,14 @@ class IdlePlugins(Controller):
             for name in self._at("placementScore"):
                 fix = "give the groups a topology constraint, or the jobs of a table --topology"
                 yield f'plugin "{name}": score_placement is never called, as each group has one placement; {fix}'
+
+    def _displaced_priorities(self) -> Iterator[str]:
+        """Warn if a plugin that orders only the tenants has taken the place of the plugin that ordered the jobs."""
+        sorts = [self._registry.class_of(ref.name) for ref in self._config.profiles[0].points["queueSort"]]
+        if not any(hasattr(cls, "job_key") or hasattr(cls, "sort_key") for cls in sorts):
+            for name in self._at("queueSort"):
+                fix = "enable the plugin Priority too, or define job_key"
+                yield f'plugin "{name}": with tenant_key alone, the jobs of a queue go by age, not priority; {fix}'
 
     def _idle_for_groups(self) -> Iterator[str]:
         for name in self._at("postFilter"):

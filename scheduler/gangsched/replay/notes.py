@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
-from gangsched.engine.slow_paths import unrepeatable
+from gangsched.engine.slow_paths import lacking_keeps_to_placement, unrepeatable
 from gangsched.host.observer import Observer
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.dropped import dropped_keys
@@ -41,6 +41,7 @@ class Notes(Observer):
         names = {name for each in profiles for name in unrepeatable(each, engine.registry)}
         node_plugins = (plugin for each in profiles for plugin in each.capabilities.node_plugins)
         undeclared = names & {each.plugin.name for each in node_plugins if may_declare_stateless(each)}
+        placing = {name for each in profiles for name in lacking_keeps_to_placement(each)}
 
         attempts_run: Counter[EntityKey] = Counter()  # ``report.attempt`` counts the skipped ones too
 
@@ -58,6 +59,11 @@ class Notes(Observer):
                 tell(
                     "  A replay skips retries that would fail again, but not if they call a plugin that may keep state."
                 )
+                for name in sorted(placing):
+                    tell(
+                        f"  Add keeps_to_placement = True to the class {name} if it reads only a group's shape, its "
+                        "progress and the placement's nodes (docs/guides/tree-plugins.md)."
+                    )
                 for name in sorted(undeclared):
                     tell(
                         f"  Add stateless = True to the class {name} if it reads only the pod, the node and that "

@@ -85,7 +85,7 @@ WRONG: dict[str, tuple[str, object, str]] = {
     "victims by name": (
         "post_filter",
         (PostFilterResult(victims=("p",)), None),  # type: ignore[arg-type]
-        f"post_filter returned (PostFilterResult, None), {ROOM}",
+        "post_filter returned victims as (str), but expected a tuple of Pod objects",
     ),
     "a score is missing": ("score", None, "score returned None, but expected int or Status"),
     "a score is text": ("score", "5", "score returned str, but expected int or Status"),

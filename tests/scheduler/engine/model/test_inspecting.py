@@ -31,11 +31,12 @@ def test_the_reprs_are_summaries():
     engine = Engine()
     engine.apply(NODE, gang("a", 2, 1), gang("b", 50, 1))
     cluster = engine.cluster
-    shown = (*engine.run_ready(), engine.core, cluster, NODE, cluster.nodes["n1"], cluster.pods["default/a-0"])
+    shown = (*engine.run_ready(), engine, engine.core, cluster, NODE, cluster.nodes["n1"], cluster.pods["default/a-0"])
     shown += cluster.groups["podgroup/default/a"], cluster.jobs["podgroup/default/b"]
     assert list(map(repr, shown)) == [
         "<CycleReport 1 at 0s, podgroup/default/a: 2 of 2 pods bound>",
         f"<CycleReport 2 at 0s, podgroup/default/b: 0 of 50 pods bound, '{NO_GPU}'>",
+        "<Engine at 0s: 1 node, 2 of 52 pods bound>",
         "<Scheduler at 0s: 1 node, 2 of 52 pods bound>",
         "<ClusterView at 0s: 1 node, 2 of 52 pods bound>",
         "<Node n1: cpu=4, memory=16Gi, pods=110, nvidia.com/gpu=8>",
@@ -58,7 +59,7 @@ def test_a_failed_engine_still_has_a_repr():
     engine.apply(NODE, make_pod("p").obj())
     with pytest.raises(PluginError):
         engine.run()
-    assert "failed earlier (plugin Broken" in repr(engine.cluster)
+    assert "failed earlier (plugin Broken" in repr(engine)
 
 
 @pytest.mark.parametrize("job", [gang("new", 1, 8, 5), make_pod("new-0").requests(gpu=8).priority(5).obj()])
