@@ -75,6 +75,7 @@ class CapacityScheduling(Preemption):
     """
 
     name = "CapacityScheduling"
+    refusal_category = "quota"
     custom_kinds = (ELASTIC_QUOTA,)
     judges_pod_alone = True  # so preemption runs pre_filter again whenever it removes a victim or puts one back
     inert = ("reserve",)

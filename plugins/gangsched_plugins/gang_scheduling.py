@@ -45,6 +45,7 @@ class GangScheduling:
     """PreEnqueue and PlacementFeasible of groups. Takes no arguments."""
 
     name = names.GANG_SCHEDULING
+    refusal_category = "fit"
     keeps_to_placement = True
     pre_enqueue_scope = "tree"
 

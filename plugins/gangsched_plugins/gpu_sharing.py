@@ -41,6 +41,7 @@ class GPUSharing:
     """
 
     name = GPU_SHARING
+    refusal_category = "fragmentation"
     locality = "node"
     shares_gpus = True
     """Makes the replay of a job table request parts of GPUs."""

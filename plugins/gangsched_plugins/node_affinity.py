@@ -66,6 +66,7 @@ class NodeAffinity:
     """PreFilter, Filter, PreScore, Score. Argument ``addedAffinity``: a node affinity that holds for every pod."""
 
     name = NODE_AFFINITY
+    refusal_category = "fit"
     locality = "node"
     ignores_requests = True
 

@@ -22,6 +22,7 @@ class NodeName:
     """PreFilter and Filter. Takes no arguments."""
 
     name = NODE_NAME
+    refusal_category = "fit"
     locality = "node"
     ignores_requests = True
 

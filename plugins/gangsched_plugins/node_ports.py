@@ -31,6 +31,7 @@ class NodePorts:
     """PreFilter and Filter. Takes no arguments."""
 
     name = NODE_PORTS
+    refusal_category = "ports"
     locality = "node"
     ignores_requests = True
     unprepared: ClassVar[Mapping[str, str]] = {"filter": "reading"}

@@ -25,6 +25,7 @@ class NodeUnschedulable:
     """PreFilter (nothing) and Filter. Takes no arguments."""
 
     name = NODE_UNSCHEDULABLE
+    refusal_category = "fit"
     locality = "node"
     ignores_requests = True
 

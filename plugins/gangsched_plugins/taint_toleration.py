@@ -29,6 +29,7 @@ class TaintToleration:
     """PreFilter (nothing), Filter, PreScore (nothing), Score. Takes no arguments."""
 
     name = TAINT_TOLERATION
+    refusal_category = "fit"
     locality = "node"
     ignores_requests = True
     unprepared: ClassVar[Mapping[str, str]] = {"score": "failed to read"}

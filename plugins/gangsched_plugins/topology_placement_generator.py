@@ -30,6 +30,7 @@ class TopologyPlacementGenerator:
     """
 
     name = names.TOPOLOGY_PLACEMENT_GENERATOR
+    refusal_category = "fit"
     keeps_to_placement = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:

@@ -17,6 +17,7 @@ class NoBackfill:
     """Backfill. Takes no arguments."""
 
     name: str = names.NO_BACKFILL
+    refusal_category = "order"
     monotonic_limit = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:

@@ -52,6 +52,7 @@ class DynamicResources(ClaimWriter):
     """PreEnqueue, PreFilter, Filter, PostFilter, PodGroupPostFilter, Score and Reserve. Its timeouts are unused."""
 
     name = DYNAMIC_RESOURCES
+    refusal_category = "constraint"
     pre_enqueue_scope = "pod"
     gates_only_claims = True
     prepares_state = True

@@ -47,6 +47,7 @@ class NodeResourcesFit:
     """
 
     name = NODE_RESOURCES_FIT
+    refusal_category = "fit"
     locality = "node"
     keeps_to_placement = True
     unprepared: ClassVar[Mapping[str, str]] = {"filter": "error reading"}

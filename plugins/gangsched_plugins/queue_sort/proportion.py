@@ -24,6 +24,7 @@ class Proportion:
     """
 
     name = names.PROPORTION
+    refusal_category = "share"
     judges_pod_alone = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:

@@ -47,6 +47,7 @@ class _Account:
 
 class Capacity(InTreePlugin):
     name = "capacity"
+    refusal_category = "share"
     defaults: ClassVar[Mapping[str, Any]] = {_LEVEL: 0}
     _queues: Mapping[str, QueueInfo] | None = None
     _total: Vector = ()

@@ -35,6 +35,7 @@ _MOST_TIERS = 100
 
 class NetworkTopologyAware(InTreePlugin):
     name = NETWORK_TOPOLOGY_AWARE
+    refusal_category = "fit"
     defaults: ClassVar[Mapping[str, Any]] = {
         "weight": 1,
         "hypernode.binpack.cpu": 1,

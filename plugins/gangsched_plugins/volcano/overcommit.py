@@ -17,6 +17,7 @@ _FACTOR = "overcommit-factor"
 
 class Overcommit(InTreePlugin):
     name = "overcommit"
+    refusal_category = "quota"
     defaults: ClassVar[Mapping[str, Any]] = {_FACTOR: 1.2}
 
     def on_session_open(self, session: Session) -> None:

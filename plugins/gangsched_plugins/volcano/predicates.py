@@ -54,6 +54,7 @@ class _PodCount:
 
 class Predicates(InTreePlugin):
     name = "predicates"
+    refusal_category = "fit"
     defaults: ClassVar[Mapping[str, Any]] = {**dict.fromkeys(_FILTERS, True), "predicate.CacheEnable": False}
     _filters: Sequence[Any] = ()
 

@@ -27,6 +27,7 @@ class Proportion(InTreePlugin):
     """Keeps the water-filling table between sessions, and divides only when a deserved amount is read."""
 
     name = "proportion"
+    refusal_category = "share"
     _queues: Mapping[str, QueueInfo] | None = None
     _total: Vector = ()
 

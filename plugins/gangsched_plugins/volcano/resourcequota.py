@@ -28,6 +28,7 @@ class Quotas(InTreePlugin):
     """Volcano reads ``status.used``. No quota controller runs here, so the usage is counted from the pods."""
 
     name = "resourcequota"
+    refusal_category = "quota"
 
     def on_session_open(self, session: Session) -> None:
         self._session = session

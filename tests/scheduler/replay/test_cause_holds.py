@@ -317,10 +317,10 @@ def test_a_gang_that_has_started_lacks_only_the_pods_that_it_lost(causes, replac
     "children, cause",
     [
         ([(2, 5, 5), (1, 5)], "fragmentation"),
-        ([(2, 5, 1), (1, 9)], "capacity"),
+        ([(2, 5, 1), (1, 9)], "fragmentation"),
         ([(2, 5), (2, 5, 5)], "capacity"),
     ],
-    ids=["fewer pods", "fewer pods, though larger", "a complete group"],
+    ids=["fewer pods", "a smaller request, though more pods", "a complete group"],
 )
 def test_a_tree_lacks_only_as_many_of_its_easiest_groups_as_it_needs(causes, children, cause):
     groups = [
@@ -329,10 +329,10 @@ def test_a_tree_lacks_only_as_many_of_its_easiest_groups_as_it_needs(causes, chi
     assert causes(*TWO_NODES, composite("top", 1), *groups) == {cause: END}
 
 
-def test_a_tree_that_has_started_lacks_the_pods_of_the_groups_that_started(causes):
+def test_a_tree_that_falls_below_its_minimum_lacks_its_smallest_waiting_group(causes):
     groups = [each for name, cpu in dict(f=9, g=1, h=1).items() for each in gang(1, cpu, name=name, parent="top")]
     lost = [delete(40, "Pod", "h-0"), add(40, pod("h-1", "5", "h"))]
-    assert causes(*TWO_NODES, composite("top", 1), *groups, *lost) == {"fragmentation": 60}
+    assert causes(*TWO_NODES, composite("top", 2), *groups, *lost) == {"fragmentation": 60}
 
 
 @pytest.mark.parametrize(

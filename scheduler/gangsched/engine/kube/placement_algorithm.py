@@ -16,6 +16,7 @@ from gangsched_framework.cycle_state import PlacementCycleState, PodGroupCycleSt
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.placement import Assignment, Placement
+from gangsched_framework.refusals import GENERATED_BY, category_of
 from gangsched_framework.status import Code, Status, unschedulable
 
 GROUP_UNSCHEDULABLE = "pod group is unschedulable"
@@ -36,15 +37,20 @@ class PlacementSearch:
     placements: tuple[Placement, ...]
     evaluate: Evaluate
     """Evaluates the group in the current placement: ``PodGroupAlgorithm._in_placement``."""
+    _refusal: Status | None = None
+    """The first refusal of a placement for another reason than the fit of the pods."""
 
     def run(self, accelerator: Accelerator) -> GroupResult:
         """Find the best placement and leave the group's pods assumed there."""
         if not self.placements:
-            return GroupResult(self.group, unschedulable("no feasible placements found"))
+            return GroupResult(self.group, unschedulable("no feasible placements found", plugin=_generator(self.state)))
         best = accelerator.best_placement(self) or self.compare()
         result = best.result
+        if result.status.code is Code.ERROR:
+            return result
         if not result.ok:
-            return result if result.status.code is Code.ERROR else infeasible(result, len(self.placements))
+            refusal = self._refusal or refusal_within(self.framework, self.state, result.status)
+            return infeasible(result, len(self.placements), refusal)
         failed = self.transaction.reapply(best)
         return result if failed is None else GroupResult(self.group, failed)
 
@@ -63,6 +69,8 @@ class PlacementSearch:
             first = first or simulation
             if simulation.result.ok:
                 feasible.append((state, placement, simulation))
+            elif self._refusal is None and not _is_about_fit(self.framework, simulation.result.status.plugin):
+                self._refusal = simulation.result.status
         assert first is not None
         return self._choose(feasible) if feasible else first
 
@@ -111,11 +119,32 @@ def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> 
     return max(1, len(placements) * percentage // 100)
 
 
-def infeasible(first: GroupResult, count: int) -> GroupResult:
+def refusal_within(framework: Framework, state: PodGroupCycleState, status: Status) -> Status:
+    """Return the refusal that is to blame if a group fails with ``status`` in the placements generated for it.
+
+    Pods that lack room there might fit elsewhere. So a generator with a rule of its own takes the blame for them.
+    """
+    generator = _generator(state)
+    if _is_about_fit(framework, status.plugin) and not _is_about_fit(framework, generator):
+        return unschedulable("the pods fit in none of the placements that it offers", plugin=generator)
+    return status
+
+
+def _generator(state: PodGroupCycleState) -> str:
+    return state.read(GENERATED_BY) or ""
+
+
+def _is_about_fit(framework: Framework, plugin: str) -> bool:
+    return not plugin or category_of(framework.plugins.get(plugin)) == "fit"
+
+
+def infeasible(first: GroupResult, count: int, refusal: Status | None = None) -> GroupResult:
     """The result of a group that fits none of ``count`` placements. Its message gives the first placement's reason."""
     reason = first.status.reasons[0] if first.status.reasons else ""
+    refusal = refusal or first.status
     status = Status(
         Code.UNSCHEDULABLE,
         (GROUP_UNSCHEDULABLE, f"0/{count} placements are available, first placement status: {reason}"),
+        refusal.plugin,
     )
-    return GroupResult(first.info, status, pods=first.pods, children=first.children)
+    return GroupResult(first.info, status, pods=first.pods, children=first.children, refusal=refusal)

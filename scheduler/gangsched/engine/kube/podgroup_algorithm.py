@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from attrs import define, field
 
 from gangsched.engine.kube.min_resources import min_resources_refusal
-from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, PlacementSearch, infeasible
+from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, PlacementSearch, infeasible, refusal_within
 from gangsched.engine.model.results import GroupResult, Leaves, PodOutcome
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched.engine.placing.seam import ORACLE
@@ -109,7 +109,9 @@ class PodGroupAlgorithm:
         result.placement = placement
         if placement is not parent:
             snapshot.enter(parent)
-        return result if result.status.code in _FINAL else infeasible(result, 1)
+        if result.status.code in _FINAL:
+            return result
+        return infeasible(result, 1, refusal_within(framework, state, result.status))
 
     def _in_placement(self, group: PodGroupInfo, state: PlacementCycleState) -> GroupResult:
         """Evaluate a group on the current placement's nodes, and revert its pods if it fails (``revertFns``)."""

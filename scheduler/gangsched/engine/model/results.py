@@ -52,6 +52,7 @@ class GroupResult:
 
     A leaf's ``pods`` are the first of its queued pods, as far as they were tried. ``any_scheduled`` is True if this
     cycle placed a pod below the group and has not reverted it. ``placement`` is where the group was evaluated.
+    If the group fits no placement, ``refusal`` is the plugin's answer that is to blame.
     """
 
     info: PodGroupInfo
@@ -60,6 +61,7 @@ class GroupResult:
     pods: list[PodOutcome] = field(factory=list)
     children: list[GroupResult] = field(factory=list)
     placement: Placement | None = None
+    refusal: Status | None = None
 
     @property
     def ok(self) -> bool:

@@ -193,6 +193,12 @@ class VolcanoScheduler:
                 warn_of_idle_constraints(session, job)
         return session
 
+    def plugin_named(self, name: str) -> object:
+        """Return a plugin of the sessions, or the class of a kube plugin that one of them runs, or None."""
+        if name in self.plugins.by_name:
+            return self.plugins.by_name[name]
+        return self._registry.class_of(name) if name in self._registry else None
+
     def _kube_plugin(self, name: str, args: Mapping[str, Any]) -> Any:
         return self._registry.build(name, args, self.handle)
 

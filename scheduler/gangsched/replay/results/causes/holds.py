@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from functools import lru_cache, partial
+from functools import cache, cached_property, partial
 from heapq import heappop, heappush
 
 from attrs import define, field
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.host.admission import Rules
 from gangsched.replay.playing.ledger import Ledger
 from gangsched.replay.results.causes.lacking import Lack
@@ -19,38 +20,21 @@ from gangsched_framework.framework import Framework
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import EntityKey, Pod, PodSpec
 from gangsched_framework.pod_spec import JOB_PORT
-from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE, VOLCANO
-from gangsched_plugins import names
+from gangsched_framework.refusals import Category
+from gangsched_framework.volcano.tiers import VOLCANO
 
-_SHARES = frozenset({names.PROPORTION, names.CAPACITY, "proportion", "capacity"})
-_LIMITS = _SHARES | {"overcommit", "resourcequota", names.CAPACITY_SCHEDULING}
-_RESERVATIONS = frozenset({names.EASY_BACKFILL, names.CONSERVATIVE_BACKFILL, names.NO_BACKFILL})
-_SEEN_ON_NODES = frozenset(
-    {
-        *(names.NODE_RESOURCES_FIT, names.NODE_AFFINITY, names.TAINT_TOLERATION, names.NODE_UNSCHEDULABLE),
-        *(names.NODE_NAME, names.GANG_SCHEDULING, names.TOPOLOGY_PLACEMENT_GENERATOR, "predicates"),
-        NETWORK_TOPOLOGY_AWARE,
-    }
-)
-"""The plugins whose refusals the first three causes explain already."""
+_OF_CATEGORY: dict[Category, Cause] = {
+    "share": Cause.QUEUE,
+    "quota": Cause.QUEUE,
+    "order": Cause.ORDER,
+    "other": Cause.OTHER,
+    "constraint": Cause.OTHER,
+    "ports": Cause.OTHER,
+    "capacity": Cause.CAPACITY,
+    "fragmentation": Cause.FRAGMENTATION,
+}
+"""If several plugins refuse a job, the first of these counts. A refusal about the fit is seen on the nodes already."""
 _OF_OBSTACLE = {"quota": Cause.QUEUE, "ordered": Cause.ORDER}
-
-
-def cause_of_refusal(plugins: tuple[str, ...], pod: Pod) -> Cause | None:
-    """The cause that these plugins' refusal stands for. None if the pod only lacked room."""
-    return _cause_of_plugins(plugins, _has_real_ports(pod.spec))
-
-
-@lru_cache(256)
-def _cause_of_plugins(plugins: tuple[str, ...], has_real_ports: bool) -> Cause | None:
-    others = set(plugins) - _SEEN_ON_NODES - (set() if has_real_ports else {names.NODE_PORTS})
-    if others & _LIMITS:
-        return Cause.QUEUE
-    if others & _RESERVATIONS:
-        return Cause.ORDER
-    if others == {names.GPU_SHARING}:
-        return Cause.FRAGMENTATION
-    return Cause.OTHER if others else None
 
 
 def _has_real_ports(spec: PodSpec) -> bool:
@@ -90,8 +74,22 @@ class Holds:
         self._with_limits = {
             order for order in orders if order and any(isinstance(each, TenantLimitPlugin) for each in order.plugins)
         }
-        tiers = () if engine.config.volcano is None else engine.config.volcano.tiers
-        self._sessions_have_shares = any(plugin.name in _SHARES for tier in tiers for plugin in tier)
+        self._view = Inspector(engine.core)
+        self._cause_of_plugins = cache(self._find_cause)
+
+    def cause_of_refusal(self, plugins: tuple[str, ...], pod: Pod) -> Cause | None:
+        """The cause for which these plugins have refused the pod or its group. None if it only lacked room."""
+        return self._cause_of_plugins(pod.scheduler_name, plugins, _has_real_ports(pod.spec))
+
+    def _find_cause(self, scheduler: str, plugins: tuple[str, ...], has_real_ports: bool) -> Cause | None:
+        categories = {self._view.refusal_category(scheduler, plugin) for plugin in plugins}
+        if not has_real_ports:  # a job table's port only keeps a job's pods apart, which is a part of their fit
+            categories.discard("ports")
+        return next((cause for category, cause in _OF_CATEGORY.items() if category in categories), None)
+
+    @cached_property
+    def _sessions_have_shares(self) -> bool:
+        return self._view.limits_shares(VOLCANO)
 
     def session_ended(self) -> Iterable[EntityKey]:
         """Returns the jobs that were waiting for it, and so need another hold."""

@@ -10,11 +10,12 @@ from typing import NamedTuple
 from attrs import evolve, frozen
 
 from gangsched.api import Engine
+from gangsched.host.submitted_job import Member
 from gangsched.manifests.kueue.topology import REQUIRED
-from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord, milli_gpus_in
 from gangsched.replay.results.causes.model import Shape
 from gangsched_framework.backfill import Need, need_of
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology
+from gangsched_framework.minimums import Minimum, Way, size_of, split_by_tasks, ways_to
 from gangsched_framework.needs import NEEDS, needs_in
 from gangsched_framework.objects import POD, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.task_minimums import missing_by_task, task_of
@@ -51,21 +52,18 @@ class Lack(NamedTuple):
     pods: Sequence[Pod] = ()
     shape: Shape = Shape()
     quorum: bool = True
-    started: bool = False
-    node: str = ""
-    """A node on which one of its pods runs, which ties it to that node's domain."""
 
 
 class Lacking:
-    def __init__(self, engine: Engine, ledger: Ledger) -> None:
-        self._ledger, self._admission, self._profiles = ledger, engine.api_server.admission, engine.core.frameworks
-        self._api = engine.api_server
+    """Reads the host's record of each job. Of the ways to a job's minimum, it takes that with the smallest request."""
+
+    def __init__(self, engine: Engine) -> None:
+        self._api, self._admission = engine.api_server, engine.api_server.admission
+        self._records, self._profiles = engine.lifecycle.records, engine.core.frameworks
 
     def root_of(self, key: EntityKey) -> EntityKey:
-        groups, seen = self._ledger.groups, {key}
-        while key in groups and (parent := groups[key].parent_key) and parent in groups and parent not in seen:
-            seen.add(key := parent)
-        return key
+        member = self._records.member(key)
+        return key if member is None else member.job.root.key
 
     def of(self, root: EntityKey) -> Lack:
         lack = self._of_job(root)
@@ -90,87 +88,87 @@ class Lacking:
                 anywhere.append(need)
         return Shape(tuple(anywhere), tuple(apart))
 
-    def _of_job(self, root: EntityKey) -> Lack:
-        if (group := self._ledger.groups.get(root)) is not None:
-            lack = self._of_group(group, {root})
-            return lack if group.parent_key is None else lack._replace(quorum=False)
-        record = self._ledger.pods.get(root.full_name) if root.kind == POD else None
-        pods = self._waiting([] if record is None else [record])
-        return Lack(pods, Shape(_needs(pods)))
+    def _of_job(self, key: EntityKey) -> Lack:
+        root = self._records.member(key)
+        if root is None or root.has_minimum:
+            return Lack()
+        if root.group is None:  # a pod without a group, or the members of a group that has not come
+            pods = self._waiting(root) if key.kind == POD else []
+            return Lack(pods, Shape(_needs(pods)), quorum=key.kind == POD)
+        pods, quorum = self._smallest_way(root, root.group)
+        by_group: dict[EntityKey | None, list[Pod]] = {}
+        for pod in pods:
+            by_group.setdefault(pod.group_key, []).append(pod)
+        return Lack(pods, self._shape(root, by_group)[1], quorum)
 
-    def _waiting(self, records: Iterable[PodRecord]) -> list[Pod]:
+    def _waiting(self, member: Member) -> list[Pod]:
         """The pods as they are now: an admitted pod may use only the nodes of its flavors."""
-        waiting = (each.pod for each in records if each.bound is None and each.gone is None and each.finished is None)
-        return [self._admission.pod(pod.key) or pod for pod in waiting]
+        return [self._admission.pod(key) or pod for key, pod in member.pods.items() if not pod.node_name]
 
-    def _of_group(self, group: Group, seen: set[EntityKey]) -> Lack:
-        lack = (
-            self._of_leaf(self._ledger.gangs[group.key]) if isinstance(group, PodGroup) else self._of_tree(group, seen)
-        )
-        if lack.pods and (domain := self._domain_of(group, lack)) is not None:
-            return lack._replace(shape=lack.shape._replace(domain=domain))
-        return lack
+    def _smallest_way(self, root: Member, group: Group) -> tuple[list[Pod], bool]:
+        """Return the pods that the job lacks, and whether they are enough. Gated and held pods are the last choice."""
+        if isinstance(group, PodGroup):
+            pods, are_enough = self._of_leaf(root, group)
+            return pods, are_enough or root.job.started is not None
 
-    def _of_leaf(self, gang: GangRecord) -> Lack:
-        members, started = self._ledger.members.get(gang.group.key, {}).values(), gang.placed is not None
-        running = [record for record in members if record.running] if gang.running else []
-        node = running[0].node if running else ""
-        if started and gang.running >= gang.minimum:
-            return Lack(started=True, node=node)
-        waiting, missing = self._waiting(members), gang.minimum - gang.running
-        if len(waiting) > missing:
-            waiting = self._easiest(waiting, missing, _missing_by_role(gang.group, running))
-        return Lack(waiting, Shape(_needs(waiting)), started or len(waiting) >= missing, started, node)
+        def is_released(_: Group, way: Way) -> bool:
+            return not any(pod.scheduling_gates or pod.key in self._admission.held for pod in way.pods)
 
-    def _easiest(self, waiting: Sequence[Pod], count: int, by_role: Mapping[str, int]) -> list[Pod]:
-        """Each role's minimum, and then the smallest pods, until there are ``count``."""
+        minimum = self._minimum(root, group, so_far=False)
+        if ways := ways_to(minimum, is_released).found or ways_to(minimum).found:
+            return list(ways[0].pods), True
+        return list(ways_to(self._minimum(root, group, so_far=True)).found[0].pods), False
 
-        def difficulty(pod: Pod) -> tuple[bool, int, int, int]:
-            asks = pod.spec.requests.requested
-            return pod.key in self._admission.held, milli_gpus_in(asks.scalars), asks.milli_cpu, asks.memory
+    def _minimum(self, member: Member, group: Group, *, so_far: bool) -> Minimum:
+        """Describe what a group lacks. With ``so_far``, one that has too few members lacks only those that it has."""
+        parts: list[Minimum | Way]
+        if isinstance(group, PodGroup):
+            pods, are_enough = self._of_leaf(member, group)
+            count, parts = 1, [Way.of(pods)] if are_enough or so_far else []
+        else:
+            count = max(0, group.required - len(member.children_with_minimum))
+            short = (child for child in member.children.values() if not child.has_minimum and not child.is_deleted)
+            parts = [self._minimum(child, child.group, so_far=so_far) for child in short if child.group is not None]
+        return Minimum(group, min(count, len(parts)) if so_far else count, tuple(parts))
 
-        chosen: list[Pod] = []
-        others: list[Pod] = []
-        left = Counter(by_role)
-        for pod in sorted(waiting, key=difficulty):
-            (chosen if left[task_of(pod)] > 0 else others).append(pod)
-            left[task_of(pod)] -= 1
-        return chosen + others[: max(0, count - len(chosen))]
+    def _of_leaf(self, member: Member, group: PodGroup) -> tuple[list[Pod], bool]:
+        """Return each role's minimum and then the smallest pods, as far as the gang lacks any, and if they suffice."""
+        counted = [*(pod for pod in member.pods.values() if pod.node_name), *member.succeeded.values()]
+        waiting, missing = self._waiting(member), group.job_minimum - len(counted)
+        if len(waiting) <= missing:
+            return waiting, len(waiting) == missing
+        held, by_role = self._admission.held, _missing_by_role(group, counted)
+        of_roles, others = split_by_tasks(waiting, by_role, lambda pod: (pod.key in held, size_of([pod])))
+        return of_roles + others[: max(0, missing - len(of_roles))], True
 
-    def _of_tree(self, group: Group, seen: set[EntityKey]) -> Lack:
-        """The children that had started, and as many of the easiest others as the group needs."""
-        keys = [key for key in self._ledger.children.get(group.key, ()) if key not in seen]
-        seen.update(keys)
-        children = [self._of_group(self._ledger.groups[key], seen) for key in keys]
-        children.sort(key=lambda lack: (not lack.started, not lack.quorum, len(lack.pods)))
-        started = sum(lack.started for lack in children)
-        chosen = children[: started or group.required]
-        apart = [lack.shape for lack in chosen if lack.shape.has_topology()]
-        anywhere = [pod for lack in chosen if not lack.shape.has_topology() for pod in lack.pods]
-        return Lack(
-            pods=[pod for lack in chosen for pod in lack.pods],
-            shape=Shape(_needs(anywhere), tuple(apart)),
-            quorum=started > 0 or sum(lack.quorum for lack in chosen) >= group.required,
-            started=started > 0,
-            node=next((lack.node for lack in children if lack.node), ""),
-        )
+    def _shape(self, member: Member, lacking: Mapping[EntityKey | None, list[Pod]]) -> tuple[list[Pod], Shape]:
+        """Return the lacking pods at or below a group, and their shape."""
+        own = lacking.get(member.key, [])
+        children = [self._shape(child, lacking) for child in member.children.values()]
+        pods = own + [pod for below, _ in children for pod in below]
+        anywhere = own + [pod for below, shape in children if not shape.has_topology() for pod in below]
+        apart = tuple(shape for _, shape in children if shape.has_topology())
+        return pods, Shape(_needs(anywhere), apart, self._domain_of(member, pods[0]) if pods else None)
 
-    def _domain_of(self, group: Group, lack: Lack) -> Hashable:
-        profile = self._profiles.get(lack.pods[0].scheduler_name)
+    def _domain_of(self, member: Member, pod: Pod) -> Hashable:
+        group, profile = member.group, self._profiles.get(pod.scheduler_name)
+        assert group is not None
         if profile is not None:
             is_enforced = group.topology_key and profile.generates_placements
-            return Domain(label=group.topology_key, beside=lack.node) if is_enforced else None
+            return Domain(label=group.topology_key, beside=_node_in_use(member)) if is_enforced else None
         network = group.network_topology
-        return Domain(network=network, beside=lack.node) if network is not None and network.hard else None
+        return Domain(network=network, beside=_node_in_use(member)) if network is not None and network.hard else None
 
 
-def _missing_by_role(group: Group, running: Sequence[PodRecord]) -> Counter[str]:
-    pods = [record.pod for record in running]
-    return (
-        needs_in(group.annotations) - Counter(map(task_of, pods))
-        if NEEDS in group.annotations
-        else missing_by_task(group, pods)
-    )
+def _node_in_use(member: Member) -> str:
+    """Return a node on which a pod of the group runs, which ties the group to that node's domain, or ''."""
+    return next((pod.node_name for each in member.walk() for pod in each.pods.values() if pod.node_name), "")
+
+
+def _missing_by_role(group: Group, counted: Sequence[Pod]) -> Counter[str]:
+    if NEEDS in group.annotations:
+        return needs_in(group.annotations) - Counter(map(task_of, counted))
+    return missing_by_task(group, counted)
 
 
 def _needs(pods: Sequence[Pod]) -> tuple[Need, ...]:

@@ -12,7 +12,7 @@ from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.observer import Observer
 from gangsched.replay.playing.ledger import Ledger
-from gangsched.replay.results.causes.holds import Holds, cause_of_refusal
+from gangsched.replay.results.causes.holds import Holds
 from gangsched.replay.results.causes.lacking import Domain, Lacking
 from gangsched.replay.results.causes.model import (
     ABSENT,
@@ -49,7 +49,7 @@ class CauseWatch(Observer):
 
     def __init__(self, engine: Engine, ledger: Ledger) -> None:
         self._engine, self._ledger = engine, ledger
-        self._lacking, self._holds = Lacking(engine, ledger), Holds(engine, ledger)
+        self._lacking, self._holds = Lacking(engine), Holds(engine, ledger)
         self._changed_jobs: dict[EntityKey, None] = {}
         self._changed_nodes: dict[str, None] = {}
         self._refusals: dict[EntityKey, Cause] = {}
@@ -70,7 +70,7 @@ class CauseWatch(Observer):
         if isinstance(obj, Pod):
             self._touch(obj)
         elif isinstance(obj, Group):
-            self._changed_jobs[obj.key] = None
+            self._changed_jobs[self._lacking.root_of(obj.key)] = None
         elif isinstance(obj, Node):
             self._changed_nodes[obj.name] = None
         elif isinstance(obj, HyperNode):
@@ -103,7 +103,16 @@ class CauseWatch(Observer):
                 job = pod.group_key or pod.entity_key
                 if verdict.plugins != last_plugins or job != last_job:
                     last_plugins, last_job = verdict.plugins, job
-                    self._note_refusal(self._lacking.root_of(job), cause_of_refusal(verdict.plugins, pod))
+                    self._note_refusal(self._lacking.root_of(job), self._holds.cause_of_refusal(verdict.plugins, pod))
+        if report.jobs is None and report.root is not None and report.root.rejected:
+            self._note_refused_groups(report)
+
+    def _note_refused_groups(self, report: CycleReport) -> None:
+        """Note a plugin that has refused a whole group. It outweighs those that refused single pods."""
+        plugins = tuple(dict.fromkeys(each.status.plugin for each in report.groups.values() if each.status.plugin))
+        record = self._ledger.pods.get(next(iter(report.pods), ""))
+        if record is not None and (cause := self._holds.cause_of_refusal(plugins, record.pod)) is not None:
+            self._note_refusal(report.entity, cause)
 
     def _note_refusal(self, job: EntityKey, cause: Cause | None) -> None:
         if cause is not self._refusals.pop(job, None):
@@ -117,7 +126,8 @@ class CauseWatch(Observer):
             self._holds.forget(self._lacking.root_of(record.pod.group_key or record.pod.entity_key))
 
     def _touch(self, pod: Pod) -> None:
-        self._changed_jobs[pod.group_key or pod.entity_key] = None
+        # Find the root at once, because the pod's group may be gone by the end of the instant.
+        self._changed_jobs[self._lacking.root_of(pod.group_key or pod.entity_key)] = None
 
     # --- after each instant -----------------------------------------------------------------------------------------
 
