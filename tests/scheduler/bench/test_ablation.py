@@ -9,22 +9,13 @@ from benchmarks.performance_page import ROOT
 from benchmarks.switches import OFF
 
 GAINS = {each.accelerator: each for each in ablation.gains()}
-NOT_ACCELERATORS = {
-    "where they live",
-    "the seam",
-    "plugins that declare nothing",
-    "volcano sessions",
-    "caches inside plugins",
-}
 
 
 def test_every_documented_accelerator_has_a_switch_and_a_case():
-    page = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8").lower().partition("\n## accelerators")[2]
-    headings = set(re.findall(r"^####? (.+)", page, re.MULTILINE))
-    sessions = page.partition("| part | idea | not used |")[2].partition("\n\n")[0]
-    parts = set(re.findall(r"^\| (.+?) \|", sessions, re.MULTILINE))
+    page = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8").lower()
+    table = page.partition("| accelerator | idea | not used |")[2].partition("\n\n")[0]
 
-    assert {name.lower() for name in GAINS} == (headings - NOT_ACCELERATORS) | parts
+    assert {name.lower() for name in GAINS} == set(re.findall(r"^\| (.+?) \|", table, re.MULTILINE))
     assert OFF.keys() == GAINS.keys()
 
 
