@@ -3,7 +3,7 @@
     python -m benchmarks.replay_speeds [--baseline COMMAND] [--policy fifo] [--jobs 3000] [--rounds 3]
 
 Goals: two models cost at most 1.2 times the same replay on the engine without speeds. A replay without speeds and
-prices costs at most 1.05 times that of 0.4.0, whose ``gangsched`` command is the baseline.
+prices costs at most 1.05 times that of the baseline, which is an earlier release's ``gangsched`` command.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
 
 The goals: ten times the Workloads take about ten times as long, and 100,000 take less than 2 GB.
 With --beside, a third of the Workloads run or wait, and that Python's gangsched reads the list in which all have
-finished. The goal beside 0.4.0 is at most 1.2 times its CPU time, as a median of three rounds.
+finished. The goal is at most 1.2 times its CPU time, as a median of three rounds.
 """
 
 from __future__ import annotations

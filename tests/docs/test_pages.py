@@ -20,11 +20,8 @@ def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
 
 def test_the_examples_of_the_readme(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    steps = follow("README.md")
-    assert_shown(*next(steps))  # the replay needs no file of the repository
-    (tmp_path / "examples").symlink_to(ROOT / "examples")
-    (why,) = steps
-    assert_shown(*why)
+    (replay,) = follow("README.md")
+    assert_shown(*replay)  # it needs no file of the repository
     benchmark = subprocess.run(
         [sys.executable, "-m", "pytest", "test_cycle.py"], capture_output=True, text=True, check=True
     )
