@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.docs.pages import ROOT, assert_shown, follow
+from tests.docs.pages import assert_shown, follow
 from tests.scheduler.cli.command import gangsched
 
 
