@@ -26,6 +26,7 @@ from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.preemption.base import may_read_clock
 from gangsched_framework.profile import Profile
+from gangsched_framework.refusals import GENERATED_BY, category_of
 from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
 from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin
@@ -123,6 +124,7 @@ class Framework:
                     self.plugins[ref.name] = shared[ref.name]
                 elif ref.name not in self.plugins:
                     plugin = registry.build(ref.name, profile.args.get(ref.name, {}), handle)
+                    category_of(plugin)  # raises for an unknown category
                     self.plugins[ref.name] = self.own_plugins[ref.name] = plugin
 
     def _preempts_within_limits(self, tiers: Sequence[Any]) -> bool:
@@ -327,6 +329,7 @@ class Framework:
             if plugin not in self._users_generators:
                 return placements, None
             if placements != (parent,):
+                state.write(GENERATED_BY, plugin.name)
                 if self._breaks_topology(state, group, parent, placements):
                     self._warnings[_BREAKS_TOPOLOGY.format(plugin=plugin.name, key=group.group.topology_key)] = None
                 return placements, None
