@@ -59,14 +59,21 @@ def session_priority(group: Group, classes: Mapping[str, PriorityClass]) -> int:
     return next((each.value for each in classes.values() if each.global_default), 0)
 
 
-def has_minimum(group: Group, children: Callable[[Group], Iterable[Group]], count: Callable[[Group], int]) -> bool:
+def has_minimum(
+    group: Group,
+    children: Callable[[Group], Iterable[Group]],
+    count: Callable[[Group], int],
+    finished: Callable[[Group], int] | None = None,
+) -> bool:
     """Whether a PodGroup has enough pods, or a CompositePodGroup has enough children that have their minimum.
 
     ``count`` returns a PodGroup's number of pods. The caller chooses which pods count, such as the running ones.
+    ``finished`` returns how many more children of a CompositePodGroup count, because they have succeeded and are gone.
     """
     if group.kind == POD_GROUP:
         return count(group) >= group.required
-    return sum(has_minimum(child, children, count) for child in children(group)) >= group.required
+    present = sum(has_minimum(child, children, count, finished) for child in children(group))
+    return present >= group.required or (finished is not None and present + finished(group) >= group.required)
 
 
 def count_with_tasks(group: Group, pods: Collection[Pod]) -> int:

@@ -56,6 +56,7 @@ class PodStatus:
     """A pod's status. ``allocated`` maps container names to the amounts that the kubelet reports for a resize.
 
     The name '' stands for the whole pod. ``exit_code`` is that of the container which has failed a Failed pod, or 0.
+    ``exit_codes`` has the name and the code of each container of a Failed pod that has exited, if they are known.
     """
 
     phase: str = "Pending"
@@ -64,6 +65,7 @@ class PodStatus:
     conditions: tuple[Condition, ...] = ()
     allocated: Mapping[str, StatusAmounts] = {}
     exit_code: int = 0
+    exit_codes: tuple[tuple[str, int], ...] = ()
 
 
 @value(eq=False)

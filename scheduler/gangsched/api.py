@@ -29,6 +29,7 @@ from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
 from gangsched.host.driver import Driver
 from gangsched.host.idle_plugins import watch_users_plugins
+from gangsched.host.job_ends import JobState
 from gangsched.host.lookup import named_pod
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.newer_release import release_caveats
@@ -205,6 +206,15 @@ class Engine:
         It differs from ``fail`` in that the pod gets the condition DisruptionTarget, exits with 143 and is deleted.
         """
         faults.evict(self.api_server, name)
+
+    def job_state(self, name: Target) -> JobState:
+        """Return whether a Job or another workload is ``active``, ``complete`` or ``failed``.
+
+        A workload that waits or is suspended is active. A Job that its TTL has deleted keeps its last state. ``name``
+        is as for ``finish``. Raises GangschedError if it is unknown or ambiguous, or names no workload.
+        """
+        self.lifecycle.reconcile()
+        return self.api_server.job_ends.state(self.api_server.targets.key_of_workload("job_state", name))
 
     def drain(self, node: str | Node | ClientObject) -> None:
         """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does.

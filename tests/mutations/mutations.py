@@ -941,7 +941,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "host/admission", "a pod may not fill a quota", "+ value > quota.hard[name]", "+ value >= quota.hard[name]"
     ),
     _product(
-        "manifests/workloads/job/failure", "a job fails one eviction late", "[retries] >= limit", "[retries] > limit"
+        "manifests/workloads/job/status", "a job fails one eviction late", "failed > (limit", "failed - 1 > (limit"
     ),
     _product("host/victims", "a victim without a controller comes back", "and not has_controller(victim)", "and False"),
     _product("host/clock", "work ends only after its time", "time <= self._core.now", "time < self._core.now"),

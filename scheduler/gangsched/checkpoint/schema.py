@@ -103,7 +103,9 @@ STATE = _keys(
         volcano=_keys("finished phases disruptions binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
-    workloads=_keys("applied held first_pods succeeded finished_pods"),
+    workloads=_keys("applied held first_pods succeeded finished_pods abandoned ends removed_by to_judge"),
+    job_ends=_keys("ttls keeps_run_times"),
+    deadlines=_keys("timers overdue starts changed children expiries watches_pods is_paused"),
     lifecycle=_keys(
         "quotas routing",
         victims=_keys(

@@ -20,8 +20,10 @@ from gangsched.host.batches import Batch, planning
 from gangsched.host.clock import Progress
 from gangsched.host.completions import Completions
 from gangsched.host.daemon_sets import DaemonSets
+from gangsched.host.deadlines import Deadlines
 from gangsched.host.default import Host
 from gangsched.host.eviction_effects import holder_of
+from gangsched.host.job_ends import JobEnds
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, KueueOptions
@@ -32,7 +34,7 @@ from gangsched.host.sources import Source as Source
 from gangsched.host.sources import deleted_by_watch, flat, form_of, read_sources
 from gangsched.host.stand_ins import prefer_real_pods
 from gangsched.host.suspensions import Suspensions
-from gangsched.host.targets import Deletion, Target, Targets
+from gangsched.host.targets import AlreadyRemoved, Deletion, Target, Targets
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.host.victims import has_controller
 from gangsched.manifests import Decoder
@@ -42,6 +44,7 @@ from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.pools import check_pool
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, note_kueue
+from gangsched.manifests.workloads.idle_fields import idle_at_deletion
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, Pool, PriorityClass, ResourceQuota
 from gangsched_framework.resources import NOTHING
@@ -77,6 +80,11 @@ class ApiServer:
         self.daemon_sets = DaemonSets(self)
         self.lifecycle.add_controller(self.daemon_sets)
         self.lifecycle.add_controller(Suspensions(self, decoder.context))
+        self.job_ends = JobEnds(host, self.lifecycle, self.carry_out)
+        self.deadlines = Deadlines(host, self.lifecycle, self.job_ends, decoder.context)
+        self.lifecycle.add_controller(self.job_ends)
+        self.lifecycle.add_controller(self.deadlines)
+        self.lifecycle.next_cleanup = self.job_ends.next_cleanup
         self.kueue: Kueue | None = None
         """Set once the input has Kueue's objects."""
         self.autoscaler: Autoscaler | None = None
@@ -95,6 +103,7 @@ class ApiServer:
         """Follow a replay's options from now on, with the clock on."""
         self.lifecycle.configure(options)
         self._is_history = options.is_history
+        self.job_ends.keeps_run_times = options.keeps_run_times
         if self.kueue is not None and options.kueue is not None:
             self.kueue.configure(options.kueue)
         context = self._decoder.context
@@ -105,10 +114,12 @@ class ApiServer:
     def start_clock(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
         """End work by its duration from now on. ``start_of`` says when each bound one of ``pods`` has started."""
         self.lifecycle.start_clock(pods, start_of)
+        self.deadlines.resume()
 
     def stop_clock(self) -> None:
         """No work ends by itself from now on."""
         self.lifecycle.clock.switch_off()
+        self.deadlines.pause()
 
     def watch(self, observer: Observer) -> None:
         self.lifecycle.observers.append(observer)
@@ -313,6 +324,8 @@ class ApiServer:
     def _delete(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
             self.workloads.finished_pods.pop(obj.key, None)
+            if self.workloads.removed_by:
+                self.workloads.forget_end(f"Pod/{obj.key}")
         elif isinstance(obj, Node):
             self.outages.cordoned.pop(obj.name, None)
             # A node that is down returns for this instant, so that all observers hear of an ordinary deletion.
@@ -497,6 +510,8 @@ class ApiServer:
                 self.lifecycle.victims.forget(obj.key)
             self._delete(obj)
         for key in keys:
+            if idle := idle_at_deletion(self.workloads.manifest(key)):
+                self.warn(f"{key}: {idle}")
             self._forget_workload(key)
             self._decoder.context.forget_object(key)
         self._announce_kueue_objects(deletion.of_kueue)
@@ -509,7 +524,10 @@ class ApiServer:
             observer.workload_deleted(key)
 
     def finish(self, target: Target) -> None:
-        _, found = self.targets.pod_or_job("finish", target)
+        try:
+            _, found = self.targets.pod_or_job("finish", target)
+        except AlreadyRemoved:
+            return
         for obj in self.targets.with_dependents(found):
             if isinstance(obj, Pod):
                 self._put(obj.with_status(evolve(obj.status, phase="Succeeded")), replace=True)
@@ -547,7 +565,7 @@ class ApiServer:
 
     def _start_next_completion(self, key: str) -> None:
         job = self.workloads.applied.get(key)
-        if job is None or not job.manifest or job.jobs_with_later_pods == ():
+        if job is None or not job.manifest or job.jobs_with_later_pods == () or key in self.workloads.ends:
             return
         if self._completions is None:  # most inputs never need this observer
             self._completions = Completions(self._core, self._decoder, self.workloads)

@@ -93,7 +93,9 @@ class Clock:
     ``settle`` then computes the new end times, before time moves.
     """
 
-    def __init__(self, core: Scheduler) -> None:
+    def __init__(self, core: Scheduler, finished_children: Callable[[Group], int]) -> None:
+        """``finished_children`` counts the children of a group that have succeeded and are deleted."""
+        self._finished_children = finished_children
         self._core, self._forest = core, core.world.forest
         core.world.job_progress = self.progress_of
         self.enabled = False
@@ -351,7 +353,9 @@ class Clock:
         if root is None or self._forest.root(key) is None:
             return True  # pods whose group is deleted run on
         running = filter(None, map(self._core.pod, work.running))
-        return has_minimum(root, self._forest.child_groups, count) and meets_needs(root, running)
+        return has_minimum(root, self._forest.child_groups, count, self._finished_children) and meets_needs(
+            root, running
+        )
 
     def _plan_end(self, work: Work, end: int) -> None:
         if end != work.end:

@@ -112,7 +112,7 @@ class Completions(Observer):
         workloads, key = self._workloads, workload.key
         kind = workloads.kinds.of_key(key)
         # A user's kind may treat the first of its pods differently, or count them.
-        if not self.takes_samples or not workload.jobs_with_later_pods or kind.is_users:
+        if not self.takes_samples or not workload.jobs_with_later_pods or workload.skips_indexes or kind.is_users:
             return False
         is_stopped = workloads.is_finished(key) or workloads.is_or_was_suspended(key)
         return not (is_stopped or kind.stops_at_first_success(workload.manifest))

@@ -97,6 +97,10 @@ class Gate(Controller):
         """Whether this controller has resumed the pod's workload, so that its ``suspend`` no longer applies."""
         return False
 
+    def suspends(self, key: str) -> bool:
+        """Whether it keeps the workload ``Kind/namespace/name`` suspended, so that its deadline does not run."""
+        return False
+
     def as_admitted(self, pod: Pod) -> Pod:
         """The held pod as it is created."""
         return pod

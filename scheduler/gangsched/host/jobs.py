@@ -14,7 +14,7 @@ from gangsched.host.controller import Gate, GateQueue
 from gangsched.host.owners import node_of_daemon, top_owner_key
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.workloads.built_in import BUILT_IN
-from gangsched.manifests.workloads.keys import VOLCANO_JOB
+from gangsched.manifests.workloads.keys import VOLCANO_JOB, owner_key
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Group, Pod
@@ -113,6 +113,13 @@ class JobIndex:
         """The pods by the key of their highest known owner, which a label may name."""
         return self._grouping("top owner", top_owner_key)
 
+    def pods_of_owner(self, key: str) -> list[Pod]:
+        """The pods whose highest owner or own controller is ``Kind/namespace/name``."""
+        return self.by_top_owner().pods(key) or self._grouping("controller", _controller_of).pods(key)
+
+    def is_owner_of_pods(self, key: str) -> bool:
+        return key in self.by_top_owner() or key in self._grouping("controller", _controller_of)
+
     def by_group(self) -> Grouping:
         """The pods by the key of their PodGroup. Unlike the forest, this includes pods of other schedulers."""
         return self._grouping("group", _group_of)
@@ -183,6 +190,9 @@ class Grouping:
             label = self._labels[pod.key] = label_of(pod)
             self._keys.setdefault(label, {})[pod.key] = None
 
+    def __contains__(self, label: str) -> bool:
+        return label in self._keys
+
     def file(self, key: str) -> None:
         """Put the pod under its current label, or drop it if it is gone."""
         if (old := self._labels.pop(key, None)) is not None:
@@ -216,3 +226,7 @@ class Grouping:
 
 def _group_of(pod: Pod) -> str:
     return pod.group_key or ""
+
+
+def _controller_of(pod: Pod) -> str:
+    return owner_key(pod, pod.owner) if pod.owner else ""

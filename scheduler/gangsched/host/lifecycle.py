@@ -11,6 +11,8 @@ in ``reconcile``, when no cycle is being carried out.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from enum import Enum, auto
+from functools import partial
 
 from attrs import evolve
 
@@ -26,11 +28,14 @@ from gangsched.host.loops import Loops
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.owners import belongs_to_node
-from gangsched.host.pod_failure import EXIT, PodFailure
+from gangsched.host.pod_failure import EXIT, POD_DEADLINE, PodFailure
+from gangsched.host.stopped_gangs import finished_children
+from gangsched.host.submitted_job import COMPLETED
 from gangsched.host.victims import Outcome, Victims, has_controller
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched.manifests.reading.own_annotations import time_to_stop_of
+from gangsched.manifests.workloads.job.status import Ending
 from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
@@ -41,6 +46,20 @@ from gangsched_framework.volcano.infos import PENDING
 _SUCCEEDED = PodStatus("Succeeded")
 MOST_ROUNDS = 1000
 """How often the controllers may react to each other's requests at one instant."""
+
+
+class PodEnd(Enum):
+    """Why a pod's life has ended."""
+
+    DONE = auto()
+    """It has succeeded, or its job has done its work without it."""
+    DELETED = auto()
+    """A user or its controller has deleted it, or a cluster reports that it has failed."""
+    REPLACED = auto()
+    """It has failed, or was evicted or stopped, and a new pod takes over its work."""
+    LOST = auto()
+    """It has failed or was evicted, and its job goes on without it."""
+    JOB_ENDED = auto()
 
 
 class Lifecycle:
@@ -55,19 +74,21 @@ class Lifecycle:
         self.admission = Admission(host, decoder.context)
         self.jobs = JobIndex(host.core, self.admission.held, self.admission.gates, decoder.context.kinds)
         self.workloads = Workloads(host.core, self.admission, decoder.context)
-        self.victims = Victims(self.jobs, self.workloads)
-        self.clock = Clock(host.core)
         self.loops = Loops()
         self.controllers: list[Controller] = []
         self.observers: list[Observer] = []
         """The controllers are among them."""
         self.records = JobRecords(self.jobs, self.observers)
+        self.victims = Victims(self.jobs, self.workloads, self.records)
+        self.clock = Clock(host.core, partial(finished_children, self.records))
         self.has_work = False
         """Whether ``reconcile`` has anything to look at."""
         self.is_busy = False
         """True inside a request and inside ``reconcile``. The controllers act when the outermost of these ends."""
         self.start_next_completions: Callable[[], None] = lambda: None
         """Set by the ``ApiServer``, which does this at the end of each request."""
+        self.next_cleanup: Callable[[], int | None] = lambda: None
+        """Set by the ``ApiServer``: when the next TTL runs out. No run goes on for that, so it is no timer."""
         self.acting: Controller | None = None
         """The awaited controller that is in its ``reconcile``, and so makes the current request."""
         self._last_actor: Controller | None = None
@@ -124,17 +145,12 @@ class Lifecycle:
     def _put_pod(self, pod: Pod) -> None:
         known = self.admission.pod(pod.key)
         if pod.terminal:
-            self.victims.forget(pod.key)
-            if known is not None and pod.status.phase == "Succeeded":
-                self.workloads.succeeded(known)
-                self.clock.succeeded(known)
-            self.clock.forget(pod.key)
-            self.clock.recount_job_of(pod)
+            has_succeeded = known is not None and pod.status.phase == "Succeeded"
+            self._end_pod(known or pod, PodEnd.DONE if has_succeeded else PodEnd.DELETED)
         elif pod.group_key is not None:
             self._raise_group_priority(pod.group_key, pod)
         if known is not None and known.uid != pod.uid:
-            self.victims.forget(pod.key)
-            self.clock.forget(pod.key)
+            self._end_pod(known, PodEnd.DELETED)
             known = None
         is_timed = self.clock.enabled and not pod.terminal
         if is_timed and known is not None:
@@ -199,18 +215,56 @@ class Lifecycle:
         for observer in observers:
             observer.deleting(obj)
         if isinstance(obj, Pod) and not is_victim:
-            self.clock.forget(obj.key)
-            self.clock.recount_job_of(obj)
+            self._end_pod(obj, PodEnd.DELETED)
         self._remove(obj)
         for observer in observers:
             observer.deleted(obj)
 
-    def fail(self, pod: Pod) -> None:
+    def fail(self, pod: Pod, by: EntityKey | None = None) -> None:
         """Remove a pod that is in the phase Failed. Its workload reacts in ``reconcile``, as it does to a victim."""
         self._note_request(pod)
-        self.victims.add(pod, PodFailure.of(pod).key)
+        self.victims.add(pod, by or PodFailure.of(pod).key)
         self._remove(pod)
         self.victims.note_left(pod.key)  # the core reports only a pod that had a node
+
+    def fail_job_of(self, pod: Pod) -> None:
+        """Fail the pod's Job at its deadline. The workload that has created the Job restarts it, or fails too."""
+        self.loops.progressed()
+        self._carry_out(self.victims.outcome_of_job_deadline(pod))
+
+    def end_workload(self, key: str, ending: Ending) -> None:
+        """End the workload by one of its own rules, and remove the pods and groups that it has left."""
+        self.loops.progressed()
+        outcome = self.victims.outcome_of_end(key, ending)
+        if ending.state == "failed":
+            self._carry_out(outcome)
+            return
+        self.records.end(outcome.lost, "succeeded", "SuccessPolicy" if ending.rule else COMPLETED)
+        for pod in sorted(outcome.lost, key=lambda pod: bool(pod.node_name)):
+            self._remove(pod)
+            self._end_pod(pod, PodEnd.JOB_ENDED)
+            for observer in self.observers:
+                observer.stopped_by_success(pod) if pod.node_name else observer.unneeded(pod)
+        for root in outcome.ended_roots:
+            self._remove_groups(root)
+
+    def _end_pod(self, pod: Pod, reason: PodEnd) -> None:
+        """Tell the victims, the workloads and the clock of a pod's end. Every end goes through here."""
+        self.victims.forget(pod.key)
+        if reason is PodEnd.DONE:
+            if pod.workload is not None:
+                self.workloads.succeeded(pod)
+            self.clock.succeeded(pod)
+            return
+        self.workloads.note_loss(pod, is_replaced=reason is PodEnd.REPLACED)
+        # A lost pod of a job that runs as a whole stays a member, which lowers the job's rate.
+        stays_member = reason is PodEnd.REPLACED or (reason is PodEnd.LOST and self.clock.job_of(pod.key) is not None)
+        if not stays_member:
+            self.clock.forget(pod.key)
+        if reason is PodEnd.DELETED:
+            self.clock.recount_job_of(pod)
+            if pod.node_name or pod.status.conditions:  # else it may only make way for a lower index
+                self.victims.note_stopped(pod)
 
     def _remove(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
@@ -319,8 +373,8 @@ class Lifecycle:
     def _run_controllers(self) -> None:
         """Run rounds until no awaited controller makes a request. Its new node needs DaemonSets' pods, for example."""
         rounds = 0
-        while (actor := self._run_round()) is not None:
-            if (rounds := rounds + 1) == MOST_ROUNDS:
+        while (actor := self._run_round()) is not None or self.workloads.to_judge or self.workloads.starts.changed:
+            if actor is not None and (rounds := rounds + 1) == MOST_ROUNDS:
                 raise PluginError(
                     f'controller "{actor.name}" never settles: it has changed the cluster in {MOST_ROUNDS:,} '
                     "rounds at one instant of simulated time; in reconcile(), make a request only if the "
@@ -330,7 +384,7 @@ class Lifecycle:
     def _run_round(self) -> Controller | None:
         """Returns the last awaited controller that has acted."""
         if self.victims.awaits_reaction:
-            self._replace_victims()
+            self.replace_victims()
             for pod, outcome in self.victims.take_timed_out():
                 self._follow_loss(pod, outcome)
         for controller in self.controllers:
@@ -343,13 +397,15 @@ class Lifecycle:
         """If an awaited controller acts now, the others get another round."""
         self._last_actor = self.acting or self._last_actor
 
-    def _replace_victims(self) -> None:
+    def replace_victims(self) -> None:
         for victim, by in self.victims.take_gone():
             if not self._host.controllers.enabled or self.admission.pod(victim.key) is not None:
                 continue  # no replacement is needed: the controllers are off, or a pod of that name exists again
             self.clock.recount_job_of(victim)
             has_failed = by.kind == EXIT
             outcome_of = self.victims.outcome_of_failure if has_failed else self.victims.outcome_of
+            if by == POD_DEADLINE:
+                outcome_of = self.victims.outcome_of_pod_deadline
             outcome = outcome_of(victim, self.clock.job_of(victim.key))
             self._follow_loss(victim, outcome)
             if outcome.replaced and not has_failed:
@@ -363,24 +419,23 @@ class Lifecycle:
         self._carry_out(outcome)
 
     def _carry_out(self, outcome: Outcome) -> None:
+        if outcome.ends_job:
+            self.records.end(outcome.lost, "failed", outcome.reason)
         for pod in (*outcome.replaced, *outcome.lost):
-            self.victims.forget(pod.key)  # two victims of one job cause only one restart
             self._remove(pod)
         self.clock.settle()
         if (group := self._forest.group(outcome.readmitted) if outcome.readmitted else None) is not None:
             created = max(self._core.now, group.creation_timestamp)
             self._core.update(evolve(group, phase=PENDING, conditions=(), creation_timestamp=created))
         for old in outcome.replaced:
+            self._end_pod(old, PodEnd.REPLACED)
             new = self.victims.replacement(old)
             self.loops.replaced(new.key)
             for observer in self.observers:
                 observer.replaced(old, new)
             self._create(self.clock.as_resumed(new))
         for pod in outcome.lost:
-            # The clock forgets a lost pod unless its job runs on. In that case the pod stays a member, which lowers the
-            # job's rate.
-            if outcome.ends_job or self.clock.job_of(pod.key) is None:
-                self.clock.forget(pod.key)
+            self._end_pod(pod, PodEnd.JOB_ENDED if outcome.ends_job else PodEnd.LOST)
             for observer in self.observers:
                 observer.lost(pod)
         for observer in self.observers if outcome.ends_job and not outcome.had_failed else ():
@@ -402,7 +457,7 @@ class Lifecycle:
                 self._host.evict(Evict(pod.key, pod.uid, by, "", pod.node_name))
         finally:
             self._host.is_carrying_out = False
-        self._replace_victims()
+        self.replace_victims()
         waiting = [pod for pod in waiting if self.admission.pod(pod.key) is not None]  # the rest ended with their job
         for pod in filter(self._is_lost_by_suspension, waiting):
             self.victims.add(pod, by, is_suspended=True)
@@ -425,12 +480,15 @@ class Lifecycle:
         if pods:
             self.victims.count += 1  # the count makes the replacements' uids unique
             self.has_work = True
+            for pod in pods:
+                self.victims.note_stopped(pod)
             self._carry_out(Outcome(replaced=pods))
 
     def drop_unneeded(self, pods: Sequence[Pod]) -> None:
         """Remove waiting pods that their job will never start."""
         for pod in pods:
-            self.clock.forget(pod.key)
+            self._end_pod(pod, PodEnd.DELETED)
+            self.workloads.succeeded(pod)  # the job is complete without it
             self._remove(pod)
             for observer in self.observers:
                 observer.unneeded(pod)
@@ -439,8 +497,8 @@ class Lifecycle:
 
     def next_due(self) -> int | None:
         """The time of the next end of work, or of a controller's next timer."""
-        end, timer = self.clock.next_due(), self.next_timer()
-        return end if timer is None else timer if end is None else min(end, timer)
+        times = self.clock.next_due(), self.next_timer(), self.next_cleanup()
+        return min((time for time in times if time is not None), default=None)
 
     def next_timer(self, *, awaited_only: bool = False) -> int | None:
         """The time of a controller's next timer, or of the next timeout after an eviction."""
@@ -468,19 +526,18 @@ class Lifecycle:
                 self._end_work(departure)
             elif (victim := self._core.pod(departure.keys[0])) is not None and victim.uid == departure.victim_uid:
                 self._remove(victim)
-                self._replace_victims()
-        return bool(departures) or ((timer := self.next_timer()) is not None and timer <= self._core.now)
+                self.replace_victims()
+        if departures or ((cleanup := self.next_cleanup()) is not None and cleanup <= self._core.now):
+            return True
+        return (timer := self.next_timer()) is not None and timer <= self._core.now
 
     def _end_work(self, departure: Departure) -> None:
         self.loops.progressed()
         pods = [pod for pod in map(self.admission.pod, departure.keys) if pod is not None]
         for pod in sorted(pods, key=lambda pod: bool(pod.node_name)):
             has_succeeded = not pod.deleting or pod.key in self.victims  # a victim may finish in its grace period
-            self.victims.forget(pod.key)
             self._remove(pod)
-            if has_succeeded:
-                self.workloads.succeeded(pod)
-                self.clock.succeeded(pod)
+            self._end_pod(pod, PodEnd.DONE if has_succeeded else PodEnd.DELETED)
             for observer in self.observers:
                 observer.succeeded(pod) if pod.node_name else observer.unneeded(pod)
             # Volcano counts succeeded pods towards a gang's minimum.

@@ -55,6 +55,9 @@ class Observer:
     def stopping(self, pods: Sequence[Pod]) -> None:
         """A node has failed, and these pods of one job are about to stop."""
 
+    def past_deadline(self, pods: Sequence[Pod]) -> None:
+        """These pods are about to stop, at their own or their workload's ``activeDeadlineSeconds``."""
+
     # --- what becomes of pods -----------------------------------------------------------------------------------------
 
     def replaced(self, old: Pod, new: Pod) -> None:
@@ -71,6 +74,10 @@ class Observer:
 
     def succeeded(self, pod: Pod) -> None:
         """The pod has run for its duration."""
+
+    def stopped_by_success(self, pod: Pod) -> None:
+        """The pod was still running when its job met a ``successPolicy``. By default, its work counts as done."""
+        self.succeeded(pod)
 
     # --- what becomes of jobs, while the host keeps their records -----------------------------------------------------
 

@@ -81,6 +81,8 @@ class HostOptions:
     """Whether a workload's own rules, such as ``backoffLimit``, may end it after an eviction."""
     is_history: bool = False
     """Whether the trace shows what followed each failed pod, so that no controller must react to one."""
+    keeps_run_times: bool = False
+    """Whether the run times were recorded, so that no deadline or success rule may cut them."""
     grace: int = 0
     """How long a victim runs on."""
     stops_as_recorded: bool = False

@@ -8,6 +8,8 @@ from gangsched_framework.objects import EntityKey, Pod
 
 EXIT = "exit"
 """Where an eviction names its preemptor, a failure has the key ``exit/CODE``."""
+POD_DEADLINE, JOB_DEADLINE = EntityKey(f"{EXIT}/pod-deadline"), EntityKey(f"{EXIT}/job-deadline")
+"""The keys of a failure at the ``activeDeadlineSeconds`` of the pod, and at those of its Job in a JobSet."""
 DEFAULT_EXIT_CODE = 1
 
 
@@ -21,6 +23,8 @@ class PodFailure(NamedTuple):
     exit_code: int
     is_disrupted: bool
     is_deleted: bool
+    is_past_deadline: bool = False
+    """Whether its Job has stopped it at the Job's deadline."""
 
     @classmethod
     def of(cls, pod: Pod) -> PodFailure:

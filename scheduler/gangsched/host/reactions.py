@@ -10,6 +10,7 @@ from gangsched.documents.columns import listed
 from gangsched.host.owners import owner_chain
 from gangsched.host.pod_failure import PodFailure
 from gangsched.host.workloads import Workloads
+from gangsched.manifests.workloads.job.failure import counter_of_index
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT, LostPod, Reaction
 from gangsched_framework.objects import Pod
@@ -46,6 +47,8 @@ class Reactions:
                         is_deleted=end.is_deleted,
                         had_finished=pod.terminal and failure is None,
                         timed_out=timed_out,
+                        is_past_deadline=end.is_past_deadline,
+                        has_succeeded_pods=self._workloads.done(key).has_success,
                         find=self._workloads.manifest,
                         pods=cache(partial(self._pods_of, pod, key)),
                     )
@@ -54,6 +57,12 @@ class Reactions:
                     self.used[key] = dict(used + Counter(reaction.uses))
                 return key, reaction
         return "", Reaction()
+
+    def forget_failures_of_index(self, pod: Pod) -> None:
+        """Note that a Job has stopped its pod. The pod carried its index's failure count, which now starts over."""
+        for key in filter(self.used.__contains__, owner_chain(pod)) if self.used else ():
+            if (counter := counter_of_index(pod)) in self.used[key]:
+                self.used[key] = {name: count for name, count in self.used[key].items() if name != counter}
 
     def unread(self, pod: Pod, deciding: str) -> dict[str, str]:
         """A caveat on the highest owner above ``deciding`` whose rules could not be read, by its key."""

@@ -72,6 +72,8 @@ class Rollout:
         old, new = self._old, self._new
         if old.manifest and new.manifest and (name := self._kind.immutable_field(old.manifest, new.manifest)):
             raise invalid(f"its {name} cannot change; delete it and apply it again", label=new.key)
+        if self._has_succeeded and self._kind.stops_at_first_success(new.manifest):  # it no longer scales either
+            self._wanted = {identity: self._before[identity] for identity in self._existing} | self._wanted
         self._keep_joined_groups()
         self._deleted += [obj for identity, obj in self._existing.items() if identity not in self._wanted]
         for identity, obj in list(self._wanted.items()):

@@ -40,7 +40,7 @@ class Suspensions(Controller):
             self._applied[key] = None
 
     def _is_to_be_suspended(self, key: str) -> bool:
-        return self._context.holds.is_suspended_by_user(key)
+        return self._context.holds.is_suspended_by_user(key) and key not in self._api.workloads.ends
 
     def reconcile(self) -> None:
         while self._applied:

@@ -11,13 +11,14 @@ from gangsched.documents.errors import invalid
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
 from gangsched.host.lookup import Found, find, find_of_kueue, name_of_client_object, suggestion, with_dependents
+from gangsched.host.names import allows_kind, readings
 from gangsched.host.sources import ClientObject, Source, collecting, flat, read_sources
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched.manifests.kueue import store as kueue_store
 from gangsched.manifests.reading.expansion import Expansion, Expansions
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
 Target = str | Pod | Group | ClientObject
@@ -35,6 +36,13 @@ class Deletion:
     """The keys of Kueue's objects."""
     finds_any: bool = False
     """Whether the cluster has any of what the request names."""
+
+
+class AlreadyRemoved(InputError):
+    """The name is that of an object which a deadline, a TTL or a Job's rule has removed."""
+
+    key = ""
+    """If the name is that of the workload or the bare pod itself: its key."""
 
 
 class Targets:
@@ -68,7 +76,11 @@ class Targets:
             deletion.of_kueue.append(key)
             context.forget_object(key)
             return
-        found = self.find(name, "cannot be read: no such file or directory, and no object has this name", namespace)
+        try:
+            found = self.find(name, "cannot be read: no such file or directory, and no object has this name", namespace)
+        except AlreadyRemoved as removed:
+            deletion.workloads += filter(None, [removed.key])
+            return
         deletion.objects += self.with_dependents(found)
         deletion.workloads += [found.key] if isinstance(found, Expansion) else []
         deletion.finds_any = True
@@ -88,8 +100,37 @@ class Targets:
         """The thing of this name. If there is none, raises InputError with the text ``problem``."""
         found = find(self._core, self._workloads, self._admission.held, name, namespace)
         if found is None:
+            self._raise_if_removed(name, namespace or "default")
             raise invalid(problem + suggestion(self._core, self._workloads, name), where=name)
         return found
+
+    def _raise_if_removed(self, name: str, default_namespace: str) -> None:
+        workloads = self._workloads
+        for reading in readings(workloads.kinds.spelt_out(name)) if workloads.removed_by else ():
+            namespace = reading.namespace or default_namespace
+            kinds = ("Pod", *(kind.name for kind in workloads.kinds))
+            keys = (f"{kind}/{namespace}/{reading.name}" for kind in kinds if allows_kind(reading, kind.lower()))
+            itself = key = next(filter(workloads.removed_by.__contains__, keys), "")
+            if not key and any(allows_kind(reading, kind) for kind in ("pod", "podgroup", "compositepodgroup")):
+                key = workloads.remover_of(namespace, reading.name)
+            if key:
+                error = AlreadyRemoved(name, None, workloads.why_removed(key))
+                error.key = itself
+                raise error
+
+    def key_of_workload(self, call: str, target: Target) -> str:
+        """The key of the workload that ``target`` means, even if its TTL has deleted it. Raises GangschedError."""
+        try:
+            name, found = self.pod_or_job(call, target)
+        except AlreadyRemoved as removed:
+            if removed.key not in self._workloads.ends:
+                raise
+            return removed.key
+        if not isinstance(found, Expansion):
+            raise GangschedError(
+                f"{call}: {name} is a {type(found).__name__}, but expected a workload such as job/NAME"
+            )
+        return found.key
 
     def pod_or_job(self, call: str, target: Target) -> tuple[str, Pod | Group | Expansion]:
         """The name of ``target``, and the pod, group or workload that it means. Raises GangschedError."""
@@ -101,7 +142,7 @@ class Targets:
         problem = "no pod or job has this name, or it has already ended"
         found = self._admission.pod(name) or self.find(name, problem)
         if not isinstance(found, Pod | Group | Expansion):
-            verb = "be evicted" if call == "evict" else call
+            verb = {"evict": "be evicted", "job_state": "be active, complete or failed"}.get(call, call)
             raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can {verb}")
         return name, found
 

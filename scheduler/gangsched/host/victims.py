@@ -2,26 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from attrs import evolve, frozen
 
 from gangsched.host.daemon_sets import pinned
 from gangsched.host.eviction_effects import EvictionEffects, Removal, holder_of
+from gangsched.host.job_records import JobRecords
 from gangsched.host.jobs import JobIndex
 from gangsched.host.needs import meets_needs
 from gangsched.host.options import Returning
 from gangsched.host.owners import owner_chain, top_owner_key
-from gangsched.host.pod_failure import PodFailure
+from gangsched.host.pod_failure import JOB_DEADLINE, PodFailure
 from gangsched.host.reactions import Reactions
+from gangsched.host.stopped_gangs import highest_stopped_group
+from gangsched.host.submitted_job import POD_LOST
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.dumps.facts import OF_DUMPED, stands_for_dumped
 from gangsched.manifests.workloads.daemon_set import is_daemon
-from gangsched.manifests.workloads.lost_pods import RETRIES, Reaction
+from gangsched.manifests.workloads.deadlines import caveat_on_deadline
+from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED, Ending
+from gangsched.manifests.workloads.lost_pods import RETRIES, SIGTERM_EXIT, Reaction
 from gangsched_framework.durations import DURATION
 from gangsched_framework.job_rules import has_minimum
-from gangsched_framework.objects import EntityKey, Pod, PodStatus
+from gangsched_framework.objects import EntityKey, Group, Pod, PodStatus
 from gangsched_framework.saved_state import State
 
 _REPEATS_FINISHED_PODS = (
@@ -44,6 +49,8 @@ class Outcome:
     ended_roots: Sequence[EntityKey] = ()
     had_failed: bool = False
     """Whether the job had failed before, and only kept its pods."""
+    reason: str = POD_LOST
+    """With ``ends_job``: the reason for the job's record."""
 
 
 class _Timeout(NamedTuple):
@@ -60,8 +67,8 @@ class _Timeout(NamedTuple):
 class Victims:
     """Tracks each victim from the eviction until it has left its node, which a custom ``Host.evict`` may delay."""
 
-    def __init__(self, jobs: JobIndex, workloads: Workloads) -> None:
-        self._jobs, self._workloads = jobs, workloads
+    def __init__(self, jobs: JobIndex, workloads: Workloads, records: JobRecords) -> None:
+        self._jobs, self._workloads, self._records = jobs, workloads, records
         self.returning: Returning = "controlled"
         self.jobs_may_fail = True
         self.count = 0
@@ -107,6 +114,14 @@ class Victims:
         self._reactions.used.pop(key, None)
         self.effects.forget_workload(key)
 
+    def used_by(self, key: str) -> Mapping[str, int]:
+        """The workload's counters, as ``LostPod.used``."""
+        return self._reactions.used.get(key, {})
+
+    def note_stopped(self, pod: Pod) -> None:
+        """Note that the pod's own controller has stopped it."""
+        self._reactions.forget_failures_of_index(pod)
+
     @property
     def awaits_reaction(self) -> bool:
         """Whether ``take_gone`` or ``take_timed_out`` may have anything to yield."""
@@ -131,7 +146,8 @@ class Victims:
         if self.returning == "controlled" and not has_controller(victim):
             return Outcome(lost=[victim])
         if is_suspended:
-            return Outcome(replaced=[victim])
+            self.note_stopped(victim)
+            return self._abandon(victim) if self._is_winding_down(victim) else Outcome(replaced=[victim])
         return self._by_rules(victim, runs_as_a_whole=timed_root is not None)
 
     def outcome_of_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
@@ -140,19 +156,92 @@ class Victims:
             return self._without_return(pod, None)
         return self._by_rules(pod, PodFailure.of(pod), runs_as_a_whole=timed_root is not None)
 
+    def _is_winding_down(self, pod: Pod) -> bool:
+        """Whether the pod's workload has had the success after which it creates no pod."""
+        key, workloads = top_owner_key(pod), self._workloads
+        manifest = workloads.manifest(key) if self.jobs_may_fail and workloads.done(key).has_success else None
+        return manifest is not None and workloads.kinds.of_key(key).stops_at_first_success(manifest)
+
+    def _abandon(self, pod: Pod) -> Outcome:
+        self._workloads.abandon(pod)
+        return Outcome(lost=[pod])
+
+    def outcome_of_pod_deadline(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome when a pod fails at its own deadline. Only an active workload of the input replaces it."""
+        workloads = self._workloads
+        owner = next(filter(workloads.manifest, owner_chain(pod)), "")
+        if owner and owner not in workloads.ends and not workloads.is_finished(owner):
+            outcome = self.outcome_of_failure(pod, timed_root)
+        else:
+            outcome = self._without_return(pod, timed_root)
+        return evolve(outcome, reason=DEADLINE_EXCEEDED.reason)
+
+    def outcome_of_job_deadline(self, pod: Pod) -> Outcome:
+        """The outcome for the workload that has created the pod's Job, when that Job fails at its deadline."""
+        self.count += 1  # the count makes the replacements' uids unique
+        self._note_removal(pod, JOB_DEADLINE)
+        failure = PodFailure(SIGTERM_EXIT, is_disrupted=False, is_deleted=True, is_past_deadline=True)
+        return evolve(self._by_rules(pod, failure, runs_as_a_whole=False), reason=DEADLINE_EXCEEDED.reason)
+
+    def outcome_of_end(self, key: str, ending: Ending) -> Outcome:
+        """Record that one of the workload's own rules ends it now. The pods that it has left are ``lost``."""
+        workloads, effects, had_failed = self._workloads, self.effects, key in self.effects.failed
+        manifest = workloads.manifest(key)
+        keeps_pods = workloads.kinds.of_key(key).keeps_pods_after_end(manifest)
+        if ending.state == "failed":
+            effect = "but its pods stay" if keeps_pods else "so no pod of it returns"
+            effects.failed[key] = f"{key}: it has failed ({ending.rule}), {effect}"
+            effects.explanations[key] = ending.text
+            effects.restarted.pop(key, None)
+        if keeps_pods:
+            workloads.note_end(key, ending)
+            return Outcome()
+        if caveat := caveat_on_deadline(manifest):
+            effects.caveats[key] = caveat
+        # A pod that somebody else has deleted leaves in its own time.
+        pods = [pod for pod in self._jobs.pods_of_owner(key) if not pod.deleting or pod.key in self]
+        roots = self._groups_to_remove(key, pods)
+        workloads.finished(key, ending)
+        return Outcome(lost=pods, ends_job=bool(pods), ended_roots=roots, had_failed=had_failed, reason=ending.reason)
+
+    def _groups_to_remove(self, key: str, pods: Iterable[Pod]) -> list[EntityKey]:
+        """The root groups of the workload's last pods, and the groups that it has created for earlier ones."""
+        applied = self._workloads.applied.get(key)
+        own = (
+            obj.key for obj in self._workloads.existing(applied.objects if applied else ()) if isinstance(obj, Group)
+        )
+        return list(dict.fromkeys((*filter(None, map(self._jobs.root_of, pods)), *own)))
+
     def outcome_of_node_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
-        """The outcome when the pod's node fails. Its whole gang stops, and its workload's rules may stop more."""
+        """The outcome when the pod's node fails.
+
+        Its workload's rules come first. Then its gang stops, and each group above that falls below its minimum.
+        """
         self.count += 1  # the count makes the replacements' uids unique
         self._note_removal(pod, "")
-        root = self._jobs.root_of(pod)
-        gang = [pod] if root is None else self._jobs.by_job().pods(str(root))
         if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
-            return Outcome(lost=gang, ends_job=True, ended_roots=[] if root is None else [root])
+            top, gang = self._stopping_with(pod, ())
+            if top != self._jobs.root_of(pod):
+                return Outcome(lost=gang)
+            return Outcome(lost=gang, ends_job=True, ended_roots=[] if top is None else [top])
         outcome = self._by_rules(pod, runs_as_a_whole=timed_root is not None, node_failed=True)
+        _, gang = self._stopping_with(pod, (*outcome.replaced, *outcome.lost))
         lost = {each.key for each in outcome.lost}
         running = (each for each in gang if each.node_name and each.key not in lost)
         replaced = {each.key: each for each in (*running, *outcome.replaced)}  # the gang's pods keep their order
         return evolve(outcome, replaced=list(replaced.values()))
+
+    def _stopping_with(self, pod: Pod, by_rules: Iterable[Pod]) -> tuple[EntityKey | None, list[Pod]]:
+        """Return the highest group that stops with the pod's node, and the pods that stop."""
+        if (root := self._jobs.root_of(pod)) is None:
+            return None, [pod]
+        pods = self._jobs.by_job().pods(str(root))
+        if root == pod.group_key:
+            return root, pods
+        forest = self._jobs.core.world.forest
+        top = highest_stopped_group(forest, self._records, pod, {each.key for each in by_rules})
+        leaves = {top, *forest.leaves_below(top)}
+        return top, [each for each in pods if each.group_key in leaves]
 
     def _by_rules(
         self,
@@ -173,6 +262,10 @@ class Victims:
             if reaction.keeps_pods and not runs_as_a_whole:
                 return self._failure_of_one_pod(victim, key, reaction, cause)
             return self._failure(victim, key, reaction, cause)
+        if reaction.abandons_pod and may_fail:
+            if runs_as_a_whole and reaction.keeps_pods:
+                return self._failure(victim, key, reaction, cause)
+            return self._abandon(victim)
         if reaction.timeout and not timed_out:
             time = self._jobs.core.now + reaction.timeout
             saved = None if failure is None else (failure.exit_code, failure.is_disrupted, failure.is_deleted)
@@ -182,7 +275,7 @@ class Victims:
     def _note_reaction(self, victim: Pod, key: str, reaction: Reaction, *, may_fail: bool) -> None:
         """Record for the report which rule of the workload ``key`` applies to the victim, and that rule's caveats."""
         removals = self.effects.removals.get(holder_of(victim), {})
-        if victim.key in removals and (may_fail or not reaction.fails):
+        if victim.key in removals and (may_fail or not (reaction.fails or reaction.abandons_pod)):
             removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
         if self.returning == "controlled":  # a trace need not hold the workloads of its pods
             self.effects.caveats.update(self._reactions.unread(victim, key))
@@ -192,6 +285,9 @@ class Victims:
     def _restart(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
         """Return the outcome in which the workload ``key`` replaces the victim and the pods that restart with it."""
         others = [pod for pod in reaction.restarts if pod.key != victim.key]
+        if reaction.restarts:
+            now = self._jobs.core.now
+            self._workloads.starts.restart(key, reaction.restarts, now, children_only=not reaction.resets_deadline)
         if others:
             self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
             self.effects.explanations[key] = reaction.text
@@ -215,7 +311,7 @@ class Victims:
             is_alone = victim.group_key is None and victim.workload is None
             leaves_work_undone = DURATION in victim.annotations
             if leaves_work_undone:
-                self._workloads.succeeded(victim)  # or its Job would create it again, with its next completion
+                self._workloads.abandon(victim)  # or its Job would create it again, with its next completion
             return Outcome(lost=[victim], ends_job=is_short or is_alone or leaves_work_undone)
         if not is_short:
             return Outcome(lost=[victim])
@@ -223,16 +319,19 @@ class Victims:
 
     def _failure(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
         pods, had_failed = self._pods_of(victim, key), key in self.effects.failed
-        self._workloads.finished(key)
+        roots, ending = self._groups_to_remove(key, pods), Ending("failed", reaction.rule, reaction.text)
+        self._workloads.note_end(key, ending)
+        self._workloads.finished(key, ending)
         self.effects.failed[key] = f"{cause} ends it ({reaction.rule}), so no pod of it returns"
         self.effects.explanations[key] = reaction.text
         self.effects.restarted.pop(key, None)
-        roots = dict.fromkeys(root for root in map(self._jobs.root_of, pods) if root is not None)
-        return Outcome(lost=pods, ends_job=True, ended_roots=list(roots), had_failed=had_failed)
+        return Outcome(lost=pods, ends_job=True, ended_roots=roots, had_failed=had_failed)
 
     def _failure_of_one_pod(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
         had_failed = key in self.effects.failed
-        self._workloads.succeeded(victim)  # like a pod that has succeeded, it is not created again
+        self._workloads.abandon(victim)
+        if not reaction.abandons_pod:
+            self._workloads.note_end(key, Ending("failed", reaction.rule, reaction.text))
         self.effects.failed[key] = f"{cause} fails it ({reaction.rule}); that pod does not return, and the others stay"
         self.effects.explanations[key] = reaction.text
         return Outcome(lost=[victim], ends_job=True, had_failed=had_failed)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from itertools import accumulate
+from typing import Any, NamedTuple
 
 from attrs import evolve
 
@@ -11,16 +12,25 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
 from gangsched.host.owners import owner_keys
 from gangsched.host.rollout import Plan, Rollout
+from gangsched.host.start_times import StartTimes
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.expansion import Earlier, Expansion, identity_of
 from gangsched.manifests.reading.succeeded import Succeeded
+from gangsched.manifests.workloads.job.status import COMPLETED, Ending
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.saved_state import State
 
 _WHOLE_JOB = "*"
 """A marker in the set of a job's succeeded pod names. It means that the whole job has finished."""
+
+
+class End(NamedTuple):
+    """When and how a workload has ended."""
+
+    time: int
+    how: Ending
 
 
 class Workloads:
@@ -37,6 +47,13 @@ class Workloads:
         """The applied workloads whose pods are stopped and held."""
         self.with_ended_pods: dict[str, None] = {}
         """The jobs that may start another completion at the end of the current request."""
+        self.to_judge: dict[str, None] = {}
+        """The workloads that have changed, and may have ended."""
+        self.starts = StartTimes()
+        self.ends: dict[str, End] = {}
+        """An end is final. Its note outlives a Job that its TTL deletes, until the user deletes or applies the Job."""
+        self.removed_by: dict[str, str] = {}
+        """For each workload or bare pod of which a deadline, a TTL or a Job's rule has removed objects: that field."""
 
     def manifest(self, key: str) -> Mapping[str, Any] | None:
         """The manifest of the applied or dumped workload ``Kind/namespace/name``. Do not change it."""
@@ -79,13 +96,17 @@ class Workloads:
     def earlier(self, workload: Expansion) -> Earlier:
         """The workload's current state, with its pods in the order to keep them.
 
-        As with upstream's ActivePods, scaling down removes pending pods first, then the newest.
+        As with upstream's ActivePods, scaling down removes pending pods first, then those that started last.
         """
         pods = [pod for pod in self.existing(workload.pods) if isinstance(pod, Pod)]
-        pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.creation_timestamp))
+        pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.status.start_time or 0, pod.creation_timestamp))
+        running: dict[str, list[Pod]] = {}
+        for pod in pods:
+            if pod.node_name and pod.owner:
+                running.setdefault(pod.owner[1], []).append(pod)
         group = self._core.world.forest.group
         dumped = {pod.name: pod for pod in pods if pod.group_key and has_server_uid(group(pod.group_key) or pod)}
-        return Earlier(workload, [pod.name for pod in pods], self.done(workload.key), dumped)
+        return Earlier(workload, [pod.name for pod in pods], self.done(workload.key), dumped, running=running)
 
     def done(self, key: str) -> Succeeded:
         """The names of the workload's pods that have succeeded."""
@@ -96,15 +117,36 @@ class Workloads:
 
     def succeeded(self, pod: Pod) -> None:
         """Remember that the pod's work is done, so that applying its job again does not repeat it."""
+        for done in self._records_of_ended(pod):
+            done.add(pod.name)
+
+    def abandon(self, pod: Pod) -> None:
+        """Remember that the pod is not created again, although its work is not done."""
+        for done in self._records_of_ended(pod):
+            done.abandon(pod.name)
+
+    def _records_of_ended(self, pod: Pod) -> Iterator[Succeeded]:
+        """Yield the record of each job of a pod that has ended for good, and mark those jobs as changed."""
         for key in owner_keys(pod):
             if (key in self.applied or key in self._succeeded) and not self.kinds.of_key(key).is_service:
-                self._record_of(key).add(pod.name)
                 self.with_ended_pods[key] = None
+                if key in self.applied or pod.key not in self.finished_pods:  # else its real controller judges
+                    self.to_judge[key] = None
+                yield self._record_of(key)
+
+    def note_loss(self, pod: Pod, *, is_replaced: bool) -> None:
+        """Mark the applied workload of a pod that has gone before its work was done."""
+        if (workload := self.applied.get(workload_key(pod))) is not None:
+            self.to_judge[workload.key] = None
+            if is_replaced and workload.skips_indexes:  # the new pod takes the lowest open index
+                self.with_ended_pods[workload.key] = None
 
     def forget_success(self, pod: Pod) -> None:
         """The pod's work has to be done again."""
         for key in filter(self._succeeded.__contains__, owner_keys(pod)):
-            self._succeeded[key] = Succeeded(name for name in self._succeeded[key] if name != pod.name)
+            done = self._succeeded[key]
+            names, abandoned = ([name for name in each if name != pod.name] for each in (done, done.abandoned))
+            self._succeeded[key] = Succeeded(names, abandoned)
 
     def note_dump(self, workloads: Mapping[str, bool], pods: Iterable[Pod]) -> None:
         """Record the finished workloads and succeeded pods of a dump. ``workloads`` says whether each has finished."""
@@ -122,9 +164,34 @@ class Workloads:
                     if pod.status.phase == "Succeeded":
                         done.add(pod.name)
 
-    def finished(self, key: str) -> None:
-        """Remember that the job is over, so that applying it again creates nothing."""
+    def note_end(self, key: str, ending: Ending) -> None:
+        """Remember how the workload has ended, unless it had ended before. Applying it again then creates nothing."""
+        if key not in self.ends:
+            self.ends[key] = End(self._core.now, ending)
+            self.to_judge[key] = self.starts.changed[key] = None
+            self.with_ended_pods.pop(key, None)
+            self.suspended.pop(key, None)
+
+    def forget_end(self, key: str) -> None:
+        self.ends.pop(key, None)
+        self.removed_by.pop(key, None)
+
+    def remover_of(self, namespace: str, name: str) -> str:
+        """Return the key in ``removed_by`` that explains why a pod or group of this name is missing, or ''.
+
+        A controller names its objects after their workload, so their names need not be kept.
+        """
+        stems = accumulate(name.split("-"), lambda stem, part: f"{stem}-{part}") if self.removed_by else ()
+        owners = (f"{kind.name}/{namespace}/{stem}" for stem in stems for kind in self.kinds)
+        return next(filter(self.removed_by.__contains__, (f"Pod/{namespace}/{name}", *owners)), "")
+
+    def why_removed(self, remover: str) -> str:
+        return f"it is gone already, after the {self.removed_by[remover]} of {remover}"
+
+    def finished(self, key: str, ending: Ending = COMPLETED) -> None:
+        """Remember that the job is over, and that none of its objects is left."""
         if not self.kinds.of_key(key).is_service:
+            self.note_end(key, ending)
             self.with_ended_pods.pop(key, None)
             self._succeeded[key] = Succeeded([_WHOLE_JOB])
             if key in self.applied:
@@ -139,14 +206,15 @@ class Workloads:
     def forget(self, key: str) -> None:
         self.applied.pop(key, None)
         self._succeeded.pop(key, None)
+        self.forget_end(key)
         self.suspended.pop(key, None)
 
     def plan(self, old: Expansion, new: Expansion, plan: Plan) -> None:
         """Add the update of one workload to ``plan``. Changes nothing. Raises InputError for a forbidden update."""
         done = self.done(new.key)
-        if _WHOLE_JOB in done:
+        if _WHOLE_JOB in done or new.key in self.ends:
             plan.kept.update(dict.fromkeys(map(identity_of, new.objects)))
-            plan.records[new.key] = old
+            plan.records[new.key] = evolve(old, manifest=old.manifest and new.manifest)  # its TTL may still change
             plan.warnings.append(f"{new.key}: it has finished; delete it first to run it again")
         else:
             is_suspended = self.is_or_was_suspended(new.key)
@@ -178,14 +246,22 @@ class Workloads:
             "finished_pods": self.finished_pods.copy(),
             "first_pods": self._admission.first_pods.copy(),
             "succeeded": {key: done.names.copy() for key, done in self._succeeded.items()},
+            "abandoned": {key: done.abandoned.copy() for key, done in self._succeeded.items() if done.abandoned},
+            "ends": {key: (end.time, *end.how) for key, end in self.ends.items()},
+            "removed_by": self.removed_by.copy(),
+            "to_judge": self.to_judge.copy(),
         }
 
     def restore_state(self, state: State | None) -> None:
         """Restore the workloads. If a checkpoint has none, they are rebuilt from the owners of its pods."""
         self.applied.update(self.adopted() if state is None else state["applied"])
-        self._succeeded = {} if state is None else {key: Succeeded(names) for key, names in state["succeeded"].items()}
-        self.finished_pods = dict((state or {}).get("finished_pods", {}))
-        self._admission.restore((state or {}).get("held", {}), (state or {}).get("first_pods", {}))
+        state = state or {}
+        succeeded, abandoned = state.get("succeeded", {}), state.get("abandoned", {})
+        self._succeeded = {key: Succeeded(names, abandoned.get(key, ())) for key, names in succeeded.items()}
+        self.ends = {key: End(time, Ending(*how)) for key, (time, *how) in state.get("ends", {}).items()}
+        self.removed_by, self.to_judge = dict(state.get("removed_by", {})), dict(state.get("to_judge", {}))
+        self.finished_pods = dict(state.get("finished_pods", {}))
+        self._admission.restore(state.get("held", {}), state.get("first_pods", {}))
 
 
 def _fixed(workload: Expansion) -> Expansion:

@@ -50,6 +50,7 @@ ANSWERS = (
     Step(Case.is_podless, podless.with_ended_pods),
     Step(Case.is_podless, aftermath.gone_pod),
     Step(Case.is_podless, podless.completed),
+    Step(Case.is_podless, podless.paused),
     # No scheduler has anything left to do.
     Step(Case.has_pods, aftermath.failed_with_pods),
     Step(Case.is_bound_in_cluster, in_cluster.not_started),

@@ -2,26 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
-from functools import cached_property
+from collections.abc import Iterator, Sequence
 
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.host.owners import belongs_to_node
 from gangsched.host.playback import Playback
-from gangsched.manifests.dumps.facts import dig, has_server_uid, keys_of, text_at, workload_key
+from gangsched.manifests.dumps.facts import dig, has_server_uid, keys_of, workload_key
+from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.reading.fields import Raw
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import listed
 from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
-from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 
 MAX_CYCLES = 20_000
@@ -48,48 +47,35 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     place = _place(after_run, goal)
     ends = _Ends(given)
     running = [pod for pod in after_run.view.pods.values() if pod.node_name]
-    if not any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running):
+    has_end = any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running)
+    if not has_end and not any(map(after_run.engine.api_server.deadlines.covers, _other_pods(after_run, goal))):
         return evolve(place, reason="no running job has a known end")
     run = _Run(given, ends, goal)
     start = run.play()
+    if run.missed_deadline:
+        return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
     if start is None and run.cycles > MAX_CYCLES:
         return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles")
     if start is None:
         return evolve(place, reason="it still waits after all jobs with a known end have ended")
-    if start >= min(map(ends.of_workload, goal.pending)):
-        return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
     seconds, rest = divmod(start - given.engine.now, SECOND)
     starts_in = seconds + rest / SECOND if rest else seconds
     return evolve(place, starts_in_seconds=starts_in, after=run.freed_by(), unfinished=run.unfinished())
 
 
-def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal, starts_in_seconds: float) -> Iterator[str]:
-    """Yield sentences that name the jobs which the forecast does not simulate as a cluster would run them.
-
-    The forecast cannot run some Jobs' later completions. It names such a Job only if its pods have a known run time.
-    It also gets the deadline of a waiting job wrong: it keeps pending pods past that deadline, and it counts the time
-    for which a job is suspended.
-    """
-    ends, asked = _Ends(given), {pod.key for pod in goal.pending}
-    others = [pod for pod in after_run.pods.values() if pod.key not in asked]
-
-    def jobs_of(pods: Iterable[Pod]) -> str:
-        return listed(dict.fromkeys(after_run.jobs.of_pod(pod).name for pod in pods))
-
-    if names := jobs_of(pod for pod in others if estimate_of(pod) != FOREVER and ends.stands_for_later_pods(pod)):
+def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal) -> Iterator[str]:
+    """Yield a sentence on the Jobs whose pods have a known run time, but whose later completions are not forecast."""
+    ends = _Ends(given)
+    pods = (
+        pod for pod in _other_pods(after_run, goal) if estimate_of(pod) != FOREVER and ends.stands_for_later_pods(pod)
+    )
+    if names := listed(dict.fromkeys(after_run.jobs.of_pod(pod).name for pod in pods)):
         yield f"The forecast does not run the later completions of {names}, so the real start may be earlier or later."
-    start = given.engine.now + starts_in_seconds * SECOND
-    overdue = [pod for pod in others if not pod.node_name and ends.of_workload(pod) < start]
-    if names := jobs_of(pod for pod in overdue if pod.key in after_run.view.pods):
-        yield (
-            f"The forecast does not remove the pending pods of {names} when activeDeadlineSeconds passes,"
-            " so the real start may be earlier or later."
-        )
-    if names := jobs_of(pod for pod in overdue if pod.key not in after_run.view.pods):
-        yield (
-            f"The forecast counts the activeDeadlineSeconds of {names} from the job's creation, but a cluster"
-            " does not count the time for which a job is suspended. The real start may be earlier or later."
-        )
+
+
+def _other_pods(cluster: Cluster, goal: Goal) -> Iterator[Pod]:
+    asked = {pod.key for pod in goal.pending}
+    return (pod for pod in cluster.pods.values() if pod.key not in asked)
 
 
 def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
@@ -115,33 +101,26 @@ def _place(cluster: Cluster, goal: Goal) -> Forecast:
 
 
 class _Ends:
-    """When pods end, in engine time. A dump's times are shifted so that it ends when the engine read it."""
+    """When pods are expected to finish, in engine time. The host may stop them earlier, at a deadline."""
 
     def __init__(self, given: Cluster) -> None:
         self._given, self._now = given, given.engine.now
-        self._workloads: dict[tuple[str, ...], tuple[int, bool]] = {}
-        read_at = self._now if given.facts.read_at is None else given.facts.read_at
-        self._shift = 0 if given.dump_time is None else read_at - given.dump_time
+        self._has_later_pods: dict[tuple[str, ...], bool] = {}
+        self._shift = shift_of_dump(given.facts, given.view.pods.values(), self._now)
 
     def of(self, pod: Pod) -> int:
         """The end of a bound pod, or FOREVER."""
         if pod.deletion_timestamp is not None:
             is_stuck = self._is_dumped(pod) and self._given.is_stuck_terminating(pod)
             return FOREVER if is_stuck else pod.deletion_timestamp + (self._shift if self._is_dumped(pod) else 0)
-        if self._given.failed_workload_of(pod):
+        if self._given.failed_workload_of(pod) or self.stands_for_later_pods(pod):
             return FOREVER
-        start = self.start_of(pod)
-        deadline = self.of_workload(pod)
-        if self.stands_for_later_pods(pod):
-            return deadline
-        length = duration_of(pod)
+        start, length = self.start_of(pod), duration_of(pod)
         # Without a duration, use the time limit. It is only an estimate, so the end of a pod that has outlived it is
         # unknown.
         if length == FOREVER and start + estimate_of(pod) >= self._now:
             length = estimate_of(pod)
-        if pod.spec.active_deadline is not None:
-            length = min(length, pod.spec.active_deadline * SECOND)
-        return deadline if length == FOREVER else min(deadline, start + length)
+        return FOREVER if length == FOREVER else start + length
 
     def start_of(self, pod: Pod) -> int:
         start = pod.status.start_time
@@ -154,59 +133,26 @@ class _Ends:
         before = self._given.view.pods.get(pod.key)
         return before is not None and bool(before.node_name) and before.uid == pod.uid and has_server_uid(pod)
 
-    def of_workload(self, pod: Pod) -> int:
-        return self._workload(pod)[0]
-
     def has_later_pods(self, pod: Pod) -> bool:
         """Whether the pod belongs to a Job that has more completions than it runs at once."""
-        return self._workload(pod)[1]
+        keys = tuple(dict.fromkeys(keys_of(pod)[1:]))
+        if keys not in self._has_later_pods:
+            self._has_later_pods[keys] = any(self._has_completions_left(pod, self._given.manifest(key)) for key in keys)
+        return self._has_later_pods[keys]
 
     def stands_for_later_pods(self, pod: Pod) -> bool:
-        """Whether the pod keeps running in the forecast, to hold the place of later pods that cannot be created."""
-        return self.has_later_pods(pod) and not self._can_run_later_pods(pod)
+        """Whether the pod keeps running in the forecast, because the engine creates no later pod of a dumped Job."""
+        given = self._given
+        return self.has_later_pods(pod) and (
+            given.engine.api_server.workloads.is_listed(pod) or given.facts.is_observed(pod)
+        )
 
-    def _can_run_later_pods(self, pod: Pod) -> bool:
-        """Whether the engine creates the later pods of the pod's Job as a cluster would.
-
-        It does not know how many completions a dumped Job has left. It also counts every pod that ends as a success,
-        so it cannot follow a deadline that fails only one pod, or only one Job of a JobSet.
-        """
-        is_dumped = self._given.engine.api_server.workloads.is_listed(pod) or self._given.facts.is_observed(pod)
-        own_deadline = pod.spec.active_deadline
-        length = estimate_of(pod) if duration_of(pod) == FOREVER else duration_of(pod)
-        fails_at_own_deadline = own_deadline is not None and own_deadline * SECOND < length
-        return not (is_dumped or fails_at_own_deadline or workload_key(pod) in self._with_child_deadlines)
-
-    @cached_property
-    def _with_child_deadlines(self) -> set[str]:
-        """The keys of the workloads, such as JobSets, that have created a Job with a deadline."""
-        of_children = (pod for pod in self._given.pods.values() if len(set(keys_of(pod)[1:])) > 1)
-        return {workload_key(pod) for pod in of_children if self.of_workload(pod) != FOREVER}
-
-    def _workload(self, pod: Pod) -> tuple[int, bool]:
-        """The deadline of the pod's workload, and whether that workload is a Job with more completions than pods.
-
-        A Job that a CronJob or JobSet has created may have a deadline of its own. The earlier deadline counts.
-        """
-        keys = tuple(keys_of(pod)[1:])
-        if keys not in self._workloads:
-            found = [self._limits(pod, self._given.manifest(key)) for key in dict.fromkeys(keys)]
-            self._workloads[keys] = min((end for end, _ in found), default=FOREVER), any(more for _, more in found)
-        return self._workloads[keys]
-
-    def _limits(self, pod: Pod, manifest: Raw | None) -> tuple[int, bool]:
-        kind = self._given.kinds.of_manifest(manifest)
-        spec, start = dig(manifest, "spec"), pod.creation_timestamp
-        if self._given.facts.is_observed(pod):
-            with suppress(InputError):
-                start = self._given.engine.decoder.context.engine_time(text_at(manifest, "status", "startTime"))
-            start += self._shift if start else 0
-        else:
-            spec = kind.spec_of_role(manifest, self._given.jobs.role_of(pod))
-        seconds = _count(spec, "activeDeadlineSeconds") or _count(spec, "runPolicy", "activeDeadlineSeconds")
-        seconds = 0 if kind.keeps_pods_after_end(manifest) else seconds
+    def _has_completions_left(self, pod: Pod, manifest: Raw | None) -> bool:
+        spec = dig(manifest, "spec")
+        if not self._given.facts.is_observed(pod):
+            spec = self._given.kinds.of_manifest(manifest).spec_of_role(manifest, self._given.jobs.role_of(pod))
         left = _count(spec, "completions") - _count(manifest, "status", "succeeded")
-        return start + seconds * SECOND if seconds else FOREVER, left > (_count(spec, "parallelism") or 1)
+        return left > (_count(spec, "parallelism") or 1)
 
 
 def _count(value: object, *path: str) -> int:
@@ -226,7 +172,11 @@ class _Run(Observer):
         self._api.watch(self)
         self._ended: list[tuple[int, Pod]] = []
         self._own = {pod.key for pod in goal.pending}
+        self._own_holders = set(map(holder_of, goal.pending))
         self._started = False
+        self._own_deadline_passed = False
+        self.missed_deadline = False
+        """Whether the job has failed at its deadline before it could start."""
         self.cycles = 0
         knows_ends = self._progress.enabled
         self._api.start_clock(given.pods.values(), ends.start_of)
@@ -238,7 +188,7 @@ class _Run(Observer):
         """The time at which the job starts."""
         playback = Playback(self._engine)
         time: int | None = self._engine.now
-        while time is not None and self.cycles <= MAX_CYCLES:
+        while time is not None and self.cycles <= MAX_CYCLES and not self.missed_deadline:
             playback.pass_time(time)
             self._engine.run_until(time, None, jump=True)
             if self._started:
@@ -271,8 +221,13 @@ class _Run(Observer):
 
     def succeeded(self, pod: Pod) -> None:
         self._ended.append((self._engine.now, pod))
-        if self._engine.now >= self._ends.of_workload(pod):  # a Job that is past its deadline starts no further pod
-            self._api.workloads.finished(workload_key(pod))
+
+    def past_deadline(self, pods: Sequence[Pod]) -> None:
+        self._ended += ((self._engine.now, pod) for pod in pods if pod.key not in self._own)
+        self._own_deadline_passed |= any(holder_of(pod) in self._own_holders for pod in pods)
+
+    def failed(self, pods: Sequence[Pod]) -> None:
+        self.missed_deadline |= self._own_deadline_passed and any(pod.key in self._own for pod in pods)
 
     def cycle_ended(self, report: CycleReport) -> None:
         self.cycles += 1

@@ -101,13 +101,13 @@ def test_a_job_that_still_runs_further_completions_is_not_said_to_have_ended():
     assert found.text().endswith("1m 40s, after the end of pod/default/long, some pods of job/default/array.")
 
 
-@pytest.mark.parametrize(("deadline", "expected"), [(19, NO_END), (20, 60)])
+@pytest.mark.parametrize(("deadline", "expected"), [(19, 7 * 19), (20, 60)])
 def test_a_pod_that_fails_at_its_own_deadline_is_no_completion(deadline, expected):
     each = template(meta=lasting(duration="20s"), priority=10, activeDeadlineSeconds=deadline)
     assert outlook(plain("array", 1, each, completions=3), pod("p")) == expected
 
 
-@pytest.mark.parametrize(("limit", "expected"), [({}, 60), ({"activeDeadlineSeconds": 10}, STILL)])
+@pytest.mark.parametrize(("limit", "expected"), [({}, 60), ({"activeDeadlineSeconds": 10}, 10)])
 def test_a_job_set_runs_further_completions_unless_one_of_its_jobs_has_a_deadline(limit, expected):
     each = template(4, meta=lasting(duration="20s"), priority=10)
     specs = {"once": plain("once", 1, each, **limit), "array": plain("array", 1, each, completions=3)}
@@ -138,17 +138,11 @@ def test_the_answer_names_a_job_whose_later_completions_are_not_forecast(complet
     assert (doubt in details) == is_doubtful
 
 
-@pytest.mark.parametrize(
-    ("gpus", "deadline", "is_doubtful"),
-    [(8, 99, True), (8, 100, False), (4, 99, False)],
-    ids=["waits past its deadline", "has a later deadline", "runs"],
-)
-def test_the_answer_names_a_waiting_job_whose_deadline_passes_before_the_start(gpus, deadline, is_doubtful):
-    rival = plain("rival", 1, template(gpus), activeDeadlineSeconds=deadline)
+@pytest.mark.parametrize(("deadline", "expected"), [(99, 100), (100, 100), (130, 130)])
+def test_a_waiting_job_ahead_is_gone_after_its_deadline(deadline, expected):
+    rival = plain("ahead", activeDeadlineSeconds=deadline)
     answer = loaded(node("n"), timed("long", 100, 4), rival, pod("p")).why("p")
-    doubt = "The forecast does not remove the pending pods of job/default/rival when activeDeadlineSeconds passes"
-    assert answer.forecast.starts_in_seconds == 100
-    assert any(line.startswith(doubt) for line in answer.details) == is_doubtful
+    assert (answer.forecast.starts_in_seconds, doubts(answer)) == (expected, [])
 
 
 def doubts(answer):
@@ -162,25 +156,23 @@ def behind_in_kueue(rival):
     return loaded(*cluster, running, rival, mine).why("p")
 
 
-def test_the_answer_says_that_the_forecast_counts_the_deadline_of_a_suspended_job():
-    rival = kueue_manifests.job("rival", "x", gpus=8, seconds=30, activeDeadlineSeconds=50)
-    assert doubts(behind_in_kueue(rival)) == [
-        "The forecast counts the activeDeadlineSeconds of job/default/rival from the job's creation"
-    ]
+@pytest.mark.parametrize(("deadline", "expected"), [(50, 130), (20, 120)])
+def test_a_deadline_counts_from_the_admission_by_kueue(deadline, expected):
+    answer = behind_in_kueue(kueue_manifests.job("rival", "x", gpus=8, seconds=30, activeDeadlineSeconds=deadline))
+    assert (answer.forecast.starts_in_seconds, doubts(answer)) == (expected, [])
 
 
-def test_the_answer_names_a_suspended_job_whose_later_completions_are_not_forecast():
-    rival = kueue_manifests.job("rival", "x", gpus=4, seconds=30, completions=3)
+def test_pods_that_fail_at_their_deadline_keep_the_quota_until_their_job_fails():
+    rival = kueue_manifests.job("rival", "x", gpus=8, seconds=30, completions=3, backoffLimit=1)
     rival["spec"]["template"]["spec"]["activeDeadlineSeconds"] = 10
-    assert doubts(behind_in_kueue(rival)) == ["The forecast does not run the later completions of job/default/rival"]
+    answer = behind_in_kueue(rival)
+    assert (answer.forecast.starts_in_seconds, doubts(answer)) == (120, [])
 
 
-@pytest.mark.parametrize(("held", "is_doubtful"), [(4, True), (8, False)], ids=["one pod runs", "no pod runs"])
-def test_the_jobs_own_later_completions_matter_only_if_one_of_its_pods_runs(held, is_doubtful):
+@pytest.mark.parametrize(("held", "expected"), [(4, 10), (8, 100)], ids=["one pod runs", "no pod runs"])
+def test_a_waiting_pod_takes_the_place_of_its_own_jobs_pod_that_reaches_its_deadline(held, expected):
     mine = plain("p", 2, template(4, meta=lasting(duration="30s"), activeDeadlineSeconds=10), completions=6)
-    answer = loaded(node("n"), timed("long", 100, held), mine).why("p")
-    assert answer.forecast.starts_in_seconds == 100
-    assert doubts(answer) == ["The forecast does not run the later completions of job/default/p"] * is_doubtful
+    assert outlook(timed("long", 100, held), mine) == expected
 
 
 def test_a_manifest_on_top_of_a_dump_does_not_repeat_the_completions_of_the_dump():

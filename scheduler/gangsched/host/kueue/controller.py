@@ -317,6 +317,10 @@ class Kueue(Gate):
         workload = self.members.of_pod[pod.key][0] if self.manages(pod) else None
         return workload is not None and not workload.is_dumped
 
+    def suspends(self, key: str) -> bool:
+        workload = self.members.workloads.get(key)
+        return workload is not None and (not workload.admitted_by or self._checks.is_pending(workload))
+
     def obstacle(self, pod: Pod) -> Obstacle | None:
         if not self.manages(pod):
             return None

@@ -69,6 +69,9 @@ class UserController(Gate):
     def unneeded(self, pod: Pod) -> None:
         self.deleted(pod)
 
+    def stopped_by_success(self, pod: Pod) -> None:
+        self.deleted(pod)
+
     def succeeded(self, pod: Pod) -> None:
         self._changes.append(("succeeded", pod))
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import Facts, items_at, text_at
+from gangsched.manifests.dumps.facts import Facts, has_server_uid, items_at, text_at
 from gangsched.manifests.dumps.observations import last_seen
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
@@ -97,6 +97,24 @@ class Present:
         for holder, name in times:
             if (time := getattr(holder, name)) not in unset:
                 object.__setattr__(holder, name, time - start)
+
+
+def newest_time(facts: Facts, pods: Iterable[Pod]) -> int | None:
+    """Return the newest time that a dump shows, or None if the input is no dump."""
+    if facts.read_at is not None:
+        return facts.latest_time
+    # The dump has not set the present: the engine is a replay's, or comes from a checkpoint of an earlier release.
+    times = [] if facts.latest_time is None else [facts.latest_time]
+    for pod in filter(has_server_uid, pods) if facts.is_dump else ():
+        changes = (each.last_transition_time for each in pod.status.conditions)
+        times += filter(None, (pod.creation_timestamp, pod.status.start_time, *changes))
+    return max(times) if times and facts.is_dump else None
+
+
+def shift_of_dump(facts: Facts, pods: Iterable[Pod], now: int) -> int:
+    """Return what to add to a dump's times, so that it ends when the engine has read it."""
+    newest = newest_time(facts, pods)
+    return 0 if newest is None else (now if facts.read_at is None else facts.read_at) - newest
 
 
 def _is_of_job(context: Context, manifest: Raw) -> bool:

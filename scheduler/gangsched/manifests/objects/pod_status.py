@@ -42,13 +42,15 @@ def read_status(
             started = getattr(getattr(current, "status", None), "start_time", None)
         elif started is None and node_name and context.defaults.api_defaulting:
             started = now
+        exit_codes = _exit_codes(raw) if raw.get("phase") == "Failed" else ()
         return PodStatus(
             raw.get("phase") or "Pending",
             raw.get("nominatedNodeName") or "",
             started,
             each(raw, "conditions", lambda condition: read_condition(context, condition)),
             _allocated(raw, pod_level),
-            _exit_code(raw) if raw.get("phase") == "Failed" else 0,
+            next((code for _, code in exit_codes if code), 0) if exit_codes else 0,
+            exit_codes,
         )
     except InputError as error:
         raise error.under("status") from None
@@ -69,11 +71,11 @@ def _note_running_init(facts: Facts, pod: Raw) -> None:
     facts.note_running_init(key_of_manifest(pod), text_at(status, "name"), started)
 
 
-def _exit_code(raw: Raw) -> int:
-    """The first exit code of a container that is not 0, or else 0."""
+def _exit_codes(raw: Raw) -> tuple[tuple[str, int], ...]:
+    """Return the name and the exit code of each container that has exited."""
     containers = (*items_at(raw, "containerStatuses"), *items_at(raw, "initContainerStatuses"))
-    codes = (dig(container, "state", "terminated", "exitCode") for container in containers)
-    return next((code for code in codes if isinstance(code, int) and code), 0)
+    codes = ((text_at(each, "name"), dig(each, "state", "terminated", "exitCode")) for each in containers)
+    return tuple((name, code) for name, code in codes if isinstance(code, int))
 
 
 def read_condition(context: Context, raw: Raw) -> Condition:

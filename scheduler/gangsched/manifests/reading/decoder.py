@@ -353,8 +353,9 @@ class Decoder:
         # A TrainJob whose runtime is gone keeps its pods.
         skipped = earlier.workload and key_of_manifest(manifest) in context.skipped_workloads
         if expansions is not None and not skipped:
-            named = {**manifest, "metadata": {**manifest["metadata"], "name": meta.name}}
-            expansions.add(Expansion(key, meta.uid, named, tuple(objects), tuple(workload.jobs_with_later_pods)))
+            named = {**workload.manifest, "metadata": {**manifest["metadata"], "name": meta.name}}
+            with_later_pods = tuple(workload.jobs_with_later_pods)
+            expansions.add(Expansion(key, meta.uid, named, tuple(objects), with_later_pods, workload.skips_indexes))
         return objects
 
     def _to_delete(self, kind: Kind, manifest: Raw, expansions: Expansions) -> list[ClusterObject] | None:

@@ -38,6 +38,8 @@ class Expansion:
     """Its pods, groups and selectors, as its controller would create them."""
     jobs_with_later_pods: tuple[str, ...] | None = None
     """The names of its Jobs that have more completions than they run at once. None if that is not known."""
+    skips_indexes: bool = False
+    """Whether one of its Jobs runs an index while a lower one has yet to start, as after a lower ``parallelism``."""
 
     @property
     def kind(self) -> str:
@@ -67,6 +69,8 @@ class Earlier:
     """Its pods that belong to a PodGroup from a dump, by name."""
     samples: Mapping[str, Sample] = {}
     """By the name of a Job. Of the pods that such a Job has already, the expansion makes only the newest."""
+    running: Mapping[str, Sequence[Pod]] = {}
+    """Its pods that have a node, by the name of their controller and in the order of ``names``."""
 
     def names_by_prefix(self) -> dict[str, list[str]]:
         """``names`` by their ``generateName``. The preferred name is last in each list."""

@@ -12,11 +12,20 @@ def generate_name_of(name: str) -> str:
     return name[:MAX_PREFIX] if len(name) == MAX_PREFIX + 5 else name.rpartition("-")[0] + "-"
 
 
-class Succeeded:
-    """A set of pod names that only grows."""
+def _index_in(name: str) -> int:
+    """Return the index in the name of an Indexed Job's pod, or -1."""
+    index = generate_name_of(name).removesuffix("-").rpartition("-")[2]
+    return int(index) if index.isdecimal() else -1
 
-    def __init__(self, names: Iterable[str] = ()) -> None:
+
+class Succeeded:
+    """The names of the pods that are not created again. The set only grows."""
+
+    def __init__(self, names: Iterable[str] = (), abandoned: Iterable[str] = ()) -> None:
         self.names: dict[str, None] = dict.fromkeys(names)
+        self.abandoned: dict[str, None] = dict.fromkeys(abandoned)
+        """Those of ``names`` that have not succeeded, such as the last pod of a failed index."""
+        self._indexes: set[int] | None = None  # built on first use
         self._by_prefix: dict[str, list[str]] | None = None  # built on first use, which most workloads never reach
         self._scans: dict[str, tuple[list[int], int]] = {}
         """For each Indexed Job: the indexes that were open when last checked, and the first that was never checked."""
@@ -33,7 +42,23 @@ class Succeeded:
     def add(self, name: str) -> None:
         if name not in self.names and self._by_prefix is not None:
             self._by_prefix.setdefault(generate_name_of(name), []).append(name)
+        if self._indexes is not None and name not in self.abandoned:
+            self._indexes.add(_index_in(name))
         self.names[name] = None
+
+    @property
+    def has_success(self) -> bool:
+        return len(self.names) > len(self.abandoned)
+
+    def abandon(self, name: str) -> None:
+        self.abandoned[name] = None
+        self.add(name)
+
+    def indexes(self) -> set[int]:
+        """Return the completion indexes that have succeeded, if the workload is an Indexed Job."""
+        if self._indexes is None:
+            self._indexes = {_index_in(name) for name in self.names if name not in self.abandoned}
+        return self._indexes
 
     def generated_from(self, prefix: str) -> Sequence[str]:
         if self._by_prefix is None:

@@ -17,6 +17,7 @@ from gangsched.manifests.validation.cluster import validate_selector
 from gangsched.manifests.workloads.editing import Manifest, minimum_in, put
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.group_template import with_replicas_group
+from gangsched.manifests.workloads.idle_fields import warn_of_rollout
 from gangsched.manifests.workloads.replica_set import Replicated
 from gangsched.manifests.workloads.scheduling import MIN_COUNT, check_minimum, is_gang, with_pod_group
 from gangsched.manifests.workloads.workload import Member, Owner, Workload, require_matching_labels
@@ -46,6 +47,7 @@ class Deployment(Replicated):
             require_matching_labels(spec)
         if spec.get("paused"):
             workload.unmodelled("spec.paused")
+        warn_of_rollout(workload)
         template = spec.get("template") or {}
         digest = _earlier_hash(workload, template) or _hash(template)
         name = f"{meta.name}-{digest}"

@@ -157,7 +157,7 @@ class WorkloadKind(KindPlugin):
         return False
 
     def spec_of_role(self, manifest: Raw | None, role: str) -> Raw | None:
-        """The part of the manifest that has the deadline and the completions of this role's pods."""
+        """The part of the manifest that has the completions of this role's pods."""
         spec: Raw | None = dig(manifest, "spec")
         return spec
 

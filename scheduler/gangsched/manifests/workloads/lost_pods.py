@@ -26,7 +26,7 @@ class LostPod:
     used: Counter[str]
     """How often the earlier reactions of this workload have named each counter in ``Reaction.uses``."""
     exit_code: int | None = SIGTERM_EXIT
-    """The exit code of the pod's containers. None if its node has failed, so that nobody reports one."""
+    """The exit code of the pod's first failed container. None if its node has failed, so that nobody reports one."""
     is_disrupted: bool = True
     """Whether the pod has the condition DisruptionTarget. False if its own container has ended it."""
     is_deleted: bool = True
@@ -35,6 +35,10 @@ class LostPod:
     """True if the pod had ended before a drain deleted it. Only some built-in kinds are asked about such a pod."""
     timed_out: bool = False
     """True if the ``timeout`` of the first reaction has passed, and the replacement still has no node."""
+    is_past_deadline: bool = False
+    """True if the pod's own Job, which this workload has created, stops the pod at that Job's deadline."""
+    has_succeeded_pods: bool = False
+    """Whether a pod of the workload has succeeded."""
     find: Callable[[str], Raw | None]
     """Returns the manifest of another workload, ``Kind/namespace/name``, or None if the input lacks it."""
     _pods: Callable[[], Sequence[Pod]] = field(alias="pods")
@@ -65,6 +69,10 @@ class Reaction:
     """Whether the workload fails, and loses all its pods. If a replay lets no job fail, ``restarts`` holds instead."""
     keeps_pods: bool = False
     """With ``fails``: only the lost pod stays gone, and the others keep their nodes."""
+    abandons_pod: bool = False
+    """The lost pod is not replaced, and the workload stays active. With ``fails``, it fails when the others end."""
+    resets_deadline: bool = False
+    """With ``restarts``: the workload's ``activeDeadlineSeconds`` count from now."""
     recreates_group: bool = False
     """With ``restarts``: the PodGroup is created again, so Volcano must admit it again."""
     uses: tuple[str, ...] = ()

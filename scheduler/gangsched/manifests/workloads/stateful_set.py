@@ -9,6 +9,7 @@ from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.gangs import with_min_member
+from gangsched.manifests.workloads.idle_fields import warn_of_rollout, warn_of_scaling
 from gangsched.manifests.workloads.replica_set import Replicated
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.objects import ClusterObject, Pod, SelectorOwner
@@ -34,6 +35,8 @@ class StatefulSet(Replicated):
         workload.reserve(replicas, "spec", "replicas")
         if workload.context.strict:
             require_matching_labels(spec)
+        warn_of_rollout(workload)
+        warn_of_scaling(workload, replicas, is_ordered=self.creates_in_order(workload.manifest))
         claims = claim_templates(spec, "spec")
         template = without_replaced_volumes(spec.get("template"), claims)
         members = (stateful_member(name, ordinal) for ordinal in range(first, first + replicas))

@@ -72,6 +72,8 @@ class Workload:
     """The pods so far, by the path of their template."""
     jobs_with_later_pods: list[str] = field(factory=list, init=False)
     """The names of its Jobs so far that have more completions than they run at once."""
+    skips_indexes: bool = field(default=False, init=False)
+    """See ``Expansion``."""
     _names: dict[str, list[str]] = field(init=False)
     """By ``generateName``: the names of the pods that the workload already has. They are used before new ones."""
     _judged: set[str] = field(factory=set, init=False)
@@ -217,6 +219,7 @@ class Workload:
             raise error.under(*path) from None
         self._pods = child._pods
         self.jobs_with_later_pods += child.jobs_with_later_pods
+        self.skips_indexes |= child.skips_indexes
         self.templates.update(((*path, *own), pods) for own, pods in child.templates.items())
         return [evolve(obj, workload=self.identity) if isinstance(obj, Pod | PodGroup) else obj for obj in objects]
 

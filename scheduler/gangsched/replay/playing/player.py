@@ -171,6 +171,7 @@ class Player(Observer):
             grace=self.grace,
             listed_pods_exist=True,
             is_history=self.header.recorded,
+            keeps_run_times=self.header.recorded or self.header.format != "native",
             start=self.header.start,
         )
 

@@ -101,7 +101,7 @@ def _in_model(case: Case) -> Happened | None:
     is_run = bool(case.pods) and not is_observed(case.given, case.goal.job)
     cluster = case.after_run if is_run else case.given
     removals = cluster.engine.api_server.eviction_effects.removals
-    if not removals:
+    if not removals and not cluster.engine.api_server.eviction_effects.failed:
         return None
     if case.workload.startswith("Pod/") or _names_a_pod(case):
         pod = case.name.partition("/")[2]

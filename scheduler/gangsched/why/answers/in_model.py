@@ -62,7 +62,7 @@ def cause_and_remedies(case: Case) -> Answer:
     remedies = (evolve(remedy, assumes=case.question.assumed) for remedy in proved)
     start = _forecast(case, goal, finding)
     if start is not None and start.starts_in_seconds is not None:
-        finding.details += forecast_doubts(case.given, after_run, goal, start.starts_in_seconds)
+        finding.details += forecast_doubts(case.given, after_run, goal)
     answer = answer_of(after_run, goal, finding, case.name, pods, remedies=remedies, forecast=start)
     return evolve(answer, trials=prover.effort.trials, stopped_early=prover.effort.stopped_early)
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import chain
 from typing import Any
 
+from gangsched.host.job_ends import TTL
 from gangsched.manifests.dumps.facts import dig, keys_of
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
@@ -28,7 +29,8 @@ _NO_PODS = Forecast(reason="it has no pods")
 
 def workload_keys(given: Cluster) -> dict[str, None]:
     """The keys of all workloads that the input names, with or without pods."""
-    applied = given.engine.api_server.workloads.applied
+    workloads = given.engine.api_server.workloads
+    applied = (*workloads.applied, *(key for key in workloads.removed_by if key in workloads.ends))
     dumped = (
         key for kind in sorted(each.name for each in given.kinds if each.is_expanded) for key in given.facts.keys(kind)
     )
@@ -59,18 +61,38 @@ def finished(case: Case) -> Answer | None:
 
 def failed_by_eviction(case: Case) -> Answer | None:
     reason = case.given.engine.api_server.eviction_effects.failed.get(case.workload, "").partition(": ")[2]
-    return _answer(case, "finished", None, f"{capitalized(reason)}.") if reason else None
+    if not reason or case.given.engine.api_server.job_ends.state(case.workload) == "active":
+        return None
+    return _answer(case, "finished", None, f"{capitalized(reason)}.", details=_deletion_note(case))
+
+
+def _deletion_note(case: Case) -> tuple[str, ...]:
+    is_deleted = case.given.engine.api_server.workloads.removed_by.get(case.workload) == TTL
+    return (f"It was deleted after its {TTL}.",) if is_deleted else ()
 
 
 def completed(case: Case) -> Answer | None:
-    """An applied job whose last pods have succeeded in the model."""
+    """A job whose last pods have succeeded in the model."""
+    api, key = case.given.engine.api_server, case.workload
+    workloads, end = api.workloads, api.workloads.ends.get(key)
+    if not case.is_named or not api.job_ends.is_over(key):
+        return None
+    if end is not None and (end.how.rule or workloads.is_finished(key) or not workloads.has_succeeded_pods(key)):
+        return _answer(
+            case, "finished", None, f"It has succeeded. {end.how.text}".strip(), details=_deletion_note(case)
+        )
+    count = len(workloads.done(key)) - len(workloads.done(key).abandoned)
+    return _answer(case, "finished", None, f"It has no pod left, and {counted(count, 'pod')} of it succeeded.")
+
+
+def paused(case: Case) -> Answer | None:
+    """An applied job that has done a part of its work, and has no pod for the rest."""
     workloads, key = case.given.engine.api_server.workloads, case.workload
     if not case.is_named or key not in workloads.applied or not workloads.has_succeeded_pods(key):
         return None
-    if workloads.is_finished(key):
-        return _answer(case, "finished", None, "It has succeeded.")
-    count = len(workloads.done(key))
-    return _answer(case, "finished", None, f"It has no pod left, and {counted(count, 'pod')} of it succeeded.")
+    is_scaled_to_zero = dig(case.manifest, "spec", "parallelism") == 0
+    reason = "its parallelism is 0" if is_scaled_to_zero else "its pods were deleted; apply it again to create them"
+    return _answer(case, "waiting", "gated", f"it has work left, but {reason}.")
 
 
 def held_by_kueue(case: Case) -> Answer | None:
@@ -115,6 +137,8 @@ def not_expanded(case: Case) -> Answer | None:
 
 
 def suspended(case: Case) -> Answer | None:
+    if case.workload in case.given.engine.api_server.workloads.ends:
+        return None
     return _answer(case, "waiting", "gated", SUSPENDED_TEXT) if case.given.kinds.is_suspended(case.manifest) else None
 
 

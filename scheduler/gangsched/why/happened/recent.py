@@ -19,4 +19,6 @@ def failed_keys(given: Cluster, dumped: Dumped) -> list[str]:
     """The failed workloads and bare pods. The failure of a part is left to the answer on its owner."""
     workloads = (key for key, time in given.losses.failures.items() if is_recent(given, time))
     own = (key for key in (*workloads, *dumped.failed_pods()) if not dumped.is_owned(key))
-    return list(dict.fromkeys((*own, *given.engine.api_server.eviction_effects.failed)))
+    api = given.engine.api_server
+    in_model = (key for key in api.eviction_effects.failed if api.job_ends.state(key) == "failed")
+    return list(dict.fromkeys((*own, *in_model)))

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from gangsched.host.eviction_effects import EVICTION_API, Removal
-from gangsched.host.pod_failure import EXIT
+from gangsched.host.pod_failure import EXIT, JOB_DEADLINE, POD_DEADLINE
+from gangsched.host.workloads import End
+from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED
 from gangsched.why.happened.kueue import SUSPENDS
 from gangsched.why.model import Happened, Loss, LossCause
 from gangsched.why.state.cluster import Cluster
@@ -14,17 +16,24 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
     """``holder`` is a key of ``EvictionEffects.removals``. ``pod`` limits the answer to the pod with that key."""
     effects = cluster.engine.api_server.eviction_effects
     removals = [pair for pair in effects.removals.get(holder, {}).items() if pod in ("", pair[0])]
-    if not removals:
-        return None
     removals.sort(key=lambda pair: pair[1].time)
     losses = tuple(_loss(cluster, *pair) for pair in removals)
+    has_failed = holder in effects.failed and cluster.engine.api_server.job_ends.state(holder) == "failed"
+    end = cluster.engine.api_server.workloads.ends.get(holder) if has_failed else None
+    if end is not None and (not removals or end.how.reason == DEADLINE_EXCEEDED.reason):
+        return _without_a_loss(cluster, end, losses)
+    if not removals:
+        return None
     # When one victim restarts or ends its job, the rules are not asked about the others.
     latest = [each for _, each in removals if each.time == removals[-1][1].time]
     ruled = next((each for each in latest[::-1] if each.reaction), latest[-1])
     cause, _, gist = _worded(cluster, "", ruled)
+    if end is not None and end.how.reason:  # the Job has failed only later, as by a lower limit
+        ruled = ruled._replace(rule=end.how.rule, reaction=end.how.text, is_suspended=False)
+    failed_at = written(of_engine(cluster, end.time)) if end is not None and end.how.reason else losses[-1].time
     return Happened(
-        outcome="failed" if holder in effects.failed else "",
-        time=losses[-1].time if holder in effects.failed else None,
+        outcome="failed" if has_failed else "",
+        time=failed_at if has_failed else None,
         cause=cause,
         after=gist,
         losses=losses,
@@ -33,10 +42,26 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
     )
 
 
+def _without_a_loss(cluster: Cluster, end: End, earlier_losses: tuple[Loss, ...]) -> Happened:
+    """Tell of a failure that no known loss of a pod explains."""
+    is_deadline = end.how.reason == DEADLINE_EXCEEDED.reason
+    return Happened(
+        outcome="failed",
+        time=written(of_engine(cluster, end.time)),
+        cause="deadline" if is_deadline else None,
+        after="its deadline" if is_deadline else "",
+        losses=earlier_losses,
+        rule=end.how.rule,
+        reaction=end.how.text,
+    )
+
+
 def _loss(cluster: Cluster, pod: str, removal: Removal) -> Loss:
     cause, text, _ = _worded(cluster, f"pod/{pod.partition('/')[2]}", removal)
     time = written(of_engine(cluster, removal.time))
-    return Loss(cause, text, pod, removal.node, "" if cause == "exit" else removal.by, time, simulated=True)
+    return Loss(
+        cause, text, pod, removal.node, "" if cause in ("exit", "deadline") else removal.by, time, simulated=True
+    )
 
 
 def _worded(cluster: Cluster, pod: str, removal: Removal) -> tuple[LossCause, str, str]:
@@ -48,6 +73,14 @@ def _worded(cluster: Cluster, pod: str, removal: Removal) -> tuple[LossCause, st
         return "kueue", f"Kueue evicted {pod} {where}, {motive or f'for {by}'}.", "an eviction by Kueue"
     if not by:
         return "lost-node", f"Node {node} failed, and {pod} with it.", f"the loss of node {node}"
+    if by == POD_DEADLINE:
+        return (
+            "deadline",
+            f"The kubelet stopped {pod} on {node} at the pod's activeDeadlineSeconds.",
+            "a pod's deadline",
+        )
+    if by == JOB_DEADLINE:
+        return "deadline", f"The Job of {pod} stopped it at the Job's activeDeadlineSeconds.", "a Job's deadline"
     if (code := by.removeprefix(f"{EXIT}/")) != by:
         return "exit", f"A container of {pod} exited with code {code}.", f"an exit with code {code}"
     if by == EVICTION_API:

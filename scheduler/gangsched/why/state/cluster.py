@@ -13,6 +13,7 @@ from gangsched.engine.volcano.tasks import is_preemptable
 from gangsched.host.owners import belongs_to_node, owner_chain
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, keys_of
 from gangsched.manifests.dumps.losses import LossRecords
+from gangsched.manifests.dumps.present import newest_time
 from gangsched.why.caveats import Caveats
 from gangsched.why.model import Cause, Simulator
 from gangsched.why.state.attempt import Attempt, of_cycle, of_session
@@ -230,14 +231,7 @@ class Cluster:
     @cached_property
     def dump_time(self) -> int | None:
         """The newest time that a dump shows."""
-        if self.facts.read_at is not None:
-            return self.facts.latest_time
-        # The dump has not set the present: the engine is a replay's, or comes from a checkpoint of an earlier release.
-        times = [] if self.facts.latest_time is None else [self.facts.latest_time]
-        for pod in filter(has_server_uid, self.view.pods.values()) if self.facts.is_dump else ():
-            changes = (each.last_transition_time for each in pod.status.conditions)
-            times += filter(None, (pod.creation_timestamp, pod.status.start_time, *changes))
-        return max(times) if times and self.facts.is_dump else None
+        return newest_time(self.facts, self.view.pods.values())
 
     def is_stuck_terminating(self, pod: Pod) -> bool:
         """Whether the pod of a dump has outlasted its grace period, as it does with a finalizer or on a lost node."""

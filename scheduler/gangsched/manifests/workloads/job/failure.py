@@ -1,22 +1,28 @@
-"""What a lost pod does to a Job, as in Kubernetes 1.34 (matchPodFailurePolicy, isIndexFailed and syncJob)."""
+"""What a lost pod does to a Job, as in Kubernetes 1.34 (matchPodFailurePolicy and isIndexFailed)."""
 
 from __future__ import annotations
 
-import re
+from collections.abc import Sequence
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
-from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.job.pods import INDEX
+from gangsched.manifests.workloads.job.status import (
+    FAILED_INDEXES,
+    backoff_limit,
+    intervals_in,
+    judge_job,
+    reported_status,
+)
 from gangsched.manifests.workloads.lost_pods import RETRIES, LostPod, Reaction, for_either_signal, list_at, number_at
+from gangsched_framework.objects import Pod
 
-DEFAULT_BACKOFF_LIMIT = 6
-_NO_LIMIT = 2**31 - 1
 _INDEX_FAILURES = "batch.kubernetes.io/job-index-failure-count"
-_FAILED_INDEXES = "failed indexes"
+INDEXES_FAILED = "failed indexes"
+"""The counter of the indexes that are not tried again. Its name is part of a checkpoint."""
+_NOT_REPLACED = "A Job without completions replaces no pod after its first success."
 _IGNORE_DISRUPTIONS = "If its podFailurePolicy begins with Ignore for DisruptionTarget, such a loss does not count."
-_INTERVAL = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
 
 
 @frozen(kw_only=True)
@@ -41,97 +47,104 @@ def on_lost_pod(loss: LostPod) -> Reaction:
 def _reaction(loss: LostPod) -> Reaction:
     spec = dig(loss.manifest, "spec")
     verdict = verdict_of_job(loss, spec, dig(loss.manifest, "status"))
-    others_go_on = verdict.fails_index and not verdict.reason
-    may_succeed = others_go_on and dig(spec, "successPolicy")
+    loses_index = verdict.fails_index and not verdict.reason
+    may_succeed = loses_index and dig(spec, "successPolicy")
+    has_success = loss.has_succeeded_pods or number_at(loss.manifest, 0, "status", "succeeded") > 0
+    is_winding_down = has_success and dig(spec, "completions") is None and not verdict.reason
     # The API server accepts a podFailurePolicy only with restartPolicy Never.
     can_ignore = loss.is_disrupted and dig(spec, "template", "spec", "restartPolicy") == "Never"
     return Reaction(
         rule=verdict.rule,
-        text=verdict.text,
-        fails=bool(verdict.reason) or others_go_on,
-        keeps_pods=others_go_on,
+        text=f"{verdict.text} {_NOT_REPLACED}" if is_winding_down else verdict.text,
+        fails=bool(verdict.reason) or (loses_index and not may_succeed),
+        keeps_pods=loses_index,
+        abandons_pod=loses_index or is_winding_down,
         uses=verdict.uses,
-        caveat="its successPolicy is not read, and may let it succeed without the failed index" if may_succeed else "",
+        caveat="it has lost an index, and fails unless the others meet its successPolicy" if may_succeed else "",
         prevention=_IGNORE_DISRUPTIONS if can_ignore else "",
     )
 
 
 def verdict_of_job(loss: LostPod, spec: object, status: object, prefix: str = "") -> Verdict:
-    """The verdict of the Job with this spec and status. The names of its counters start with ``prefix``."""
-    action, message = _first_match(loss, items_at(spec, "podFailurePolicy", "rules"))
-    if action == "Ignore":
+    """Count the lost pod, and judge the Job with this spec and status. Its counters' names start with ``prefix``."""
+    # A pod that the controller stops itself passes through no rule.
+    action, message = ("Ignore", "") if loss.is_past_deadline else _first_match(loss, spec)
+    if action == "Ignore" and not loss.is_past_deadline:
         return Verdict(rule="podFailurePolicy", text="Its podFailurePolicy ignores the lost pod.")
-    if action == "FailJob":
-        text = "Its podFailurePolicy fails the Job."
-        return Verdict(rule="podFailurePolicy", text=text, reason="PodFailurePolicy", message=message)
-    has_limit_per_index = dig(spec, "backoffLimitPerIndex") is not None
-    limit = number_at(spec, _NO_LIMIT if has_limit_per_index else DEFAULT_BACKOFF_LIMIT, "backoffLimit")
-    retries = f"{prefix}{RETRIES}"
-    if number_at(status, 0, "failed") + loss.used[retries] >= limit:
-        return Verdict(
-            rule="backoffLimit",
-            text=f"The Job has lost more pods than its backoffLimit of {limit}.",
-            reason="BackoffLimitExceeded",
-            message="Job has reached the specified backoff limit",
-        )
-    if has_limit_per_index:
-        return _verdict_of_index(loss, spec, status, prefix, by_policy=action == "FailIndex")
-    return Verdict(rule="backoffLimit", text=f"The pod counts against a backoffLimit of {limit}.", uses=(retries,))
+    of_pod, reported = _counted(loss, spec, prefix, action), reported_status(status)
+    earlier_indexes = reported.failed_indexes + loss.used[f"{prefix}{INDEXES_FAILED}"]
+    after_loss = reported._replace(
+        failed=reported.failed + loss.used[f"{prefix}{RETRIES}"] + (action != "Ignore"),
+        failed_indexes=earlier_indexes + 1 if of_pod.fails_index else 0,
+        is_past_deadline=loss.is_past_deadline,
+        fail_job_message=message if action == "FailJob" else "",
+    )
+    if (ending := judge_job(spec, after_loss)) is None:
+        return of_pod
+    if ending is FAILED_INDEXES:  # the rule that has failed the last index says more
+        return evolve(of_pod, reason=ending.reason, message=ending.message)
+    return Verdict(rule=ending.rule, text=ending.text, reason=ending.reason, message=ending.message)
 
 
-def _verdict_of_index(loss: LostPod, spec: object, status: object, prefix: str, *, by_policy: bool) -> Verdict:
-    annotations, limit = loss.pod.annotations, number_at(spec, 0, "backoffLimitPerIndex")
-    index = annotations.get(INDEX) or loss.pod.labels.get(INDEX, "")
-    of_index, of_job, failed_indexes = (f"{prefix}{name}" for name in (f"index {index}", RETRIES, _FAILED_INDEXES))
-    dumped = _INTERVAL.fullmatch(annotations.get(_INDEX_FAILURES, ""))
-    if not by_policy and (int(dumped[1]) if dumped else 0) + loss.used[of_index] < limit:
+def _counted(loss: LostPod, spec: object, prefix: str, action: str) -> Verdict:
+    """Return the limits against which the pod counts, and whether it fails its index."""
+    of_job = f"{prefix}{RETRIES}"
+    if dig(spec, "backoffLimitPerIndex") is None:
+        text = f"The pod counts against a backoffLimit of {backoff_limit(spec)}."
+        return Verdict(rule="backoffLimit", text=text, uses=(of_job,))
+    limit, of_index = number_at(spec, 0, "backoffLimitPerIndex"), f"{prefix}{counter_of_index(loss.pod)}"
+    dumped = intervals_in(loss.pod.annotations.get(_INDEX_FAILURES, ""))
+    if action != "FailIndex" and (dumped[0].start if dumped else 0) + loss.used[of_index] < limit:
         text = f"The pod counts against a backoffLimitPerIndex of {limit}."
         return Verdict(rule="backoffLimitPerIndex", text=text, uses=(of_job, of_index))
-    failed = _size(text_at(status, "failedIndexes")) + loss.used[failed_indexes] + 1
-    if failed > (most := number_at(spec, _NO_LIMIT, "maxFailedIndexes")):
-        return Verdict(
-            rule="maxFailedIndexes",
-            text=f"More indexes have failed than the Job's maxFailedIndexes of {most}.",
-            reason="MaxFailedIndexesExceeded",
-            message="Job has exceeded the specified maximal number of failed indexes",
-        )
-    was_last = failed + number_at(status, 0, "succeeded") >= number_at(spec, 1, "completions")
+    index = _index(loss.pod)
+    unless = ", unless they meet its successPolicy" if dig(spec, "successPolicy") else ""
     return Verdict(
-        rule="podFailurePolicy" if by_policy else "backoffLimitPerIndex",
-        text=f"Index {index} is not tried again, so the Job fails once its other indexes have ended.",
-        uses=(of_job, failed_indexes),
-        reason="FailedIndexes" if was_last else "",
-        message="Job has failed indexes",
+        rule="podFailurePolicy" if action == "FailIndex" else "backoffLimitPerIndex",
+        text=f"Index {index} is not tried again, so the Job fails once its other indexes have ended{unless}.",
+        uses=(of_job, f"{prefix}{INDEXES_FAILED}"),
         fails_index=True,
     )
 
 
-def _size(intervals: str) -> int:
-    """The number of indexes in a text such as ``1,3-5``."""
-    return sum(int(last or first) - int(first) + 1 for first, last in _INTERVAL.findall(intervals))
+def counter_of_index(pod: Pod) -> str:
+    """Return the name under which ``LostPod.used`` counts the failures of the pod's index."""
+    return f"index {_index(pod)}"
 
 
-def _first_match(loss: LostPod, rules: list[Raw]) -> tuple[str, str]:
+def _index(pod: Pod) -> str:
+    return pod.annotations.get(INDEX) or pod.labels.get(INDEX, "")
+
+
+def _first_match(loss: LostPod, spec: object) -> tuple[str, str]:
     """The action of the first rule that matches, and the message with which it would fail the Job."""
-    for number, rule in enumerate(rules):
+    conditions = {each.type: each.status for each in loss.pod.status.conditions}
+    # Both schedulers, the Eviction API and the controllers that clear a failed node set this condition.
+    if loss.is_disrupted:
+        conditions["DisruptionTarget"] = "True"
+    for number, rule in enumerate(items_at(spec, "podFailurePolicy", "rules")):
         action = text_at(rule, "action")
         matching = f"matching {action} rule at index {number}"
-        if container := _container_that_matches(loss, dig(rule, "onExitCodes")):
-            exit_code = f"exit code {loss.exit_code}"
-            return action, f"Container {container} for pod {loss.pod.key} failed with {exit_code} {matching}"
-        # Both schedulers, the Eviction API and the controllers that clear a failed node set this condition.
-        patterns = ((each.get("type"), text_at(each, "status") or "True") for each in items_at(rule, "onPodConditions"))
-        if loss.is_disrupted and ("DisruptionTarget", "True") in patterns:
-            return action, f"Pod {loss.pod.key} has condition DisruptionTarget {matching}"
+        for container, code in _exit_codes(loss):
+            if _matches(dig(rule, "onExitCodes"), container, code):
+                return action, f"Container {container} for pod {loss.pod.key} failed with exit code {code} {matching}"
+        for pattern in items_at(rule, "onPodConditions"):
+            if conditions.get(kind := text_at(pattern, "type")) == (text_at(pattern, "status") or "True"):
+                return action, f"Pod {loss.pod.key} has condition {kind} {matching}"
     return "Count", ""
 
 
-def _container_that_matches(loss: LostPod, on_exit_codes: object) -> str:
-    """The name of the first container whose exit code matches, or ''."""
-    is_listed = loss.exit_code in list_at(on_exit_codes, "values")
-    if loss.exit_code is None or text_at(on_exit_codes, "operator") != ("In" if is_listed else "NotIn"):
-        return ""
-    spec, wanted = loss.pod.spec, text_at(on_exit_codes, "containerName")
-    # An init container that is no sidecar has exited with 0, which never matches.
+def _exit_codes(loss: LostPod) -> Sequence[tuple[str, int]]:
+    """Return each container's name and exit code. If the status lists none, all that ran have the pod's code."""
+    if loss.pod.status.exit_codes or loss.exit_code is None:
+        return loss.pod.status.exit_codes
+    spec = loss.pod.spec
+    # An init container that is no sidecar has exited with 0.
     running = (*spec.containers, *(each for each in spec.init_containers if each.restart_policy == "Always"))
-    return next((each.name for each in running if wanted in ("", each.name)), "")
+    return [(each.name, loss.exit_code) for each in running]
+
+
+def _matches(on_exit_codes: object, container: str, code: int) -> bool:
+    if code == 0 or text_at(on_exit_codes, "containerName") not in ("", container):
+        return False
+    return text_at(on_exit_codes, "operator") == ("In" if code in list_at(on_exit_codes, "values") else "NotIn")

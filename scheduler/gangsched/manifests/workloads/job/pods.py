@@ -11,9 +11,11 @@ from itertools import filterfalse, islice
 from typing import Any
 
 from gangsched.documents.errors import Step, describe, found, missing, not_one_of
+from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.group_template import with_template_group
+from gangsched.manifests.workloads.idle_fields import warn_of_job_fields
 from gangsched.manifests.workloads.scheduling import check_minimum, with_pod_group
 from gangsched.manifests.workloads.workload import Member, Owner, Workload
 from gangsched_framework.objects import ClusterObject, Pod
@@ -25,9 +27,21 @@ _RESTART_POLICIES = ("OnFailure", "Never")
 
 def expand_job(workload: Workload) -> list[ClusterObject]:
     """The pods of a Job and its PodGroup, if it wants one."""
+    _keep_default_completions(workload)
     spec, meta = workload.spec, workload.meta
     pods = job_pods(workload, spec, meta.name, ("spec",))
     return with_job_group(workload, pods, spec, meta.name, meta.annotations, ("spec",))
+
+
+def _keep_default_completions(workload: Workload) -> None:
+    """Give an updated Job the one completion that it got at its creation, when it set neither of the two counts."""
+    earlier, spec = workload.earlier.workload, workload.spec
+    if earlier is None or earlier.key != workload.key or spec.get("completions") is not None:
+        return
+    if (old := dig(earlier.manifest, "spec")) is None or spec.get("parallelism") is None:
+        return
+    if old.get("completions") == 1 or (old.get("completions") is None and old.get("parallelism") is None):
+        workload.manifest = {**workload.manifest, "spec": {**spec, "completions": 1}}
 
 
 def job_pods(
@@ -52,6 +66,7 @@ def job_pods(
         _validate_fields(workload, spec, path)
     if spec.get("managedBy") not in (None, "kubernetes.io/job-controller"):
         workload.unmodelled("spec.managedBy")
+    warn_of_job_fields(workload, spec, path)
     if workload.suspended(spec, *path):
         pods = 0
     indexes = _indexes(workload, spec, name, pods)
@@ -77,7 +92,7 @@ def _pod_count(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> int:
 def _indexes(workload: Workload, spec: Raw, name: str, pods: int) -> Iterable[int]:
     """The completion indexes to run now.
 
-    If they cannot all run at once, these are the lowest that have not succeeded.
+    If they cannot all run at once, these are the ones that run already, and then the lowest that have not ended.
     """
     completions = spec.get("completions") or 0
     if completions > pods:
@@ -93,7 +108,12 @@ def _indexes(workload: Workload, spec: Raw, name: str, pods: int) -> Iterable[in
         return workload.take_succeeded(f"{name}-{index}-")
 
     if sample is None:
-        return workload.earlier.succeeded.open_indexes(name, completions, pods, has_succeeded)
+        lowest = workload.earlier.succeeded.open_indexes(name, completions, pods, has_succeeded)
+        running = (_index_of(pod) for pod in workload.earlier.running.get(name, ()) if INDEX in pod.annotations)
+        preferred = dict.fromkeys(index for index in (*running, *lowest) if index < completions)
+        chosen = sorted(islice(preferred, pods))
+        workload.skips_indexes |= chosen != lowest
+        return chosen
     newest = _index_of(sample.newest)
     return [newest, *islice(filterfalse(has_succeeded, range(newest + 1, completions)), pods - sample.pods)]
 

@@ -27,6 +27,7 @@ def _reaction(loss: LostPod) -> Reaction:
             text=f"{verdict.text} Without a failurePolicy, a failed Job fails the JobSet.",
             fails=True,
             keeps_pods=not verdict.reason,
+            abandons_pod=not verdict.reason,
             uses=verdict.uses,
         )
     if verdict.reason:
@@ -72,7 +73,7 @@ def _by_failure_policy(loss: LostPod, policy: object, verdict: Verdict) -> React
         text = f"{verdict.text} The JobSet has used its maxRestarts of {most}."
         return Reaction(rule="maxRestarts", text=text, restarts=pods, fails=True, uses=uses)
     text = f"{verdict.text} The failurePolicy then restarts {what}."
-    return Reaction(rule=rule, text=text, restarts=pods, uses=uses)
+    return Reaction(rule=rule, text=text, restarts=pods, resets_deadline=counter == _RESTARTS, uses=uses)
 
 
 def _applies(rule: Raw, loss: LostPod, verdict: Verdict) -> bool:

@@ -1,0 +1,39 @@
+"""Reads the ``activeDeadlineSeconds`` of a workload of any kind."""
+
+from __future__ import annotations
+
+from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.lost_pods import number_at
+
+_FIELD = "activeDeadlineSeconds"
+
+
+def deadline_of(manifest: Raw | None) -> int | None:
+    """Return the seconds for which the workload may be active, or None if it has no deadline."""
+    spec = dig(manifest, "spec")
+    for seconds in (dig(spec, _FIELD), dig(spec, "runPolicy", _FIELD)):
+        if isinstance(seconds, int):
+            is_unset = seconds == 0 and text_at(manifest, "kind") == "TrainJob"  # there, 0 is the default
+            return None if is_unset or seconds < 0 else seconds
+    return None
+
+
+def deadlines_of_children(manifest: Raw | None, namespace: str) -> dict[str, int]:
+    """Return the deadline of each Job of a JobSet that has one, by the Job's key."""
+    return {
+        key_of("Job", namespace, f"{text_at(manifest, 'metadata', 'name')}-{text_at(role, 'name')}-{replica}"): seconds
+        for role in items_at(manifest, "spec", "replicatedJobs")
+        if (seconds := deadline_of(role.get("template"))) is not None
+        for replica in range(number_at(role, 1, "replicas"))
+    }
+
+
+def caveat_on_deadline(manifest: Raw | None) -> str:
+    """Say which pods a real cluster may keep after the workload's deadline. Return '' if it keeps none."""
+    kind, spec = text_at(manifest, "kind"), dig(manifest, "spec")
+    if kind == "MPIJob" and text_at(spec, "runPolicy", "cleanPodPolicy") not in ("All", "Running"):
+        return "its deadline removes all its pods here, but without a cleanPodPolicy its workers may stay"
+    if kind == "RayJob" and (dig(spec, "deletionStrategy") or dig(spec, "ttlSecondsAfterFinished")):
+        return "its deletionStrategy and ttlSecondsAfterFinished are not read, and may keep pods past its deadline"
+    return ""

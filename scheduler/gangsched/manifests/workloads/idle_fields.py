@@ -1,0 +1,75 @@
+"""Warns of the fields of a Job, Deployment or StatefulSet that are not modelled, at the moment when they would act."""
+
+from __future__ import annotations
+
+import re
+
+from gangsched.documents.errors import Step, describe
+from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.lost_pods import number_at
+from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.errors import path_text
+
+_INDEXES = re.compile(r"([0-9]+(-[0-9]+)?(,|$))*")
+_RETENTION = "persistentVolumeClaimRetentionPolicy"
+_PACE_OF_ROLLOUT = (
+    "strategy.rollingUpdate.maxSurge",
+    "strategy.rollingUpdate.maxUnavailable",
+    "updateStrategy.rollingUpdate.maxUnavailable",
+)
+
+
+def warn_of_job_fields(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> None:
+    """Warn of a ``successPolicy`` that cannot be read, or whose Job is only a part of another workload."""
+    if not spec.get("successPolicy"):
+        return
+    if path != ("spec",):
+        workload.unmodelled(path_text((*path, "successPolicy")))
+    for rule in items_at(spec, "successPolicy", "rules"):
+        if not _INDEXES.fullmatch(listed := text_at(rule, "succeededIndexes")):
+            text = f"succeededIndexes: found {describe(listed)}, but a cluster accepts only a list such as 0,2-4"
+            workload.context.warn_once("succeededIndexes", text)
+
+
+def warn_of_rollout(workload: Workload) -> None:
+    """If a new template replaces running pods, name the fields that would make a real controller do so in steps."""
+    spec, earlier = workload.spec, workload.earlier
+    old = dig(earlier.workload and earlier.workload.manifest, "spec")
+    if old is None or not earlier.running or old.get("template") == spec.get("template"):
+        return
+    strategy = "strategy" if "strategy" in spec else "updateStrategy"
+    if dig(spec, strategy, "type") in ("Recreate", "OnDelete"):
+        return
+    fields = [name for name in _PACE_OF_ROLLOUT if dig(spec, *name.split(".")) is not None]
+    if not fields and dig(spec, strategy, "type"):
+        fields.append(f"{strategy}.type RollingUpdate")
+    if spec.get("minReadySeconds"):
+        fields.append("minReadySeconds")
+    for name in fields:
+        workload.context.warn_once(f"rollout {name}", f"spec.{name} is not modelled, so the pods are replaced at once")
+
+
+def warn_of_scaling(workload: Workload, replicas: int, *, is_ordered: bool) -> None:
+    """Name the fields that would delay the new pods of a StatefulSet, or delete the claims of its removed ones."""
+    before = len(workload.earlier.names)
+    if is_ordered and replicas > max(before, 1) and number_at(workload.spec, 0, "minReadySeconds"):
+        workload.unmodelled("spec.minReadySeconds")
+    if replicas < before and _deletes_claims(workload.manifest, "whenScaled"):
+        workload.unmodelled(f"spec.{_RETENTION}.whenScaled")
+
+
+def idle_at_deletion(manifest: Raw | None) -> str:
+    """Return a warning for a workload that is being deleted, or ''."""
+    is_idle = _deletes_claims(manifest, "whenDeleted")
+    return f"spec.{_RETENTION}.whenDeleted is not modelled, so its claims stay" if is_idle else ""
+
+
+def idle_at_termination(manifest: Raw | None) -> str:
+    """Return a warning for a workload whose pod has begun to terminate, or ''."""
+    is_idle = dig(manifest, "spec", "podReplacementPolicy") == "TerminatingOrFailed"
+    return "spec.podReplacementPolicy is not modelled, so no pod is replaced while it terminates" if is_idle else ""
+
+
+def _deletes_claims(manifest: Raw | None, when: str) -> bool:
+    return dig(manifest, "spec", _RETENTION, when) == "Delete" and bool(dig(manifest, "spec", "volumeClaimTemplates"))
