@@ -13,7 +13,14 @@ from typing import Any
 from gangsched.live.client.api import Manifest
 from gangsched.live.client.redact import COMMANDS, is_built_in, is_pod_spec, type_name, wanted_fields
 from gangsched.live.recording.annotations import is_key_read, is_value_read
-from gangsched.live.recording.secrets import is_named_as_secret, is_number, is_plain, is_setting, without_log
+from gangsched.live.recording.secrets import (
+    has_credentials,
+    is_named_as_secret,
+    is_number,
+    is_plain,
+    is_setting,
+    without_log,
+)
 from gangsched.manifests.reading.shapes import known_fields
 
 _MESSAGES = ("message", "errorMessage", "reason")
@@ -27,9 +34,12 @@ _ONLY_NAMES_AND_NUMBERS = frozenset(
 
 _LABELS = re.compile("(labels|selector)$|^(matchExpressions|tolerations|taints)$", re.IGNORECASE)
 _NAMES = re.compile("^(name|namespace|uid|image)$|(Name|Image)$")
+_OBJECT_NAME = re.compile("[a-z0-9.-]*")
 _RUNS_OR_PRINTS = re.compile(
     r"(^(environment|cmd|script|logs?|stdout|stderr|headers)|Envs?|EnvVars|Args|Command|Script|Probe|Headers)$"
 )
+_MEASURES = re.compile("(seconds|ttl|timeout|count|limit|budget|quota|rate|size|length|port)$", re.IGNORECASE)
+"""A number under such a name is no secret, as in ``tokenBudget``."""
 _CONTENT = ("data", "stringData", "binaryData")
 """The fields of a Secret or a ConfigMap."""
 
@@ -162,26 +172,28 @@ def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
     """
     if _is_always_kept(name, value):
         return False
+    if isinstance(value, int | float):
+        return _is_labelled_as_secret(name, value, holder) and not _MEASURES.search(name)
     if name in COMMANDS or _RUNS_OR_PRINTS.search(name) or name == "managedFields":
         return True
     if name in _CONTENT and holder.get("kind") in ("Secret", "ConfigMap"):
         return True
     if _is_labelled_as_secret(name, value, holder):
         return True
-    if name in _MESSAGES or (_NAMES.search(name) and "://" not in str(value)):
+    if name in _MESSAGES:
         return False
+    if _NAMES.search(name) and isinstance(value, str):
+        return not _OBJECT_NAME.fullmatch(value) and ("://" in value or has_credentials(value))
     return _has_free_text(value)
 
 
 def _is_always_kept(name: str, value: Any) -> bool:
     """Return whether a field of a custom resource stays in a cluster dump even if its name suggests a secret.
 
-    Such a field is null, a number, a resource quantity or a set of labels, or it contains a pod spec.
+    Such a field is null, a boolean, a resource quantity or a set of labels, or it contains a pod spec.
     """
     is_resource = "/" in name and is_number(value)
-    return bool(
-        value is None or isinstance(value, int | float) or is_resource or _LABELS.search(name) or _has_pods(value)
-    )
+    return bool(isinstance(value, bool | None) or is_resource or _LABELS.search(name) or _has_pods(value))
 
 
 def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
@@ -203,7 +215,8 @@ def _has_free_text(value: Any) -> bool:
     False, because the caller checks each field of a mapping separately.
     """
     if isinstance(value, list):
-        return any(map(_has_free_text, value))
+        words = " ".join(str(each) for each in value if isinstance(each, str | int))  # an option, and then its value
+        return any(map(_has_free_text, value)) or has_credentials(words)
     return isinstance(value, str) and not is_setting(value)
 
 

@@ -1,4 +1,8 @@
-"""Guesses from a key or a text whether it may hold a secret, and cuts logs out of messages."""
+"""Guesses from a key or a text whether it may hold a secret, and cuts logs out of messages.
+
+``without_credentials`` is the one filter. A message keeps the rest of its text; any other value that it would change is
+dropped whole.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +10,7 @@ import re
 from functools import lru_cache
 
 _SECRET_STEMS = (
-    "passw|passphrase|(?:db|pg)pass|pwd|secret|token(?!iz)|credential|bearer|cookie|webhook"
+    "passw|passphrase|passcode|(?:db|pg|ssh|store|key)pass|pwd|secret|token(?!iz)|credential|bearer|cookie|webhook"
     "|(?:api|access|account|auth|licen[cs]e|private|ssh)[_-]?key"
 )
 _SECRET_KEY = re.compile(
@@ -15,11 +19,13 @@ _SECRET_KEY = re.compile(
 _BETWEEN_WORDS = re.compile(r"[\W_]+|(?<=[a-z0-9])(?=[A-Z])")
 _NUMBER = re.compile(r"\d+(\.\d+)?[a-zA-Z]{0,2}")
 
-_TOKEN = (
-    r"\b(?:hf_|gh[pousr]_|github_pat_|glpat-|sk-|xox.-|AKIA|eyJ)[\w.-]{16,}"  # the formats of well-known services
-    r"|(?=[a-zA-Z]*\d)(?=\d*[a-zA-Z])[a-zA-Z\d]{20,}"  # a long run of letters and digits
+_RUN = re.compile(r"[a-zA-Z\d]{20,}")
+_ENCODED = re.compile(r"[\w+/-]{32,}")
+_CAMEL_CASE = re.compile(r"(?:[A-Z][a-z]+)*[A-Z]{1,4}v?\d{1,3}(?:[A-Z][a-z]+)+")
+"""A reason such as EC2NodeClassNotReady."""
+_BEFORE_NAME = re.compile(
+    r'(?:\w[-/_]|sha\d+:|/[\w.-]+:|(?:pod|job|node|claim|volume|container|sandbox)s? \\?"?)$', re.IGNORECASE
 )
-_HAS_TOKEN = re.compile(_TOKEN)
 _LONGEST_PLAIN = 63
 _PLAIN_ITEM = r"(?:[\w.+%-]|(?<=\d):(?=\d))*"
 _PLAIN = re.compile(rf"{_PLAIN_ITEM}(?:/{_PLAIN_ITEM})?")
@@ -41,15 +47,26 @@ _START_OF_LOG = re.compile(
 )
 """A log begins where this ends. Ray, Spark and the kubelet introduce one in these ways."""
 _REFUSAL_BY_WEBHOOK = "denied the request"
-_SECRET_NAME = rf"(?:{_SECRET_STEMS}|\bpass\b)"
+_NAME = re.compile(
+    r"""(?<![\w.-])(?P<name>[\w.-]++)"""
+    r"""(?P<sign>[\\"']*+,? ?[\\"']*+[Vv]alue[\\"']*+: ?|[\\"']*+(?: ?=>? ?|: *)|>| is | )"""
+)
+"""A name and what parts it from its value: in JSON, YAML, XML, Go, an environment, a command or a sentence."""
+_VALUE = re.compile(r"""\\".*?\\"|"(?:\\.|[^"\\])*"|b?'[^']*'|\[[^\]]*\]|["']?[^\s,&"\]}]+""")
+_PASSWORD = re.compile(r"(?:passw(?:or)?d|passphrase|pwd|_pass)$", re.IGNORECASE)
 _CREDENTIALS_IN_TEXT = (
+    re.compile(  # the formats of well-known services
+        r"()(?<![a-zA-Z\d-])(?:hf_|gh[pousr]_|github_pat_|glpat-|sk-|[sr]k_(?:live|test)_|xox.-|A[KS]IA|AIza|ya29\.|eyJ"
+        r"|npm_|pypi-Ag|nvapi-|dckr_pat_|hv[sb]\.|SG\.)[\w.-]{16,}"
+    ),
+    re.compile(r"()-----BEGIN [A-Z ]*PRIVATE KEY.*", re.DOTALL),
     re.compile(r"(://)[^\s/]+(?=@)"),  # the user and password of a URL
+    re.compile(r"""(^|[\s"'=]|//)[\w.-]++:(?!//)[^\s"]{1,200}(?=@(?!sha\d+:))"""),  # the same without a scheme
     re.compile(r"([?&][\w-]*(?:sig|signature|key|code|auth)=)[^\s&\"]+", re.IGNORECASE),  # a signed URL
-    re.compile(r"(\s)[^\s:]+:\S+(?=@tcp\()"),  # the user and password of a MySQL address
-    re.compile(rf"""({_SECRET_NAME}\w*=|\bBearer |Authorization: Basic )(?:\\?".*?"|'.*?'|[^\s,&"]+)""", re.IGNORECASE),
-    re.compile(rf"(\s--[\w-]*{_SECRET_NAME}[\w-]* )\S+", re.IGNORECASE),  # an option of a command
-    re.compile(rf'({_SECRET_NAME}[\w-]*\\?": ?\\?")(?:\\[^"]|[^"\\])+', re.IGNORECASE),  # a field of JSON
-    re.compile(rf"([\[{{ ]\w*{_SECRET_NAME}\w*:)[^\s\]}}]+", re.IGNORECASE),  # a field as Go prints it
+    re.compile(r'(\bhooks\.[\w.-]+/|/api/webhooks/)[^\s"]+'),  # the URL of a chat's webhook
+    re.compile(r"""(\bBearer |Authorization\W{1,6}(?:Basic|Token|ApiKey) )[^\s,"']+""", re.IGNORECASE),
+    re.compile(r'(\bCookie: )[^"\n]+'),
+    re.compile(r"((?:^|\s)(?:-u|--user)[ =][^\s:]+:|(?:^|\s)-p ?(?![/\s]))\S+"),  # the options of curl and of logins
     re.compile(r"(Invalid value: )[\w.*&\[\]]*\{.*"),  # the API server quotes a whole spec, with its environment
     re.compile(r'(invalid environment variable \\?"\w*=).*'),
     re.compile(r'(\bexec: \\?")[^"\s]*\s[^"]*'),  # a whole command line, which the runtime took for a program's name
@@ -78,7 +95,7 @@ def is_number(value: object) -> bool:
 
 def is_plain(text: str) -> bool:
     """Return whether the text is a short name, number or time, or a short comma-separated list of such values."""
-    if len(text) > _LONGEST_PLAIN or _HAS_TOKEN.search(text):
+    if len(text) > _LONGEST_PLAIN or _may_hold_token(text):
         return False
     return all(_PLAIN.fullmatch(item.strip(" ")) for item in text.split(","))
 
@@ -89,7 +106,70 @@ def is_setting(text: str) -> bool:
     This check accepts more texts than ``is_plain`` does, because the spec of a custom resource may hold harmless paths,
     expressions and schedules.
     """
-    return len(text) <= _LONGEST_SETTING and not _NO_SETTING.search(text) and not _HAS_TOKEN.search(text)
+    return len(text) <= _LONGEST_SETTING and not _NO_SETTING.search(text) and not _may_hold_token(text)
+
+
+def has_credentials(text: str) -> bool:
+    return without_credentials(text) != text
+
+
+@lru_cache(maxsize=4096)
+def _may_hold_token(value: str) -> bool:
+    """A value has no words around it that could show a long run of letters and digits to be a name."""
+    return has_credentials(value) or any(map(_is_random, _RUN.findall(value)))
+
+
+def without_credentials(text: str) -> str:
+    """Return the text with ``[dropped]`` for each credential that its form or its name gives away."""
+    for credential in _CREDENTIALS_IN_TEXT:
+        text = credential.sub(rf"\1{_CUT}", text)
+    text = _ENCODED.sub(lambda run: _CUT if _is_base64(run[0]) else run[0], _without_named_values(text))
+    return _RUN.sub(lambda run: _CUT if _is_random(run[0]) and not _is_in_name(run) else run[0], text)
+
+
+def _is_random(run: str) -> bool:
+    return not (run.isalpha() or run.isdigit() or _CAMEL_CASE.fullmatch(run))
+
+
+def _is_base64(run: str) -> bool:
+    """Whether each letter case makes up a quarter of the text, as it does in no path or name."""
+    return 4 * min(sum(map(str.isupper, run)), sum(map(str.islower, run))) >= len(run)
+
+
+def _is_in_name(run: re.Match[str]) -> bool:
+    """Whether the run is a digest or a part of an object's name. ``why`` finds objects by the names in messages."""
+    text, start = run.string, run.start()
+    is_joined = text.startswith("-", run.end()) or _BEFORE_NAME.search(text, max(0, start - _LONGEST_PLAIN), start)
+    return run[0].islower() and bool(is_joined)
+
+
+def _without_named_values(text: str) -> str:
+    parts, end = [], 0
+    for name in _NAME.finditer(text):
+        if name.start() >= end and _suggests_secret(name["name"]) and (value := _VALUE.match(text, name.end())):
+            if is_named_as_secret(name["name"], value[0]) and _is_assigned(name, value):
+                parts += [text[end : value.start()], _CUT]
+                end = value.end()
+    return "".join((*parts, text[end:]))
+
+
+def _is_assigned(named: re.Match[str], value: re.Match[str]) -> bool:
+    """Whether the text after a name such as ``token`` is its value, not the rest of a sentence or an image's tag."""
+    text, name, sign = named.string, named["name"], named["sign"]
+    if name.lower() in ("key", "keys"):  # of a label or a taint
+        return False
+    if "=" in sign or "value" in sign.lower() or name.startswith("-"):
+        return True
+    if text.endswith("/", 0, named.start()):
+        return False
+    is_quoted, is_word = value[0].endswith(("'", '"')), value[0].rstrip(".:;)").replace("'", "").isalpha()
+    if not sign.endswith(" ") or (is_quoted and ":" in sign):
+        return True
+    if _PASSWORD.search(name):
+        return is_quoted or not is_word or (":" in sign and not text.startswith(" ", value.end()))
+    last_word = _BETWEEN_WORDS.split(name)[-1].lower()
+    introduces_value = _suggests_secret(last_word) if ":" in sign else last_word in ("token", "key", "apikey")
+    return introduces_value and (is_quoted or not is_word)
 
 
 def without_log(message: str) -> str:
@@ -105,6 +185,5 @@ def without_log(message: str) -> str:
     if start := _START_OF_LOG.search(kept):
         kept = kept[: start.end()]
     is_cut = kept != message
-    for credential in _CREDENTIALS_IN_TEXT:
-        kept = credential.sub(rf"\1{_CUT}", kept)
+    kept = without_credentials(kept)
     return f"{kept.rstrip()} {_CUT}" if is_cut else kept
