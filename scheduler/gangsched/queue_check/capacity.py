@@ -6,9 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce
 
 from gangsched.manifests.kueue.objects import Cohort
+from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched.queue_check.problems import Problem, problem
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.objects import Node, Queue
+from gangsched_framework.policies import NODE_GROUP
 from gangsched_framework.quantity import MILLI, UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, NOTHING, PODS, Resources
 
@@ -27,12 +29,16 @@ def doubts(queues: QueueSet, nodes: Sequence[Node]) -> Iterator[Problem]:
         if not matching:
             labels = ", ".join(f"{key}={value}" for key, value in flavor.node_labels.items())
             yield problem("doubt", cluster_key("ResourceFlavor", name), f"has nodeLabels that no node has: {labels}")
+        for level in flavor.levels if matching else ():
+            if level != HOSTNAME and not any(level in node.labels for node in matching):
+                text = f"has the level {level}, a label that no node of flavor {name} has"
+                yield problem("doubt", cluster_key("Topology", flavor.topology), text)
     for kind, owners in (("ClusterQueue", catalog.cluster_queues), ("Cohort", catalog.cohorts)):
         for owner in owners.values():
             for text in _of_kueue_quotas(owner, of_cluster, of_flavors):
                 yield problem("doubt", cluster_key(kind, owner.name), text)
     for queue in queues.volcano.values():
-        for text in _of_volcano_quotas(queue, of_cluster):
+        for text in (*_of_volcano_quotas(queue, of_cluster), *_of_node_groups(queue, nodes)):
             yield problem("doubt", cluster_key("Queue", queue.name), text)
 
 
@@ -63,6 +69,12 @@ def _of_volcano_quotas(queue: Queue, of_cluster: Resources) -> Iterator[str]:
                 yield f"has a spec.{field} of {resource} that is {times} times what the nodes have"
             elif field == "guarantee" and 0 < total < amount:
                 yield f"has a guarantee of more {resource} than the nodes have"
+
+
+def _of_node_groups(queue: Queue, nodes: Sequence[Node]) -> Iterator[str]:
+    for group in queue.affinity.required if queue.affinity else ():
+        if not any(node.labels.get(NODE_GROUP) == group for node in nodes):
+            yield f"requires the node group {group}, which no node is in"
 
 
 def _times_above(amount: int, total: int) -> str:

@@ -6,16 +6,15 @@ import re
 from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager
 
-from gangsched.manifests.kueue.store import KINDS
+from gangsched.manifests.kueue.store import QUEUE_KINDS
 from gangsched.manifests.objects.queues import ZERO_WEIGHT
 from gangsched.manifests.reading.amounts import INT_OR_TEXT
-from gangsched.queue_check import capacity, kueue_doubts, kueue_objects, kueue_references, volcano
+from gangsched.queue_check import capacity, kueue_doubts, kueue_objects, kueue_references, small_quotas, unread, volcano
 from gangsched.queue_check.problems import Problem, QueueCheck, label_of, refusal
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Node
 
-_QUEUE_KINDS = frozenset({*KINDS, "Queue"}) - {"Workload"}
 _INDEX = re.compile(r"\[[0-9]+\]")
 
 
@@ -37,9 +36,11 @@ def check_queues(
     known = set(map(_identity, _of_one_side(before, nodes)))
     problems = [each for each in _of_one_side(after, nodes) if _identity(each) not in known]
     problems += kueue_references.new_problems(before, after)
-    problems += kueue_objects.immutable_edits(before, after)
+    problems += kueue_objects.of_edits(before, after)
+    problems += unread.problems(before, after)
+    problems += small_quotas.doubts(before, after)
     problems += kueue_doubts.of_change(before, after)
-    problems += volcano.new_problems(before, after, is_applied=kept is not None)
+    problems += volcano.new_problems(before, after, kept)
     edited_in_place = set(map(label_of, kept.kueue)) if kept else ()
     unique = [each for each in dict.fromkeys(problems) if not _is_repaired_on_creation(each, before)]
     return QueueCheck(
@@ -102,7 +103,7 @@ def failing_on_refusal(*, is_check: bool) -> Iterator[None]:
     try:
         yield
     except InputError as error:
-        if not is_check or error.label.partition("/")[0] not in _QUEUE_KINDS:
+        if not is_check or error.label.partition("/")[0] not in QUEUE_KINDS:
             raise
         refused = QueueRefused(error.source, error.line, error.message)
         refused.label, refused.path = error.label, error.path

@@ -49,6 +49,7 @@ def _unselected_namespaces(queues: QueueSet) -> Iterator[Problem]:
 
 def of_change(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
     yield from _lonely_cohorts(before, after)
+    yield from _unknown_namespaces(before, after)
     served_before, served = (
         {each.cluster_queue for each in queues.catalog.local_queues.values()} for queues in (before, after)
     )
@@ -57,6 +58,21 @@ def of_change(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
             yield problem(
                 "doubt", cluster_key("ClusterQueue", name), "loses its last LocalQueue, so no job can reach it"
             )
+
+
+def _unknown_namespaces(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
+    """Yield a doubt for each LocalQueue that newly depends on a Namespace which the input lacks."""
+    for key, spec in after.of_kind("LocalQueue"):
+        namespace, is_new = key.split("/")[1], key not in before.kueue
+        old, queue = (each.catalog.cluster_queues.get(spec["clusterQueue"]) for each in (before, after))
+        if namespace in after.namespaces or queue is None or queue.namespaces is None:
+            continue
+        has_new_selector = is_new or old is None or old.namespaces != queue.namespaces
+        if has_new_selector and not queue.namespaces.matches({"kubernetes.io/metadata.name": namespace}):
+            text = f"is in a namespace that the input lacks, and that ClusterQueue {queue.name} may not select"
+            yield problem("doubt", key, text)
+        elif is_new and after.namespaces and namespace != "default":
+            yield problem("doubt", key, "is in a namespace that is not among the Namespaces of the input")
 
 
 def _lonely_cohorts(before: QueueSet, after: QueueSet) -> Iterator[Problem]:

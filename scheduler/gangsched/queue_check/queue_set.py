@@ -13,9 +13,13 @@ from gangsched.host.kueue.catalog import Catalog
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import key_of
 from gangsched.manifests.kueue.store import CONFIGURATION
+from gangsched.manifests.objects.queues import QUEUE_MANIFESTS
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, REFUSED_QUEUES
+from gangsched.manifests.reading.unread import Unread, lost_text, unread_objects
+from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import Queue
+from gangsched_framework.volcano.tiers import VOLCANO
 
 
 @frozen(slots=False, kw_only=True)
@@ -31,6 +35,14 @@ class QueueSet:
     """By name."""
     refused: Mapping[str, str] = {}
     """Why a cluster would refuse an object, by key, where the two tables above cannot show it."""
+    volcano_texts: Mapping[str, str] = {}
+    """Each Queue's manifest as JSON, by key. A Queue that was given as an object has none."""
+    unread: Mapping[str, Unread] = {}
+    """The objects that the reader has skipped, by key."""
+    lost: Mapping[tuple[str, ...], int] = {}
+    """The result of ``lost_text``."""
+    with_pods: frozenset[str] = field(default=frozenset(), eq=False)
+    """The names of Volcano's Queues that have a bound pod."""
     namespaces: Mapping[str, Mapping[str, str]] = field(default={}, eq=False)
     """The labels of the namespaces that are known."""
 
@@ -42,16 +54,28 @@ class QueueSet:
         """
         tables, world = decoder.context.facts, core.world
         stored = tables.get(KUEUE_OBJECTS, {}).items()
+        written = tables.get(QUEUE_MANIFESTS, {}).items()
         return cls(
             kueue={key: text for key, text in stored if key != CONFIGURATION and not key.startswith("Workload/")},
             volcano=dict(world.queues),
             refused=dict(tables.get(REFUSED_QUEUES, {})),
+            volcano_texts={cluster_key("Queue", name): text for name, text in written if name in world.queues},
+            unread=unread_objects(tables),
+            lost=lost_text(tables),
+            with_pods=frozenset(_queues_with_pods(core) if world.queues else ()),
             namespaces={name: namespace.labels for name, namespace in world.namespaces.items()},
         )
 
     @cached_property
     def manifests(self) -> dict[str, Raw]:
-        return {key: json.loads(text) for key, text in self.kueue.items()}
+        """The manifests of both Kueue and Volcano, by key."""
+        return {key: json.loads(text) for key, text in (*self.kueue.items(), *self.volcano_texts.items())}
+
+    def changed_since(self, before: QueueSet) -> Iterator[tuple[str, Raw, Raw]]:
+        """Yield (key, old manifest, new manifest) for each object that is edited or new. A new one had ``{}``."""
+        for key, new in self.manifests.items():
+            if (old := before.manifests.get(key, {})) != new:
+                yield key, old, new
 
     @cached_property
     def catalog(self) -> Catalog:
@@ -67,6 +91,13 @@ class QueueSet:
         for key, manifest in self.manifests.items():
             if manifest["kind"] == kind:
                 yield key, spec_of(manifest)
+
+
+def _queues_with_pods(core: Scheduler) -> Iterator[str]:
+    for pod in core.world.pods.values():
+        if pod.node_name and pod.scheduler_name == VOLCANO and not pod.deleting:
+            group = core.world.forest.group(pod.group_key) if pod.group_key else None
+            yield queue_of(group or pod, pod)
 
 
 def spec_of(manifest: Raw) -> Raw:

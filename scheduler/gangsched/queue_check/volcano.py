@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from gangsched.documents.columns import listed
+from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.objects.queues import HIERARCHY
 from gangsched.queue_check.problems import Problem, ProblemKind, problem, refusal
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
@@ -23,11 +24,10 @@ _BUILT_IN = (ROOT_QUEUE, DEFAULT_QUEUE)
 _DEFAULT_MAX_DEPTH = 5
 
 
-def new_problems(before: QueueSet, after: QueueSet, *, is_applied: bool) -> Iterator[Problem]:
+def new_problems(before: QueueSet, after: QueueSet, kept: QueueSet | None) -> Iterator[Problem]:
     """Yield the problems that the change from ``before`` to ``after`` introduces in Volcano's Queues.
 
-    Set ``is_applied`` if the change is applied to a cluster. A Queue that is missing from ``after`` then counts as
-    deleted.
+    ``kept`` is as in ``check_queues``. With it, a Queue that is missing from ``after`` counts as deleted.
     """
     old, new = before.volcano, after.volcano
     for rule in (_broken_parent, *_RULES_OF_SOME_RELEASES):
@@ -43,8 +43,8 @@ def new_problems(before: QueueSet, after: QueueSet, *, is_applied: bool) -> Iter
                 yield _of("doubt", name, f"would be refused by newer releases of Volcano: {reason}")
     known_doubts = set(_doubts(old))
     yield from (each for each in _doubts(new) if each not in known_doubts)
-    yield from _of_edits(old, new)
-    for name in _BUILT_IN if is_applied else ():
+    yield from _of_edits(old, new, _busy(before, kept or before))
+    for name in _BUILT_IN if kept else ():
         if name in old and name not in new:
             yield _of("refused", name, "cannot be deleted, because Volcano's webhook protects it")
 
@@ -135,11 +135,24 @@ def _doubts(queues: Queues) -> Iterator[Problem]:
             yield _of("doubt", name, text)
 
 
-def _of_edits(old: Queues, new: Queues) -> Iterator[Problem]:
+def _busy(before: QueueSet, kept: QueueSet) -> set[str]:
+    """Return the Queues with pods after the change's deletions. A status speaks for pods outside the input."""
+    counts = (
+        (name, text_at(before.manifests.get(cluster_key("Queue", name)), "status", "allocated", "pods"))
+        for name in kept.volcano
+    )
+    return {name for name, count in counts if count not in ("", "0")} - before.with_pods | kept.with_pods
+
+
+def _of_edits(old: Queues, new: Queues, busy: set[str]) -> Iterator[Problem]:
     for name in new:
         if name == ROOT_QUEUE and name in old and _amounts(old[name]) != _amounts(new[name]):
             yield _of("doubt", name, "changes its resources, which the webhook of some releases refuses by default")
         elif name in old and name != ROOT_QUEUE and _children(new, name) and not _children(old, name):
+            if name in busy:
+                child = cluster_key("Queue", _children(new, name)[0].name)
+                yield refusal(child, f"it is the first child of Queue {name}, which has allocated pods")
+                continue
             text = "gets its first child, so it takes no more jobs; the webhook refuses the child while it has pods"
             yield _of("doubt", name, text)
 

@@ -18,6 +18,7 @@ from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.store import CONFIGURATION, KINDS, is_of_kueue
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, KUEUE_QUEUE
+from gangsched.manifests.reading.unread import note_unread
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay.options import ReplayOptions
 from gangsched.traces.cluster import cluster_queues
@@ -68,7 +69,7 @@ class OtherObjects:
     """
 
     def __init__(self, decoder: Decoder, *, in_kueue: bool) -> None:
-        self._workload_kinds = decoder.context.kinds
+        self._workload_kinds, self._facts = decoder.context.kinds, decoder.context.facts
         self._unused_kinds = _PARTS_OF_JOBS if in_kueue else (*_PARTS_OF_JOBS, *_ONLY_FOR_KUEUE)
         self.left_out: dict[str, None] = {}
         self.has_resource_quota = False
@@ -82,6 +83,7 @@ class OtherObjects:
         self.has_resource_quota |= kind == "ResourceQuota"
         if kind in self._unused_kinds or self._workload_kinds.expands(manifest):
             self.left_out[kind] = None
+            note_unread(self._facts, manifest)
             return True
         return False
 

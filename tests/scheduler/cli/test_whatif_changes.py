@@ -127,7 +127,9 @@ def test_only_a_new_taint_evicts_and_only_the_pods_that_a_drain_would(tmp_path, 
 )
 def test_only_the_unread_kinds_of_the_change_are_named(tmp_path, new, caveat):
     cluster = [node("a"), running_on("p"), obj("v1", "ServiceAccount", "old")]
-    assert document(tmp_path, cluster, "--add", [new]) == {"not_judged": [caveat]}
+    result = document(tmp_path, cluster, "--add", [new])
+    [doubt] = result.pop("queueCheck")["doubts"]
+    assert (result, doubt["object"].partition("/")[0]) == ({"not_judged": [caveat]}, new["kind"])
 
 
 @pytest.mark.parametrize(

@@ -78,7 +78,8 @@ def test_only_a_new_cluster_queue_may_have_a_fraction_without_quotes():
 def test_v1beta1_keeps_its_own_words():
     fields = {"cohort": "research", "admissionChecks": ["scale-up"], "flavorFungibility": {"whenCanBorrow": "Borrow"}}
     steps = [(FINANCE, f"spec {name}", value) for name, value in fields.items()]
-    assert check_of((FINANCE, "apiVersion", "kueue.x-k8s.io/v1beta1"), *steps) == QueueCheck()
+    [only] = check_of((FINANCE, "apiVersion", "kueue.x-k8s.io/v1beta1"), *steps).problems
+    assert (only.kind, "has the version v1beta1" in only.message) == ("doubt", True)
 
 
 def test_a_mistyped_flavor_is_named_with_the_one_that_was_meant():
@@ -152,9 +153,7 @@ def test_an_edited_export_that_the_reader_leaves_out_fails():
 @pytest.mark.parametrize(
     "step",
     [
-        ("Topology/racks", "spec levels", [{"nodeLabel": "kubernetes.io/hostname"}]),
-        ("ResourceFlavor/h100", "spec nodeLabels pool", "other"),
-        ("ResourceFlavor/h100", "spec tolerations", [{"operator": "Exists"}]),
+        ("Topology/racks", "spec levels", [{"nodeLabel": "example.com/row"}]),
         ("ResourceFlavor/h100", "spec topologyName", None),
         ("AdmissionCheck/scale-up", "spec controllerName", "example.com/other"),
         (FINANCE, "spec concurrentAdmissionPolicy migration mode", "TryPreferredFlavors"),
@@ -212,7 +211,10 @@ def test_quotas_are_compared_with_the_nodes_of_their_flavor():
     ]
     assert doubts(
         (SPEECH, f"{quota} name", "amd.com/gpu"), (SPEECH, "spec resourceGroups 0 coveredResources 1", "amd.com/gpu")
-    ) == ["ClusterQueue speech has a quota for amd.com/gpu, which no node has"]
+    ) == [
+        "ClusterQueue speech has a quota for amd.com/gpu, which no node has",
+        f"ClusterQueue speech has no quota of {GPU} and can borrow none, so it admits no job that needs it",
+    ]
     assert doubts(("ResourceFlavor/a100", "spec nodeLabels pool", "a10")) == [
         "ResourceFlavor a100 has nodeLabels that no node has: pool=a10"
     ]

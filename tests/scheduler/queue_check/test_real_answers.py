@@ -25,6 +25,10 @@ CASES = list(map(json.loads, Path(__file__).with_name("real_answers.jsonl").read
 def test_the_check_fails_for_exactly_the_edits_that_kueue_refuses_or_makes_inactive(case):
     check = check_of(*case["edit"])
     is_broken = case["real"] not in ("accepted", "stopped")
-    assert bool(check.failures) == (not is_broken if "differs" in case else is_broken), (case, check)
+    is_refused_by_0_19 = any("which Kueue 0.19 refuses" in each.message for each in check.doubts)
+    assert bool(check.failures or is_refused_by_0_19) == (not is_broken if "differs" in case else is_broken), (
+        case,
+        check,
+    )
     if case["real"] == "stopped":
         assert any("stopPolicy" in each.message for each in check.doubts)

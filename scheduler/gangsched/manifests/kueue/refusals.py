@@ -265,6 +265,7 @@ def _validate_parameters(raw: Raw) -> None:
 
 
 def _of_request_config(spec: Raw, _version: str) -> Refusals:
+    yield from errors_of(_require_shape, "ProvisioningConfigSpec", spec)
     class_name = text_at(spec, "provisioningClassName")
     if not class_name:
         yield missing("provisioningClassName", "the name of a class")

@@ -20,6 +20,7 @@ from gangsched.manifests.reading.context import KUEUE_IN_USE, Context
 from gangsched.manifests.reading.fields import Raw, need
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, note_refusals
 from gangsched.manifests.reading.names import DNS_SUBDOMAIN
+from gangsched.manifests.reading.unread import note_unread
 from gangsched_framework.errors import InputError, path_text
 
 CONFIGURATION = "Configuration"
@@ -42,6 +43,8 @@ A named Cohort need not exist, so no other check would catch a bad name.
 CHECK_KINDS = ("AdmissionCheck", "ProvisioningRequestConfig")
 """They are kept unchecked. A queue whose checks cannot be read from them draws a warning."""
 KINDS = (*READERS, *CHECK_KINDS, "WorkloadPriorityClass", "Workload")
+QUEUE_KINDS = (*(kind for kind in KINDS if kind != "Workload"), "Queue")
+"""The kinds that define the queues of Kueue and of Volcano."""
 CLUSTER_WIDE_KINDS = frozenset(KINDS).difference(_NAMESPACED)
 
 
@@ -168,6 +171,7 @@ def _keep_configuration(context: Context, manifest: Raw) -> None:
         for field in read_kueue_configuration(document).not_modelled:
             context.warn_once(f"kueue {field}", f"{field}: the field is not modelled, so it has no effect here")
         _store(context, manifest, document)
+        note_unread(context.facts, {**document, "metadata": {"name": "kueue"}})  # only some of its fields are read
 
 
 def _configurations(manifest: Raw) -> Iterator[Raw]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 import re
 from collections.abc import Iterator, Mapping
@@ -23,11 +24,14 @@ from gangsched.manifests.reading.names import DNS_SUBDOMAIN
 from gangsched.manifests.validation.resources import require_whole
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
+from gangsched_framework.plain import plain_document
 from gangsched_framework.policies import NodeGroupAffinity
 
 HIERARCHY = "volcano.sh/hierarchy"
 HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
 ZERO_WEIGHT = "found 0, but expected at least 1; Volcano replaces 0 with 1 only in a new Queue"
+QUEUE_MANIFESTS = "volcano queues"
+"""The table of ``Context.facts`` with each Queue as JSON, by name, for the check of the queues."""
 _STATES = ("Open", "Closed", "Closing", "Unknown")
 _ROOT = "root"
 _MOST_WEIGHT = 65535
@@ -55,6 +59,10 @@ def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
         context.warn_once("Queue devices", text)
     refusals = (error.under("spec") for error in _refusals(spec))
     note_refusals(context.facts, key_of("Queue", "", meta.name), refusals)
+    if context.manifest is not None:  # an engine applies it
+        context.facts.setdefault(QUEUE_MANIFESTS, {})[meta.name] = json.dumps(
+            plain_document(manifest), default=str, skipkeys=True
+        )
     return Queue(
         name=meta.name,
         uid=meta.uid,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import chain
@@ -12,11 +13,13 @@ from attrs import frozen
 
 from gangsched.documents.errors import Step, describe, found, invalid, printable
 from gangsched.manifests.claims.together import with_claims_first
+from gangsched.manifests.dumps.facts import key_of, key_of_manifest
 from gangsched.manifests.dumps.observations import note_ended_pod, warn_of_edit
 from gangsched.manifests.dumps.own_scheduler import routed
 from gangsched.manifests.dumps.present import Present
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.dumps.snapshots import Snapshots, is_snapshot_item
+from gangsched.manifests.kueue.store import QUEUE_KINDS
 from gangsched.manifests.objects.groups import warn_of_unequal_policies
 from gangsched.manifests.objects.hypernodes import check_tree
 from gangsched.manifests.objects.resource_quota import relate_quotas
@@ -28,6 +31,7 @@ from gangsched.manifests.reading.lists import flattened, is_list, list_item
 from gangsched.manifests.reading.marks import is_mark_of_kueue
 from gangsched.manifests.reading.reference_checks import ReferenceChecks
 from gangsched.manifests.reading.sources import Source, open_sources, shown, unread_folders
+from gangsched.manifests.reading.unread import note_lost
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, HyperNode, Pod
 
@@ -109,6 +113,8 @@ def read_files(
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
         decoder.tell(f"{shown(unread[0])}: subfolders are not read; name them with -f{more}")
+        for folder in unread:
+            note_lost(decoder.context.facts, key_of("Subfolder", "", os.path.basename(folder)), "is not read")
     news = {
         kind: count - skipped.get(kind, 0) for kind, count in decoder.skipped.items() if count > skipped.get(kind, 0)
     }
@@ -131,11 +137,9 @@ class _Reading:
     def scan(self, source: Source) -> None:
         def repeated(key: str, line: int) -> None:
             hint = "; if these are two objects, the first is lost: put --- between them" if key == "kind" else ""
-            self._warn(
-                f"{source.name}:{line}",
-                f"repeated {key}",
-                f'key "{printable(key)}" is repeated; as in kubectl, the last value counts{hint}',
-            )
+            text = f"is repeated; as in kubectl, the last value counts{hint}"
+            self._warn(f"{source.name}:{line}", f"repeated {key}", f'key "{printable(key)}" {text}')
+            note_lost(self._context.facts, key_of("Key", "", printable(key)), text)
 
         for piece in source.pieces(repeated):
             if piece.content is None and piece.item is None:
@@ -203,6 +207,8 @@ class _Reading:
                 old, self._entries[earlier[0]] = self._entries[earlier[0]], None
                 if old and not isinstance(old[1], Pod) and self._context.kinds.expands(manifest):
                     warn_of_edit(self._context, manifest, old[1])
+            elif earlier and kind in QUEUE_KINDS:
+                note_lost(self._context.facts, key_of_manifest(manifest), "is defined twice, so only the last counts")
             self._latest[key] = (len(self._entries), uid)
             if kind == "Pod" and (uid or from_server or meta.get("ownerReferences")):
                 self._context.has_cluster_pods = True

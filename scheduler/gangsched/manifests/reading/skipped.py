@@ -8,6 +8,7 @@ from gangsched.documents.errors import printable
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import warn_of_project
+from gangsched.manifests.reading.unread import note_unread
 from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched_framework.objects import KUBE_GROUP_API
 
@@ -32,6 +33,8 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     """Count the object, and warn if it matters."""
     name, api = printable(manifest["kind"]), printable(manifest["apiVersion"])
     context.skipped[name] = context.skipped.get(name, 0) + 1
+    if context.manifest is not None:  # an engine applies it
+        note_unread(context.facts, manifest)
     still_decides = name in _STILL_DECIDING or api.startswith(f"{KUBE_GROUP_API}/")
     if context.from_server and context.has_cluster_pods and not still_decides:
         return

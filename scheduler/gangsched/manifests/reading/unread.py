@@ -1,0 +1,65 @@
+"""Records what the reader passes over, so that the check of the queues can tell whether a change touches it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import NamedTuple
+from zlib import crc32
+
+from gangsched.documents.errors import printable
+from gangsched.manifests.dumps.facts import Tables, key_of, text_at
+from gangsched.manifests.dumps.server import is_from_server
+from gangsched.manifests.reading.fields import Raw
+
+_OBJECTS = "unread objects"
+_LOST_TEXT = "lost text"
+"""The table of the text that never reaches the decoder, such as the first value of a repeated key."""
+
+
+class Unread(NamedTuple):
+    api_version: str
+    is_from_server: bool
+    checksum: int
+
+
+def note_unread(tables: Tables, manifest: Raw) -> None:
+    kind, meta = printable(manifest.get("kind")).replace("/", " "), manifest.get("metadata")
+    if kind != "Event":
+        key = key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
+        unread = Unread(printable(manifest.get("apiVersion")), is_from_server(manifest), _checksum(manifest))
+        tables.setdefault(_OBJECTS, {})[key] = json.dumps(unread)
+
+
+def unread_objects(tables: Tables) -> dict[str, Unread]:
+    return {key: Unread(*json.loads(text)) for key, text in tables.get(_OBJECTS, {}).items()}
+
+
+def note_lost(tables: Tables, key: str, predicate: str) -> None:
+    """Count a loss of text. ``predicate`` continues a sentence that begins with the kind and name in ``key``."""
+    table, entry = tables.setdefault(_LOST_TEXT, {}), json.dumps((key, predicate))
+    table[entry] = str(int(table.get(entry, 0)) + 1)
+
+
+def lost_text(tables: Tables) -> dict[tuple[str, ...], int]:
+    """Return the count of each (key, predicate) that ``note_lost`` was given."""
+    return {tuple(json.loads(entry)): int(count) for entry, count in tables.get(_LOST_TEXT, {}).items()}
+
+
+def _checksum(manifest: Raw) -> int:
+    """Return a checksum of all but the metadata and the status, whatever the order of the keys.
+
+    Each list or mapping is visited once, because YAML aliases can repeat one without bound.
+    """
+    content = {name: value for name, value in manifest.items() if name not in ("metadata", "status")}
+    waiting: list[tuple[int, object]] = [(0, content)]
+    total, seen = 0, set[int]()
+    while waiting:
+        place, value = waiting.pop()
+        if not isinstance(value, Mapping | list | tuple):
+            total += crc32(ascii(value).encode(), place)
+        elif id(value) not in seen:
+            seen.add(id(value))
+            steps = value.items() if isinstance(value, Mapping) else enumerate(value)
+            waiting += ((crc32(ascii(step).encode(), place), each) for step, each in steps)
+    return total
