@@ -33,6 +33,7 @@ class ShareWatch:
         self._hdrf = next((book for book in books if isinstance(book, HdrfBook)), None)
         proportion = next((book for book in books if isinstance(book, ProportionBook)), None)
         self._ordered = bool(tiers)
+        self._order = ", ".join(getattr(plugin, "name", type(plugin).__name__) for plugin in tiers)
         self._limits = proportion is not None
         self.decides = self._limits or self._capacity is not None or self._hdrf is not None
         self._proportion = proportion or ProportionBook(accounts)
@@ -83,7 +84,7 @@ class ShareWatch:
         queues = [tenant.queue for tenant in accounts.tenants.values() if tenant.queue is not None]
         guaranteed = total_of(Amounts.written(queue.guarantee) or NO_AMOUNTS for queue in queues)
         return SharesView(
-            self.policy if self.decides else f"none ({self.policy} measures)",
+            self.policy if self.decides else f"{self._order or 'none'} ({self.policy} measures)",
             self.natural(accounts.total),
             tuple(self._queue(accounts.tenants[name], guaranteed) for name in sorted(accounts.tenants)),
             tuple(

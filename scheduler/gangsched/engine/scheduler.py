@@ -19,7 +19,7 @@ from attrs import evolve
 
 from gangsched.engine.failed_core import give_up
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
-from gangsched.engine.kube.evaluate import Evaluation, evaluate
+from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
 from gangsched.engine.model.decisions import Decision, RecordEvent
 from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
@@ -29,6 +29,7 @@ from gangsched.engine.wiring import wire
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError, whole
+from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
@@ -104,6 +105,7 @@ class Scheduler:
         self.columns = None if parts.accelerators is None else parts.accelerators.search.cache
         self._context = context
         self._handle = parts.handle
+        self._before_cycle: list[Callable[[PoppedEntity | None], None]] = []
         self._events = parts.events
         self._bindings = parts.bindings
         self.waiting_pods = parts.handle.at_permit
@@ -375,11 +377,15 @@ class Scheduler:
             self.tracer.add("pop", entity.key, f"attempt {entity.attempts}")
         if self._context.log.on:
             self._context.log.stage("popped", number, entity.key, attempt=entity.attempts)
+        for watcher in self._before_cycle:
+            watcher(entity)
         return CYCLES[entity.__class__](self._context, entity, number, self.clock.time)
 
     def _run_session(self) -> CycleReport:
         self.require_closed("step")
         self._cycles_begun += 1
+        for watcher in self._before_cycle:
+            watcher(None)
         try:
             return self._sessions.run(self._cycles_begun + self.retries.skipped)
         except BaseException as problem:
@@ -409,9 +415,12 @@ class Scheduler:
         This is a dry run, which changes nothing.
         """
         self.require_closed("evaluate")
+        return self._evaluate(self.queue.rehearsed(key))
+
+    def _evaluate(self, entity: PoppedEntity | None, at_choice: AtChoice | None = None) -> Evaluation:
         self._handle.rehearsal = True
         try:
-            return evaluate(self._context, key)
+            return evaluate(self._context, entity, at_choice)
         finally:
             self._handle.rehearsal = False
 

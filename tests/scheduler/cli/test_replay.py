@@ -234,7 +234,7 @@ def test_a_pod_is_explained_when_it_is_tried_first_and_when_it_gets_a_node(tmp_p
 
 def test_a_pod_that_gets_its_node_at_once_is_explained_once(tmp_path: Path) -> None:
     table = gangsched("replay", small(tmp_path), "--explain", "pod/default/g-1").stdout
-    assert table.startswith("cycle 1 at 1s: pod default/g-1, of podgroup/default/g: on n1\n  if scheduled again, it")
+    assert table.startswith("cycle 1 at 1s: pod default/g-1, of podgroup/default/g: on n1\n  at its turn in this")
     assert table.count("pod default/g-1") == 1
     assert table.endswith(gangsched("replay", small(tmp_path)).stdout)
 

@@ -39,10 +39,19 @@ def _head(explanation: Explanation) -> Iterator[str]:
     if not explanation.nodes:
         yield f"  no node is evaluated: {explanation.message}"
         return
-    alone = "if scheduled again" if explanation.node else "tried alone now"
-    verdict = f"goes to {explanation.chosen}" if explanation.chosen else f"fits nowhere: {explanation.message}"
-    yield f"  {alone}, it {verdict}"
+    yield f"  {_verdict(explanation)}"
     yield f"  looked at node by node: {explanation.by_nodes}" if explanation.by_nodes else "  looked at by columns"
+
+
+def _verdict(explanation: Explanation) -> str:
+    chosen = explanation.chosen
+    if not explanation.at_choice:
+        when = "if scheduled again" if explanation.node else "tried alone now"
+        return f"{when}, it goes to {chosen}" if chosen else f"{when}, it fits nowhere: {explanation.message}"
+    when = "at its turn in this cycle" + (f", within {explanation.placement}" if explanation.placement else "")
+    if not chosen:
+        return f"{when}, it fits nowhere: {explanation.message}"
+    return f"{when}, it goes to {chosen}" + ("" if explanation.node else ", but the cycle does not bind it")
 
 
 def _waits(waiting: Waiting) -> Iterator[str]:
@@ -103,7 +112,16 @@ def moments_text(moments: Iterable[Moment]) -> str:
 
 def moments_document(moments: Iterable[Moment]) -> list[dict[str, Any]]:
     """For JSON: ``t`` in seconds of the trace."""
-    return [{"t": seconds(m.time), "cycle": m.cycle, **explain_document(m.explanation)} for m in moments]
+    return [
+        {
+            "t": seconds(m.time),
+            "cycle": m.cycle,
+            "atChoice": m.explanation.at_choice,
+            "placement": m.explanation.placement or None,
+            **explain_document(m.explanation),
+        }
+        for m in moments
+    ]
 
 
 def _waiting_document(waiting: Waiting) -> dict[str, Any]:

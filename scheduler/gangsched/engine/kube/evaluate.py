@@ -2,21 +2,41 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
+from attrs import define, field
+
 from gangsched.engine.kube.child_order import arranged
 from gangsched.engine.kube.context import CycleContext
+from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.kube.reconcile import TreeError, validate
 from gangsched.engine.model.results import GroupResult, PodOutcome
-from gangsched.engine.placing.transaction import START
-from gangsched_framework.cycle_state import PodGroupCycleState
+from gangsched.engine.placing.transaction import START, Transaction
+from gangsched_framework.cycle_state import PlacementCycleState, PodGroupCycleState
 from gangsched_framework.infos import PoppedEntity, QueuedPodInfo
-from gangsched_framework.objects import EntityKey
 
 Evaluation = GroupResult | PodOutcome | TreeError | None
 """None for an entity that is gated or not in the queue."""
 
 
-def evaluate(context: CycleContext, key: EntityKey) -> Evaluation:
-    entity = context.queue.rehearsed(key)
+AtChoice = Callable[[QueuedPodInfo, PlacementCycleState | None], Callable[[PodOutcome], None] | None]
+"""Called just before a node is chosen for a pod. It may return a function that then gets the pod's outcome."""
+
+
+@define(eq=False)
+class _WatchedTransaction(Transaction):
+    at_choice: AtChoice = field(kw_only=True)
+
+    def place(self, info: QueuedPodInfo, placement: PlacementCycleState | None = None) -> PodOutcome:
+        on_outcome = self.at_choice(info, placement)
+        outcome = super().place(info, placement)
+        if on_outcome is not None:
+            on_outcome(outcome)
+        return outcome
+
+
+def evaluate(context: CycleContext, entity: PoppedEntity | None, at_choice: AtChoice | None = None) -> Evaluation:
+    """Place the entity's pods and revert them. With ``at_choice``, no accelerator is used, so it sees every choice."""
     if entity is None:
         return None
     context.snapshot.refresh()
@@ -24,7 +44,7 @@ def evaluate(context: CycleContext, key: EntityKey) -> Evaluation:
     next_start = context.algorithm.next_start
     context.trace.on = False
     try:
-        return _place_and_revert(context, entity)
+        return _place_and_revert(context, entity, at_choice)
     except TreeError as problem:
         return problem
     finally:
@@ -32,11 +52,11 @@ def evaluate(context: CycleContext, key: EntityKey) -> Evaluation:
         context.algorithm.next_start = next_start
 
 
-def _place_and_revert(context: CycleContext, entity: PoppedEntity) -> Evaluation:
+def _place_and_revert(context: CycleContext, entity: PoppedEntity, at_choice: AtChoice | None) -> Evaluation:
     result: Evaluation
     if isinstance(entity, QueuedPodInfo):
-        name = entity.pod.scheduler_name
-        result = context.transactions[name].place(entity)
+        transaction = _transaction(context, entity.pod.scheduler_name, at_choice)
+        result = transaction.place(entity)
     else:
         leaves = {leaf: [info for info in infos if not info.pod.deleting] for leaf, infos in entity.leaves.items()}
         pods = [info.pod for infos in leaves.values() for info in infos]
@@ -44,6 +64,14 @@ def _place_and_revert(context: CycleContext, entity: PoppedEntity) -> Evaluation
             return None
         name = validate(entity.tree, pods, context.world.forest, context.frameworks, context.policy_gate)
         tree = arranged(entity.tree, leaves, context.groups.child_order, context.world.table)
-        result = context.trees[name].run_root(tree, leaves, PodGroupCycleState())
-    context.transactions[name].revert(START)
+        transaction = _transaction(context, name, at_choice)
+        result = PodGroupAlgorithm(transaction, context.groups).run_root(tree, leaves, PodGroupCycleState())
+    transaction.revert(START)
     return result
+
+
+def _transaction(context: CycleContext, scheduler_name: str, at_choice: AtChoice | None) -> Transaction:
+    plain = context.transactions[scheduler_name]
+    if at_choice is None:
+        return plain
+    return _WatchedTransaction(plain.framework, plain.snapshot, plain.algorithm, plain.trace, at_choice=at_choice)

@@ -22,7 +22,7 @@ from gangsched.engine.volcano.cache import Records, SessionCache, job_key
 from gangsched.engine.volcano.node_list import is_scheduler
 from gangsched.engine.volcano.outcome import Outcome
 from gangsched.engine.volcano.plugins import SessionPlugins
-from gangsched.engine.volcano.search import Search
+from gangsched.engine.volcano.search import OnChoice, Search
 from gangsched.engine.volcano.surprises import deadlock_of_shares, warn_of_evictions, warn_of_idle_constraints
 from gangsched_framework.objects import (
     POD,
@@ -141,6 +141,10 @@ class VolcanoScheduler:
     def _wake(self) -> None:
         if self._due is None:
             self._due = _whole_second(self.handle.clock.time)
+
+    def watch_choices(self, on_choice: OnChoice | None) -> None:
+        """Report each choice of a node by allocate or backfill. None ends that."""
+        self._search.on_choice = on_choice
 
     def try_last(self, nodes: Container[str]) -> None:
         """Let evictions try these nodes last, to see whether the order of the nodes decides who is evicted."""

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 
 from gangsched.engine.volcano.node_list import eviction_ranks
 from gangsched_framework.placement import Placement
@@ -17,6 +17,8 @@ from gangsched_framework.volcano.reasons import FitErrors
 Refused = dict[int, Status]
 """Volcano's predicate error cache: the nodes, by row, that refused an earlier task of the same job and role."""
 EVERYWHERE = Placement("")
+OnChoice = Callable[[Session, TaskInfo, Placement, NodeInfo | None], None]
+"""Called with the node that an action has chosen for a task within some nodes, before the task is placed there."""
 
 
 def insufficient(resource: str) -> Status:
@@ -38,6 +40,7 @@ def slots_in(available: Sequence[float], needs: Sequence[tuple[int, int]]) -> in
 
 class Search:
     session: Session
+    on_choice: OnChoice | None = None
     _tried_last: Container[str] = ()
     _eviction_ranks: Rows | None = None
 

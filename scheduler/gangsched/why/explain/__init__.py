@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import evolve, frozen
 
@@ -11,7 +11,7 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched.engine.placing.pod_algorithm import NO_NODES, score_nodes
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.waiting import Waiting, entity_of, waiting
-from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable
@@ -70,6 +70,8 @@ class Explanation:
         by_nodes: Why a plugin is called once per node for this pod. Empty if each handles all nodes at once.
         waiting: The pod's state in the queue. None if it has a node.
         attempt: The steps that the next cycle of the pod or its tree would take.
+        at_choice: True if the nodes are shown as they were when a cycle chose among them, and not as they are now.
+        placement: The placement or HyperNode to which that choice was limited, if any.
     """
 
     pod: str
@@ -81,6 +83,8 @@ class Explanation:
     by_nodes: str
     waiting: Waiting | None
     attempt: tuple[TraceStep, ...] = ()
+    at_choice: bool = False
+    placement: str = ""
 
 
 def explain(core: Scheduler, pod: Pod) -> Explanation:
@@ -92,7 +96,7 @@ def explain(core: Scheduler, pod: Pod) -> Explanation:
     view = Inspector(core)
     with view.without(pod) as stands:
         tried = evolve(pod, node_name="", status=evolve(pod.status, nominated_node_name="")) if stands else pod
-        nodes, chosen, message = _Explainer(view, tried).look()
+        nodes, chosen, message = Explainer(view, tried).look()
         by_nodes = view.why_no_columns(tried)
     entity = entity_of(core, pod)
     node = view.node_of(pod)  # a pod that waits at Permit stands on a node, but is not bound to it
@@ -101,7 +105,7 @@ def explain(core: Scheduler, pod: Pod) -> Explanation:
         pod=pod.key,
         entity=entity,
         node=node,
-        nodes=tuple(sorted(nodes, key=_rank)),
+        nodes=ranked(nodes),
         chosen=chosen,
         message=message,
         by_nodes=by_nodes,
@@ -110,15 +114,15 @@ def explain(core: Scheduler, pod: Pod) -> Explanation:
     )
 
 
-def _rank(node: NodeExplanation) -> tuple[bool, bool, int, str]:
-    return not node.feasible, node.total is None, -(node.total or 0), node.node
+def ranked(nodes: Iterable[NodeExplanation]) -> tuple[NodeExplanation, ...]:
+    return tuple(sorted(nodes, key=lambda node: (not node.feasible, node.total is None, -(node.total or 0), node.node)))
 
 
-class _Explainer:
-    """Looks at all nodes for one pod."""
+class Explainer:
+    """Looks at all nodes of the current placement for one pod. ``state`` is that placement's, in a group's cycle."""
 
-    def __init__(self, view: Inspector, pod: Pod) -> None:
-        self._pod = pod
+    def __init__(self, view: Inspector, pod: Pod, state: PlacementCycleState | None = None) -> None:
+        self._pod, self._state = pod, state
         self._framework = view.profiles.get(pod.scheduler_name)
         self._algorithm, self._nodes = view.pod_search()
 
@@ -130,7 +134,7 @@ class _Explainer:
         if not nodes:
             return [], "", NO_NODES
         verdicts = list(self._verdicts(framework, nodes))
-        state = CycleState()
+        state = CycleState(self._state)
         found = self._algorithm.find_feasible(framework, state, self._pod, nodes)
         if not isinstance(found, list):
             return [_refused(n, s) for n, s in zip(nodes, verdicts, strict=True)], "", found.message
@@ -146,8 +150,8 @@ class _Explainer:
 
     def _verdicts(self, framework: Framework, nodes: Sequence[NodeInfo]) -> Iterator[Status | None]:
         """The PreFilter and Filter result for every node, including the nodes that an attempt would not reach."""
-        state = CycleState()
-        outcome = framework.run_pre_filter(state, self._pod, nodes)
+        state = CycleState(self._state)
+        outcome = framework.run_pre_filter(state, self._pod, self._algorithm.snapshot.all_nodes)
         for node in nodes:
             yield _pre_filtered(outcome, node) or framework.run_filter_with_nominated_pods(state, self._pod, node)
 

@@ -11,6 +11,8 @@ from gangsched.why.explain.hypernodes import allowed_nodes
 from gangsched.why.waiting import Waiting
 from gangsched_framework.accounting.vectors import plus
 from gangsched_framework.objects import Pod
+from gangsched_framework.placement import Placement
+from gangsched_framework.status import Status
 from gangsched_framework.volcano import Diagnosis, Session, TaskInfo
 from gangsched_framework.volcano.infos import RELEASING
 from gangsched_framework.volcano.reasons import FitErrors
@@ -51,6 +53,15 @@ def _look(session: Session, task: TaskInfo) -> tuple[tuple[NodeExplanation, ...]
         session.snapshot.remove(task.pod, own.name)
         own.idle = plus(own.idle, task.request)
         own.future_idle = own.future_idle if task.status == RELEASING else plus(own.future_idle, task.request)
+    nodes, errors = judge_nodes(session, task, within, outside)
+    best = search.best_node(task, None, within)
+    return (nodes, "", errors) if best is None else (nodes, best.name, "")
+
+
+def judge_nodes(
+    session: Session, task: TaskInfo, within: Placement, outside: Status | None
+) -> tuple[tuple[NodeExplanation, ...], str]:
+    """Return each node's verdict on the task, best first, and the counted reasons of those that refuse it."""
     early = session.pre_predicate(task)
     verdicts = {node: early or node_refusal(session, task, node) for node in session.nodes}
     if within.rows is not None:
@@ -64,6 +75,5 @@ def _look(session: Session, task: TaskInfo) -> tuple[tuple[NodeExplanation, ...]
         nodes.append(NodeExplanation(node.name, scores=scores, total=sum(score.raw for score in scores)))
     nodes.sort(key=lambda node: -(node.total or 0))
     nodes += [NodeExplanation(n.name, s.code, s.plugin or "allocate", s.message) for n, s in verdicts.items() if s]
-    best = search.best_node(task, None, within)
     errors = FitErrors.of(len(verdicts), [(status, 1) for status in verdicts.values() if status])
-    return (tuple(nodes), "", str(errors)) if best is None else (tuple(nodes), best.name, "")
+    return tuple(nodes), str(errors)

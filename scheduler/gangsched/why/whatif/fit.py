@@ -143,6 +143,12 @@ class _Copies:
             return None
         cluster = Cluster(fork)
         finding = diagnose(cluster, cluster.jobs.goal(cluster.jobs.of_pod(waiting)))
+        pods = _pods_in(objects)
+        roots = {cluster.jobs.of_pod(pod).root for pod in pods if pod.key not in fork.bindings}
+        if len(numbers) == 1 and all(root is not None and cluster.jobs.started(root) for root in roots):
+            bound = sum(pod.key in fork.bindings for pod in pods)
+            starts = f"That copy would still start, with {bound:,} of its {len(pods):,} pods."
+            return finding.cause, f"{finding.summary} {starts}"
         return finding.cause, finding.summary
 
     def added_to(self, start: Simulator, numbers: range) -> tuple[Simulator, list[ClusterObject]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_order, is_schedulable
 from gangsched.engine.volcano.actions.placing import record_fit_errors
-from gangsched.engine.volcano.search import Search
+from gangsched.engine.volcano.search import EVERYWHERE, Search
 from gangsched.engine.volcano.surprises import warn_of_crossing
 from gangsched_framework.volcano import JobInfo, Session, Statement, TaskInfo
 from gangsched_framework.volcano.infos import ALLOCATED, PIPELINED
@@ -28,6 +28,8 @@ def backfill(session: Session, search: Search) -> None:
     unbound: dict[JobInfo, list[TaskInfo]] = {}
     for task in tasks:
         job, node = task.job, search.best_node(task, None)
+        if search.on_choice is not None:
+            search.on_choice(session, task, EVERYWHERE, node)
         if node is None:
             record_fit_errors(session, search, task, None)
             continue

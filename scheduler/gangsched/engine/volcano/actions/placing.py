@@ -50,6 +50,8 @@ def place_tasks(
         # Tasks of one role may have volumes on different nodes, so they cannot share their cached rejections.
         refused = caches.setdefault(task.role, {}) if task.role and use_cache and not task.pod.spec.has_claims else None
         node = search.best_node(task, refused, within)
+        if search.on_choice is not None:
+            search.on_choice(session, task, within, node)
         if node is None:
             record_fit_errors(session, search, task, refused)
             failed_roles.add(task.role)
