@@ -42,6 +42,7 @@ nav:
   - docs/guides/embedding.md
   - docs/guides/engine-recipes.md
   - docs/guides/plugins.md
+  - docs/guides/tree-plugins.md
   - docs/guides/replay.md
   - docs/guides/benchmarking.md
   - docs/guides/cluster.md

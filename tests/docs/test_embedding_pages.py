@@ -1,5 +1,6 @@
 """The pages on embedding and extending work as printed."""
 
+import inspect
 import re
 import sys
 from datetime import timedelta
@@ -10,7 +11,7 @@ import pytest
 import yaml
 
 from gangsched import Engine, replay_trace
-from gangsched_framework import registry
+from gangsched_framework import backfill, interface, registry
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.docs import pages
 from tests.docs.pages import ROOT, assert_shown, follow
@@ -90,6 +91,16 @@ def test_the_plugin_of_the_reference_works_when_installed(read, monkeypatch, for
     engine.advance(1)
     engine.run()
     assert engine.bindings == {"default/p": "n2"}
+
+
+def test_the_table_of_extension_points_has_the_contracts_signatures():
+    table = pages.text_of("docs/reference/plugins.md#extension-points")
+    listed = dict(re.findall(r"`(\w+)\(([\w, ]+)\)`", "".join(re.findall(r"^\|.*?\|", table, re.M))))
+    protocols = [each for module in (interface, backfill) for each in vars(module).values() if inspect.isclass(each)]
+    methods = {name: method for each in protocols for name, method in vars(each).items()}
+    assert len(listed) > 20
+    for name in listed.keys() - {"sort_key", "tenant_key", "job_key"}:  # these take only what they sort
+        assert ["self", *listed[name].split(", ")] == list(inspect.signature(methods[name]).parameters), name
 
 
 # --- the policy that preempts -----------------------------------------------------------------------------------------

@@ -5,8 +5,11 @@ import sys
 from pathlib import Path
 
 import pytest
+import structlog
+from prometheus_client import REGISTRY
 
-from gangsched import replay_trace
+from gangsched import Engine, replay_trace
+from gangsched_framework.testing import make_node, make_pod
 from tests.docs.pages import assert_shown, blocks, follow
 
 EVENTS = "docs/guides/replay.md#replay-an-event-trace"
@@ -51,6 +54,21 @@ def test_the_test_of_a_drain_fails_without_the_failure_policy():
     Path("trainer.py").write_text("\n".join(line for line in lines if "pod_failure_policy=" not in line))
     with pytest.raises(AssertionError):
         run_operators_test("test_a_drain_uses_no_retry")
+
+
+def test_the_counters_follow_a_preemption():
+    engine = Engine(logging=True)
+    engine.apply(make_node("n").capacity(gpu=8, pods=110).obj())
+    try:
+        exec(blocks("docs/guides/engine-recipes.md#logging-and-metrics", "python")[0], {})
+        for priority in (0, 1):
+            engine.apply(make_pod(f"p{priority}").priority(priority).requests(gpu=8).obj())
+            engine.run()
+    finally:
+        structlog.reset_defaults()
+    assert REGISTRY.get_sample_value("pods_bound_total") == 2
+    assert REGISTRY.get_sample_value("pods_evicted_total") == 1
+    assert REGISTRY.get_sample_value("refusals_total", {"plugin": "NodeResourcesFit"}) == 1
 
 
 def test_a_job_is_evicted_when_it_crosses_the_threshold():
