@@ -576,8 +576,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/podgroup_algorithm",
         "the parent's placement is not restored",
-        "        if placement is not parent:\n            snapshot.enter(parent)\n        return result if",
-        "        return result if",
+        "        if placement is not parent:\n            snapshot.enter(parent)\n        if result.status",
+        "        if result.status",
     ),
     _engine(
         "kube/placement_algorithm",

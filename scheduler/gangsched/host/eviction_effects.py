@@ -28,6 +28,8 @@ class Removal(NamedTuple):
     is_suspended: bool
     rule: str = ""
     reaction: str = ""
+    group: str = ""
+    """The key of the pod's group, if it had one."""
 
 
 class EvictionEffects:

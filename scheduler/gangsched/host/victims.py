@@ -97,7 +97,7 @@ class Victims:
         self.note_left(pod.key)
 
     def _note_removal(self, pod: Pod, by: str, *, is_suspended: bool = False) -> None:
-        removal = Removal(self._jobs.core.now, pod.node_name, by, is_suspended)
+        removal = Removal(self._jobs.core.now, pod.node_name, by, is_suspended, group=str(pod.group_key or ""))
         self.effects.removals.setdefault(holder_of(pod), {})[pod.key] = removal
 
     def note_left(self, key: str) -> None:
