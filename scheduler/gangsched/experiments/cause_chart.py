@@ -149,7 +149,8 @@ def _stays_of(run: Run, counted: str) -> _Stays:
         return {"gpus": pod["gpus"], "cpus": (job.get("cpus") or 0) / (job["pods"] or 1), "pods": 1}[counted] or 0
 
     times = np.array([(pod["bound"], end_of(pod, run), amount(pod)) for pod in pods], float).reshape(-1, 3)
-    return _Stays([pod["node"] for pod in pods], [str(jobs[pod["job"]]["queue"]) for pod in pods], *times.T)
+    queues = [str((run.job_of(pod) or jobs[pod["job"]])["queue"]) for pod in pods]
+    return _Stays([pod["node"] for pod in pods], queues, *times.T)
 
 
 def _naturally(name: str) -> list[str]:

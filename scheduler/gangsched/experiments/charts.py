@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -26,6 +26,7 @@ MOST_QUEUES = 24
 MOST_JOBS = 30
 
 Floats = NDArray[np.float64]
+_RowSpan = tuple[int, float, float]
 
 _COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000", "#7f3c8d", "#8c8c8c")
 _GPU_TIME = {"useful": "#7cc7a8", "held": "#f0c05a", "lost": "#e8906a", "idle": "#dddddd"}
@@ -169,7 +170,7 @@ def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
     counted = size_unit([run.jobs for run in runs])
     counted = counted if all(_utilisation(run, counted) for run in runs) else "pods"
     for number, run in enumerate(runs):
-        waiting = span_means(_waits_of_whole_jobs(run), edges)
+        waiting = span_means([(*span, 1) for job in run.whole_rows for span in run.spans_queued(job)], edges)
         for axes, means in ((use, usage(run, edges, counted)), (backlog, waiting)):
             axes.plot(middles(edges) / seconds, means, color=_colour(number))
     label = "running pods" if counted == "pods" else f"{SIZE_UNITS[counted]} utilisation"
@@ -180,22 +181,20 @@ def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
     return figure
 
 
-def _waits_of_whole_jobs(run: Run) -> list[tuple[float, float, float]]:
-    """A span for each job. A tree of groups is one job, as in the tables."""
-    given_up = {job["job"]: until for job, until in run.waits() if job["placed"] is None}
-    return [
-        (job["created"], given_up[job["job"]] if job["placed"] is None else job["placed"], 1) for job in run.whole_rows
-    ]
-
-
 def usage(run: Run, edges: Floats, unit: str) -> Floats:
-    """Usage over time: ``gpus`` or ``cpus`` as a fraction of mean capacity, or the number of running ``pods``."""
+    """Usage over time: ``gpus`` or ``cpus`` as a fraction of the capacity then, or the number of running ``pods``."""
     cpus = {job["job"]: job["cpus"] / job["pods"] for job in run.jobs if job.get("cpus") and job["pods"]}
     spans = []
     for pod in run.pods:
         if pod["bound"] is not None:
             amount = pod["gpus"] if unit == "gpus" else cpus.get(pod["job"]) if unit == "cpus" else 1
             spans.append((pod["bound"], end_of(pod, run), amount or 0))
+    if run.capacity and unit != "pods":
+        ends = [*(row["time"] for row in run.capacity[1:]), max(run.end, edges[-1])]
+        offered = span_means(
+            [(row["time"], end, row[unit]) for row, end in zip(run.capacity, ends, strict=True)], edges
+        )
+        return span_means(spans, edges) / np.where(offered > 1e-9, offered, np.nan)  # no nodes, no line
     utilisation = _utilisation(run, unit)
     capacity = span_means(spans, np.array([0, run.end]))[0] / utilisation if utilisation else 1
     return span_means(spans, edges) / capacity
@@ -211,35 +210,21 @@ def end_of(pod: Row, run: Run) -> float:
 
 def timeline_jobs(run: Run) -> list[Row]:
     """The jobs that arrived just before and after the job that waited longest, to show which jobs overtook it."""
-    jobs = sorted(run.jobs, key=lambda job: job["created"])
-    longest = max(range(len(jobs)), key=lambda at: jobs[at]["wait"] or 0, default=0)
+    jobs = sorted(run.whole_rows, key=lambda job: job["created"])
+    longest = max(
+        range(len(jobs)), key=lambda at: 0 if jobs[at]["placed"] is None else jobs[at][run.own.queued], default=0
+    )
     first = max(0, min(longest - MOST_JOBS // 3, len(jobs) - MOST_JOBS))
     return jobs[first : first + MOST_JOBS]
 
 
 def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
-    """A panel for each run, with a row for each of ``jobs``."""
+    """A panel for each run, with a row for each of ``jobs``, which are whole jobs of the first run."""
     across = 2 if len(runs) == 4 else min(len(runs), 3)
-    rows = {same_in_every_run(job["job"]): at for at, job in enumerate(jobs)}
-
-    def row_of(job_or_pod: Row) -> int | None:
-        return rows.get(same_in_every_run(job_or_pod["job"] or ""))
-
+    rows = {same_in_every_run(job[runs[0].own.id]): at for at, job in enumerate(jobs)}
     figure, panels = _figure(runs, -(-len(runs) // across), across, height=max(1.4, 0.14 * len(jobs)))
     figure.subplots_adjust(left=0.22, wspace=0.08)
-    waits = [
-        [(at, job["created"], until) for job, until in run.waits() if (at := row_of(job)) is not None] for run in runs
-    ]
-    bars = [
-        sorted(
-            {
-                (at, pod["bound"], end_of(pod, run))
-                for pod in run.pods
-                if pod["bound"] is not None and (at := row_of(pod)) is not None
-            }
-        )
-        for run in runs
-    ]
+    waits, bars = zip(*(_waits_and_bars(run, rows) for run in runs), strict=True)
     start = jobs[0]["created"]
     starts = max([jobs[-1]["created"], *(bar[1] for each in bars for bar in each)]) - start
     ends = max([jobs[-1]["created"], *(bar[2] for each in bars for bar in each)]) - start
@@ -258,6 +243,33 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
         axes.remove()
     figure.supxlabel(f"{unit} after the first of these arrivals", size=9)
     return figure
+
+
+def _waits_and_bars(run: Run, rows: Mapping[str, int]) -> tuple[list[_RowSpan], list[_RowSpan]]:
+    """Return when the jobs in ``rows`` were queued, and when they ran. A job that only holds nodes does not run."""
+    shown = {job[run.own.id]: job for job in run.whole_rows if same_in_every_run(job[run.own.id]) in rows}
+    stays: dict[str, set[tuple[float, float]]] = {identity: set() for identity in shown}
+    for pod in run.pods:
+        if pod["bound"] is not None and (job := run.job_of(pod)) is not None and job[run.own.id] in stays:
+            stays[job[run.own.id]].add((pod["bound"], end_of(pod, run)))
+    waits, bars = [], []
+    for identity, job in shown.items():
+        row, queued = rows[same_in_every_run(identity)], run.spans_queued(job)
+        waits += [(row, *span) for span in queued]
+        bars += [(row, *span) for stay in sorted(stays[identity]) for span in _outside_of(queued, *stay)]
+    return waits, bars
+
+
+def _outside_of(spans: Sequence[tuple[float, float]], start: float, end: float) -> Iterator[tuple[float, float]]:
+    """Yield the parts of the time from ``start`` to ``end`` that none of the ordered ``spans`` covers."""
+    for since, until in spans:
+        if since < end and start < until:
+            if start < since:
+                yield start, since
+            if end <= until:
+                return
+            start = until
+    yield start, end
 
 
 def _merged(spans: Sequence[tuple[int, float, float]], least: float) -> Floats:

@@ -35,7 +35,6 @@ from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.tables import Row
-from gangsched.replay.results.trees import whole_job_rows
 from gangsched.replay.run import Replay
 
 if TYPE_CHECKING:
@@ -61,7 +60,7 @@ class Comparison(ShownAsText):
         queue_checks: Sequence[QueueCheck] = (),
     ) -> None:
         self.runs = list(runs)
-        self._unit = size_unit([run.jobs for run in self.runs])
+        self._unit = size_unit([run.whole_rows for run in self.runs])
         self._by, self._goals, self._resamples = by, goals, resamples or Resamples()
         self._queue_checks = [QueueCheck()] * (len(self.runs) - len(queue_checks)) + list(queue_checks)
 
@@ -188,14 +187,14 @@ class Comparison(ShownAsText):
     @cached_property
     def by_size(self) -> list[Row]:
         """Return one row for each run and each class of gang sizes."""
-        rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.jobs, self._unit)]
+        rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.whole_rows, self._unit)]
         return sorted(rows, key=lambda row: row["up_to"])
 
     @cached_property
     def table(self) -> list[Row]:
         """Return one row for each run, with every metric."""
-        every_run = [run.jobs for run in self.runs]
-        parts = [with_sizes(run.metrics, run.jobs, every_run) for run in self.runs]
+        every_run = [run.whole_rows for run in self.runs]
+        parts = [with_sizes(run.metrics, run.whole_rows, every_run) for run in self.runs]
         unit = gpus_or_pods(every_run)
         sizes = sorted((row for jobs in every_run for row in waits_by_size(jobs, unit)), key=lambda row: row["up_to"])
         later_columns = in_column_order(dict.fromkeys(chain(size_columns(sizes), *(rest for _, _, rest in parts))))
@@ -229,7 +228,7 @@ class Comparison(ShownAsText):
         if self._traces_differ:
             return []
         for run in self.runs:
-            jobs = as_recorded(run.jobs)
+            jobs = as_recorded(run.whole_rows)
             in_summary = run.summary["recorded"]["waiting_seconds"]["count"] if run.summary.get("recorded") else 0
             if jobs and len(jobs) >= in_summary:
                 return jobs
@@ -269,7 +268,9 @@ class Comparison(ShownAsText):
     @property
     def warnings(self) -> list[str]:
         differ = self._traces_differ
-        own = dict.fromkeys(chain(*([*idle_warnings(run.jobs), *run.summary.get("warnings", ())] for run in self.runs)))
+        own = dict.fromkeys(
+            chain(*([*idle_warnings(run.whole_rows), *run.summary.get("warnings", ())] for run in self.runs))
+        )
         own |= dict.fromkeys([*self.seed_warnings, *self._queue_warnings()])
         own |= dict.fromkeys(idle_arguments((run.name, "", run.summary["decisions_hash"]) for run in self.runs))
         return [_TRACES_DIFFER, *own] if differ else [*own]
@@ -382,7 +383,7 @@ def _replay_one_history(runs: Sequence[Run]) -> bool:
 
 def _same_arrivals(one: Run, other: Run) -> bool:
     """True if the jobs of both runs arrive at the same times. A run folder may round them, so allow a second."""
-    ours, theirs = (sorted(job["created"] for job in whole_job_rows(run.jobs)) for run in (one, other))
+    ours, theirs = (sorted(job["created"] for job in run.whole_rows) for run in (one, other))
     return len(ours) == len(theirs) and all(abs(a - b) < 1 for a, b in zip(ours, theirs, strict=True))
 
 
@@ -420,8 +421,8 @@ def compare(
     given = runs.items() if isinstance(runs, Mapping) else [(None, each) for each in listed(runs)]
     finished = [_finished(None if name is None else str(name), each) for name, each in given]
     for run in finished:
-        if by is not None and run.jobs and by not in run.jobs[0]:
-            raise not_one_of(by, run.jobs[0], "--by")
+        if by is not None and run.whole_rows and by not in run.whole_rows[0]:
+            raise not_one_of(by, run.whole_rows[0], "--by")
     if seeds is not None and finished:
         raise invalid(
             "finished runs cannot be resampled, because each seed needs a new replay; give a trace and its policies "

@@ -36,7 +36,8 @@ def first_difference(one: Run, other: Run) -> Row | None:
     if not differences:
         return None
     time, _, _, shown_key, key, pair = min(differences)
-    name = next((job["name"] for job in (*one.jobs, *other.jobs) if job["job"] == pods[key]["job"]), shown_key)
+    job = one.job_of(pods[key]) or other.job_of(pods[key])
+    name = shown_key if job is None else job["name"]
     decisions = {run.name: step and step._asdict() for run, step in zip((one, other), pair, strict=True)}
     return {"time": time, "pod": shown_key, "job": name, "decisions": decisions}
 

@@ -9,8 +9,7 @@ from attrs import frozen
 
 from gangsched.experiments.days import Days
 from gangsched.experiments.measuring import of_jobs, with_sizes, without_days
-from gangsched.experiments.metrics import WholeJob
-from gangsched.experiments.run import Run, same_in_every_run, whole_key
+from gangsched.experiments.run import Run, same_in_every_run
 from gangsched.replay.results.tables import Row
 
 Value = str | float
@@ -65,7 +64,7 @@ class Figures:
         def measured(positions: Sequence[int], known: Row | None = None) -> Measured:
             own = [jobs[position] for position in positions]
             by_day = {} if days is None else without_days(own, [days.of_jobs[position] for position in positions])
-            unserved = [_unserved(run.whole_rows[at], jobs[at]) for at in positions if not jobs[at].is_served]
+            unserved = [_unserved(run, at) for at in positions if not jobs[at].is_served]
             served = of_jobs([job for job in own if job.is_served]) if unserved else None
             return Measured(known or of_jobs(own), sum(job.is_stopped for job in own), by_day, unserved, served)
 
@@ -74,7 +73,7 @@ class Figures:
             cell = row.get(column or DEFAULT_COLUMN)
             members.setdefault("" if cell is None else cell, []).append(position)
         if metrics is None:
-            first, sizes, rest = with_sizes(run.metrics, run.jobs)
+            first, sizes, rest = with_sizes(run.metrics, run.whole_rows)
             metrics = first | sizes | rest
         whole = measured(range(len(jobs)), metrics)
         return cls(whole, {value: measured(own) for value, own in members.items()}, 0 if days is None else days.whole)
@@ -101,8 +100,9 @@ class Figures:
         return None if row is None else row.metrics.get(name)
 
 
-def _unserved(row: Row, job: WholeJob) -> Unserved:
-    return Unserved(same_in_every_run(whole_key(row)), row["name"], job.is_stopped)
+def _unserved(run: Run, position: int) -> Unserved:
+    row = run.whole_rows[position]
+    return Unserved(same_in_every_run(row[run.own.id]), row["name"], run.whole_jobs[position].is_stopped)
 
 
 def in_order(value: Value) -> tuple[bool, float, str]:

@@ -10,18 +10,18 @@ from gangsched.experiments.metrics import COLUMNS, METRICS, Metric, Place, Summa
 from gangsched.experiments.samples import Sample, without_each_day
 from gangsched.experiments.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
 from gangsched.replay.results.spread import Spread
-from gangsched.replay.results.tables import Row
-from gangsched.replay.results.time_in_line import queued_column_in
-from gangsched.replay.results.trees import lost_column_in, whole_job_rows
+from gangsched.replay.results.tables import OwnColumns, Row
 from gangsched.traces.times import SECOND
 
 
-def whole_job(row: Row, queued: str, lost: str, *, has_failed: bool = False, is_stopped: bool = False) -> WholeJob:
-    """Convert one job's row of a replay's job table to a ``WholeJob``, the record from which metrics are computed.
+def whole_job(row: Row, own: OwnColumns) -> WholeJob:
+    """Convert a row of ``Replay.whole_jobs`` to a ``WholeJob``, the record from which metrics are computed.
 
-    ``queued`` and ``lost`` name the row's columns for the time queued and the lost GPU time. The row's times are in
-    seconds, and those of the ``WholeJob`` are in nanoseconds.
+    The row's times are in seconds, and those of the ``WholeJob`` are in nanoseconds.
     """
+    queued, lost = own.queued, own.lost_gpu_seconds
+    has_failed = row["finished"] is None and row[own.outcome] == "failed"
+    is_stopped = row["placed"] is not None and (has_failed or row[own.outcome] == "queued")
     times = (row[column] for column in ("wait", queued, "completion", "duration"))
     wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)
     created = round(row["created"] * SECOND)
@@ -103,7 +103,7 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
 
     return [
         {**job, "wait": wait, "completion": completion(job, wait)}
-        for job in whole_job_rows(jobs)
+        for job in jobs
         if (wait := job.get("recorded_wait")) is not None
     ]
 
@@ -114,8 +114,8 @@ def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
     ``rows`` are the job records from ``as_recorded``. ``unit`` is the measure of job size: ``gpus``, ``cpus`` or
     ``pods``.
     """
-    queued = queued_column_in(rows[0])
-    jobs = [whole_job(row, queued, lost_column_in(rows[0])) for row in rows]
+    own = OwnColumns.among(rows[0])
+    jobs = [whole_job(row, own) for row in rows]
     known = ("jobs", "wait_", "completion_", "slowdown_")
     values = of_jobs(jobs, [metric for name, metric in METRICS.items() if name.startswith(known)])
     waits = Spread.of(job.wait for job in jobs if job.wait is not None).document()

@@ -101,8 +101,8 @@ def _gpu_time(runs: Sequence[Run]) -> Iterator[str]:
 
 def _timeline(runs: Sequence[Run]) -> Iterator[str]:
     if jobs := charts.timeline_jobs(runs[0]):
-        text = "A job waits along the thin line and runs along the bar."
-        if len(jobs) < (total := len(runs[0].jobs)):
+        text = "A job waits along the thin line and runs along the bar. A tree of groups is one job."
+        if len(jobs) < (total := len(runs[0].whole_rows)):
             text += f" Of {total:,} jobs, these {len(jobs)} arrived around the longest wait under {runs[0].name}."
         yield folded_chart("Timeline of jobs", text, charts.svg(charts.timeline, runs, jobs))
 
@@ -144,14 +144,18 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
 
 
 def _longest_waits(runs: Sequence[Run]) -> Iterator[str]:
-    yield tag("p", "For a finer answer, add --why JOB to the run's command under Reproduce.")
+    yield tag(
+        "p",
+        "The time includes waits after an eviction or a failure. "
+        "For a finer answer, add --why JOB to the run's command under Reproduce.",
+    )
     unit, title = ("cpus", "CPUs") if size_unit([run.jobs for run in runs]) == "cpus" else ("gpus", "GPUs")
     for run in runs:
         rows: list[Sequence[str | list[str]]] = [["job", "queue", "pods", title, "arrived", "waited", "causes"]]
-        for job, until in run.longest_waits():
-            causes = ["{share:.0%} {cause}: {example}".format(**each) for each in run.causes.get(job["job"], ())]
+        for job, _ in run.longest_waits():
+            causes = ["{share:.0%} {cause}: {example}".format(**each) for each in run.causes.get(job[run.own.id], ())]
             causes += [f"never placed: {job['why']}"] if job["placed"] is None else []
             sizes = ("-" if job[column] is None else f"{job[column]:,}" for column in ("pods", unit))
-            times = (shown(time, "seconds") for time in (job["created"], until - job["created"]))
+            times = (shown(time, "seconds") for time in (job["created"], job[run.own.queued]))
             rows.append([job["name"], job["queue"], *sizes, *times, causes or "not recorded"])
         yield tag("h3", run.name) + (table(rows, "waits") if len(rows) > 1 else tag("p", "No job waited."))

@@ -7,10 +7,13 @@ import json
 import math
 import os
 import re
-from collections import Counter
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
+from heapq import nlargest
+from itertools import pairwise
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -18,22 +21,35 @@ from attrs import Factory, define, field
 
 from gangsched.experiments.measuring import of_run, whole_job
 from gangsched.experiments.metrics import WholeJob
+from gangsched.experiments.old_folders import RECOUNTED_TREES, Part, is_tree, recount
 from gangsched.experiments.policies import Options
 from gangsched.replay.results.causes.result import BIN_COLUMNS, SHARE_KEYS
-from gangsched.replay.results.records import Span
-from gangsched.replay.results.tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
-from gangsched.replay.results.time_in_line import PodTimes, length, queued_column_in, spans_from_pods, spans_of_tree
-from gangsched.replay.results.trees import LOST, lost_column_in, root_of, whole_job_rows
+from gangsched.replay.results.folder import named_tables
+from gangsched.replay.results.tables import (
+    CAPACITY_COLUMNS,
+    GROUP_COLUMNS,
+    LOST,
+    POD_COLUMNS,
+    OwnColumns,
+    Row,
+    capacity_rows,
+    own_column,
+    spans_in,
+)
 from gangsched.replay.run import File, Replay
-from gangsched.traces.times import SECOND, seconds
+from gangsched.traces.times import SECOND
 from gangsched_framework.errors import InputError, unreadable
-from gangsched_framework.objects import COMPOSITE_POD_GROUP, DEFAULT_QUEUE
+from gangsched_framework.objects import DEFAULT_QUEUE
 
 _TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time", "recorded_wait")
 _NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "allocated", "deserved", "share"})
 _NUMBERS_OF_BINS = frozenset(BIN_COLUMNS) - {"cause"}
 _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
+_OF_WHOLE_JOBS = (
+    *("job", "name", "queue", "priority", "pods", "gpus", "cpus", "duration", "created", "placed", "finished"),
+    *("wait", "completion", "why", *(name for name in OwnColumns._fields if name != "recorded_queued")),
+)
 _NUMBERED_JOB = re.compile("job-[0-9]{6}")
 _END_OF_HISTORY = ["estimated", "recorded_queued"]
 """The last columns of a history's groups.csv. Anywhere else, these names belong to the trace and hold text."""
@@ -51,8 +67,10 @@ class Run:
     shares: list[Row]
     causes: dict[str, list[Row]] = field(factory=dict)
     trace_sha256: str | None = None
-    failed: frozenset[str] = field(default=frozenset(), kw_only=True)
-    """The jobs that have failed, each by the key of its root."""
+    whole_rows: list[Row] = field(kw_only=True)
+    """The table ``Replay.whole_jobs``."""
+    capacity: list[Row] = field(factory=list, kw_only=True)
+    """The GPUs and CPUs from each time on. It is empty if they never changed, and in a folder of 0.6.0 or earlier."""
     cause_bins: list[Row] = field(factory=list, kw_only=True)
     """The table ``Replay.causes``."""
     warnings: Sequence[str] = field(default=Factory(lambda run: run.summary.get("warnings", ()), True), kw_only=True)
@@ -64,76 +82,65 @@ class Run:
     def of(cls, name: str, options: Options, replay: Replay, *, only_figures: bool = False) -> Run:
         """With ``only_figures``, it leaves out the large tables that no metric needs."""
         records = replay.figures.records
-        failed = frozenset(job.root or job.key for job in records.jobs if job.failed)
-        has_unfinished = any(job.placed is not None and job.finished is None for job in records.jobs)
-        pods = replay.pods if has_unfinished or not only_figures else []
-        tables = replay.jobs, pods, [] if only_figures else replay.shares
+        tables = ([], [], []) if only_figures else (replay.jobs, replay.pods, replay.shares)
         cut = records.end if records.has_later_arrivals else None
-        run = cls(name, options, replay.summary, *tables, failed=failed, cause_bins=replay.causes, cut=cut)
+        run = cls(
+            name, options, replay.summary, *tables, whole_rows=replay.whole_jobs, cause_bins=replay.causes, cut=cut
+        )
+        run.capacity = capacity_rows(records)
         if (causes := replay.figures.causes) is not None:
-            run.causes = {job["job"]: causes.of_wait(whole_key(job), job["created"]) for job, _ in run.longest_waits()}
+            run.causes = {job[run.own.id]: causes.of_wait(job["job"], job["created"]) for job, _ in run.longest_waits()}
         return run
 
     @cached_property
-    def whole_rows(self) -> list[Row]:
-        """The rows of ``jobs``, with one for each tree."""
-        return whole_job_rows(self.jobs)
+    def own(self) -> OwnColumns:
+        """The names of our columns in ``whole_rows``."""
+        return OwnColumns.among(self.whole_rows[0] if self.whole_rows else ())
 
     @cached_property
     def whole_jobs(self) -> list[WholeJob]:
         """One for each of ``whole_rows``."""
-        queued, lost = (queued_column_in(self.jobs[0]), lost_column_in(self.jobs[0])) if self.jobs else ("", "")
-
-        def measured(row: Row) -> WholeJob:
-            if row["finished"] is not None:
-                return whole_job(row, queued, lost)
-            has_failed = whole_key(row) in self.failed
-            is_stopped = row["placed"] is not None and (has_failed or whole_key(row) in self._below_minimum)
-            return whole_job(row, queued, lost, has_failed=has_failed, is_stopped=is_stopped)
-
-        return list(map(measured, self.whole_rows))
+        return [whole_job(row, self.own) for row in self.whole_rows]
 
     @cached_property
     def metrics(self) -> Row:
         return of_run(self.summary, self.whole_jobs)
 
-    @cached_property
-    def _below_minimum(self) -> set[str]:
-        """The whole jobs that had started, and at the end have pods that wait and too few that run."""
-        left = [pod for pod in self.pods if pod["finished"] is None and pod["deleted"] is None]
-        running = Counter(pod["job"] for pod in left if pod["bound"] is not None)
-        waiting = {pod["job"] for pod in left if pod["bound"] is None}
-        # A job with roles can have enough pods, and still lack a role.
-        stuck = {each["job"] for each in self.summary.get("deadlock", ())}
-        return {
-            whole_key(job)
-            for job in self.jobs
-            if job["placed"] is not None
-            and (job["job"] in stuck or (job["job"] in waiting and running[job["job"]] < max(1, job["minimum"] or 1)))
-        }
+    @property
+    def failed(self) -> frozenset[str]:
+        """The ``id`` of each job that has failed."""
+        return frozenset(job[self.own.id] for job in self.whole_rows if job[self.own.outcome] == "failed")
 
     @property
     def end(self) -> float:
         return float(self.summary["end_seconds"])
 
-    def waits(self) -> list[tuple[Row, float]]:
-        """Each job, with the time at which its wait ended.
-
-        A job that never started waited until its pods were deleted, or else until the end of the replay.
-        """
-        left: dict[str, float] = {}
-        for pod in self.pods:
-            left[pod["job"]] = max(left.get(pod["job"], 0), self.end if pod["deleted"] is None else pod["deleted"])
-        return [(job, left.get(job["job"], self.end) if job["placed"] is None else job["placed"]) for job in self.jobs]
+    def spans_queued(self, job: Row) -> list[tuple[float, float]]:
+        """Return when one of ``whole_rows`` was queued: until its first start, and after each eviction or failure."""
+        if job["placed"] is None:
+            return [(job["created"], job["created"] + job[self.own.queued])]
+        return [(job["created"], job["placed"]), *spans_in(job[self.own.queued_again])]
 
     def longest_waits(self, count: int = 5) -> list[tuple[Row, float]]:
-        waits = [(job, until) for job, until in self.waits() if job["wait"] != 0]
-        return sorted(waits, key=lambda wait: wait[0]["created"] - wait[1])[:count]
+        """Return the jobs that were queued longest in all, each with the time at which its last wait ended."""
+        queued = self.own.queued
+        waited = (job for job in self.whole_rows if job[queued] or job["placed"] is None)
+        return [(job, self.spans_queued(job)[-1][1]) for job in nlargest(count, waited, key=itemgetter(queued))]
 
+    def job_of(self, pod: Row) -> Row | None:
+        """Return the one of ``whole_rows`` that a row of ``pods`` belongs to."""
+        namesakes = self._jobs_by_key.get(pod.get(self.own.root)) or self._jobs_by_key.get(pod["job"])
+        if not namesakes:
+            return None
+        time = pod["created"] if pod["bound"] is None else pod["bound"]
+        return namesakes[max(0, bisect_right(namesakes, time, key=itemgetter("created")) - 1)]
 
-def whole_key(row: Row) -> str:
-    """The whole job that a row of ``jobs`` or ``pods`` belongs to. Older run folders have no root column."""
-    return root_of(row) or str(row["job"])
+    @cached_property
+    def _jobs_by_key(self) -> dict[str | None, list[Row]]:
+        jobs: dict[str | None, list[Row]] = {}
+        for job in self.whole_rows:
+            jobs.setdefault(job["job"], []).append(job)
+        return jobs
 
 
 def same_in_every_run(key: str) -> str:
@@ -155,6 +162,7 @@ def read_run(path: File) -> Run:
         options, digest = {**record["options"], "seed": record["seed"]}, str(record["inputs"][0]["sha256"])
         for time in ("until", "grace"):
             options[time] = (options.pop(f"{time}_nanoseconds") or 0) / 1e9 or None
+        files = {table: folder / name for table, name in named_tables(record).items()}
     pods = _table(
         folder / "pods.csv",
         "pod",
@@ -188,22 +196,57 @@ def read_run(path: File) -> Run:
             )
     columns = ("time", "queue", "resource", "allocated", "deserved")
     shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
-    jobs = _jobs(groups, pods, summary)
+    parts = _parts(groups, pods, summary)
+    whole = _whole_jobs(files["whole_jobs"], summary) if "whole_jobs" in files else recount(parts, summary)
+    jobs = _with_time_queued([part.row for part in parts], whole)
     bins = _table(folder / "causes.csv", *BIN_COLUMNS, numbers=_NUMBERS_OF_BINS) if "causes" in summary else []
-    failed = _failed(jobs, pods, summary)
     until = options["until"]
     cut = round(until * SECOND) if until is not None and summary["end_seconds"] >= until else None
-    return Run(name, options, summary, jobs, pods, shares, trace_sha256=digest, failed=failed, cause_bins=bins, cut=cut)
-
-
-def _failed(jobs: list[Row], pods: list[Row], summary: Row) -> frozenset[str]:
-    """A folder only counts its failed jobs. If it has any, take those that started and have no pod left, unfinished."""
-    if not summary.get("failed", "preemption" in summary or "failures" in summary):
-        return frozenset()
-    unfinished = {whole_key(job) for job in jobs if job["placed"] is not None and job["finished"] is None}
-    return frozenset(
-        unfinished - {whole_key(pod) for pod in pods if pod["finished"] is None and pod["deleted"] is None}
+    run = Run(
+        name, options, summary, jobs, pods, shares, trace_sha256=digest, whole_rows=whole, cause_bins=bins, cut=cut
     )
+    if "capacity" in files:
+        run.capacity = _table(files["capacity"], *CAPACITY_COLUMNS, numbers=frozenset(CAPACITY_COLUMNS))
+    # The tree of a table's job has no optional child.
+    if "whole_jobs" not in files and any(is_tree(row.get(run.own.root)) and row.get("row") is None for row in groups):
+        run.warnings = [*run.warnings, RECOUNTED_TREES]
+    return run
+
+
+def _whole_jobs(file: Path, summary: Row) -> list[Row]:
+    """Read the table ``Replay.whole_jobs``. Its newer columns are found by name, as a trace may have the same."""
+    rows = _table(file, *_OF_WHOLE_JOBS)
+    with _reading(file):
+        if len(rows) < summary["queued_seconds"]["count"]:
+            raise InputError(str(file), None, "the run folder is inconsistent: summary.json counts more jobs")
+    own = OwnColumns.among(rows[0] if rows else ())
+    may_be_empty = ["priority", "wait", "completion", own.ended, own.below_full_size]
+    if rows and (own.recorded_queued, own.lost_gpu_seconds) in pairwise(rows[0]):  # only a history has ours
+        may_be_empty.append(own.recorded_queued)
+    for line, row in enumerate(rows, 2):
+        try:
+            for column in (own.queued, own.lost_gpu_seconds, *(name for name in may_be_empty if row[name] is not None)):
+                row[column] = _number(column, row[column] or "")
+            if empty := [column for column in ("job", "queue", own.id, own.outcome) if row[column] is None]:
+                raise ValueError(f"{empty[0]}: found an empty cell, but expected a value")
+            spans_in(row[own.queued_again])
+        except ValueError as problem:
+            raise InputError(str(file), line, str(problem)) from None
+        row[own.estimated] = row[own.estimated] == "True"
+    return rows
+
+
+def _with_time_queued(jobs: list[Row], whole: list[Row]) -> list[Row]:
+    """Give each row of ``jobs`` the time queued of its whole job."""
+    own = OwnColumns.among(whole[0] if whole else ())
+
+    def key_of(row: Row) -> object:
+        return root if is_tree(root := row.get(own.root)) else (row["job"], row["created"])
+
+    times = {key_of(job): job[own.queued] for job in whole}
+    for row in jobs:
+        row[own.queued] = times.get(key_of(row))
+    return jobs
 
 
 @contextmanager
@@ -263,17 +306,17 @@ def _number(column: str, text: str) -> float:
     return int(number) if number.is_integer() else number
 
 
-def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
+def _parts(groups: list[Row], pods: list[Row], summary: Row) -> list[Part]:
     """The rows of ``Replay.jobs``. Folders of 0.1.0 have no job, gpus or duration, and no namespace in ``group``."""
     has_restarts = len(pods) > summary["pods"]["submitted"] or "preemption" in summary
-    parts = _jobs_with_pods(groups, pods, has_restarts=has_restarts)
     queued, lost = (own_column(name, groups[0] if groups else ()) for name in ("queued", LOST))
     has_losses = bool(pods) and LOST in pods[0]  # folders of 0.5.0 and earlier have only the total
-    times = _times_in_line(parts, summary["end_seconds"])
-    return [
-        _job(row, own) | {queued: time, lost: _lost_seconds(row, own) if has_losses else None}
-        for (row, own), time in zip(parts, times, strict=True)
-    ]
+    parts = []
+    for row, namesakes in _jobs_with_pods(groups, pods, has_restarts=has_restarts):
+        own = _own_pods(row, namesakes)
+        lost_seconds = float(round(sum(pod[LOST] for pod in own), 3)) if has_losses else None
+        parts.append(Part(_job(row, namesakes) | {queued: None, lost: lost_seconds}, own, row.get("deleted")))
+    return parts
 
 
 def _jobs_with_pods(groups: list[Row], pods: list[Row], *, has_restarts: bool) -> list[tuple[Row, list[Row]]]:
@@ -305,22 +348,6 @@ def _jobs_with_pods(groups: list[Row], pods: list[Row], *, has_restarts: bool) -
     return parts
 
 
-def _lost_seconds(row: Row, pods: list[Row]) -> float:
-    return float(round(sum(pod[LOST] for pod in _own_pods(row, pods)), 3))
-
-
-def _times_in_line(parts: list[tuple[Row, list[Row]]], end: float) -> list[float]:
-    """The time queued of each PodGroup or plain pod, given with the runs of its pods."""
-    spans = [_spans_in_line(row, pods, end) for row, pods in parts]
-    roots = [root_of(row) for row, _ in parts]
-    leaves: dict[str, list[tuple[bool, list[Span]]]] = {}
-    for (row, _), root, own in zip(parts, roots, spans, strict=True):
-        if root.startswith(f"{COMPOSITE_POD_GROUP}/"):
-            leaves.setdefault(root, []).append((row["placed"] is not None, own))
-    trees = {root: spans_of_tree(each) for root, each in leaves.items()}
-    return [seconds(length(trees.get(root, own))) for root, own in zip(roots, spans, strict=True)]
-
-
 def _own_pods(row: Row, pods: list[Row]) -> list[Row]:
     """The pods without those of an earlier or a later group of the same name."""
     created, deleted = row["created"], row.get("deleted")
@@ -331,17 +358,6 @@ def _own_pods(row: Row, pods: list[Row]) -> list[Row]:
         return not is_earlier and (deleted is None or pod["created"] < deleted)
 
     return list(filter(is_own, pods))
-
-
-def _spans_in_line(row: Row, pods: list[Row], end: float) -> list[Span]:
-    created, deleted = row["created"], row.get("deleted")
-
-    def exact(time: float | None) -> int | None:
-        return None if time is None else round(time * SECOND)
-
-    times = [PodTimes(*(exact(pod[name]) for name in PodTimes._fields)) for pod in _own_pods(row, pods)]
-    own_end = round((end if deleted is None else deleted) * SECOND)
-    return spans_from_pods(round(created * SECOND), exact(row["placed"]), row.get("minimum") or 1, times, own_end)
 
 
 def _job(row: Row, pods: list[Row]) -> Row:

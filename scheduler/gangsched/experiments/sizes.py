@@ -7,7 +7,6 @@ from collections.abc import Iterable, Sequence
 from statistics import fmean
 
 from gangsched.replay.results.tables import Row
-from gangsched.replay.results.trees import whole_job_rows
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
 _OF_SIZE = re.compile(rf"(wait_mean|never_placed)_((?:[0-9]{{1,18}}-)?([0-9]{{1,18}}))_(?:{'|'.join(SIZE_UNITS)})")
@@ -53,7 +52,7 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
     without jobs is left out.
     """
     classes: dict[int, list[float | None]] = {}
-    for job in whole_job_rows(jobs):
+    for job in jobs:
         size = int(-(-(job[unit] or 0) // 1))
         classes.setdefault(_size_class(size), []).append(job["wait"])
     rows = []

@@ -360,7 +360,7 @@ def _run(packed: Packed, column: str | None, *blobs: bytes) -> Row:
             raise GangschedError(with_own_paths(str(problem))) from None
     figures = Figures.of(run, column, with_days=options.seed is None)
     row = {"error": None, "decisions_hash": run.summary["decisions_hash"], **figures.whole.metrics}
-    idle = [str(as_warning(text)) for text in idle_warnings(run.jobs)]
+    idle = [str(as_warning(text)) for text in idle_warnings(run.whole_rows)]
     return {
         "row": row,
         "notes": [*map(with_own_paths, notes[:100]), *idle],

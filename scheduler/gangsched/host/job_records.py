@@ -18,7 +18,8 @@ from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.saved_state import State
 
-_PLAIN_FIELDS = [each.name for each in fields(SubmittedJob) if each.name not in ("root", "end", "queued_again")]
+_NOT_PLAIN = ("root", "end", "queued_again", "has_waiting_pods")
+_PLAIN_FIELDS = [each.name for each in fields(SubmittedJob) if each.name not in _NOT_PLAIN]
 
 
 class JobRecords(Observer):
@@ -119,6 +120,8 @@ class JobRecords(Observer):
             self._remove_early(pod.key)
             member = None
         if pod.terminal:
+            if member is not None and pod.group_key is None and pod.status.phase == "Failed":
+                self.end([pod], "failed", "PodFailed")
             self.succeeded(pod) if pod.status.phase == "Succeeded" else self.lost(pod)
             return
         member = member or self._named(key)
@@ -289,6 +292,7 @@ class JobRecords(Observer):
         self._count = state["count"]
         for saved in state["jobs"]:
             job = SubmittedJob(**{name: saved[name] for name in _PLAIN_FIELDS})
+            job.has_waiting_pods = job.pods > job.running
             job.end = saved["end"] and JobEnd(*saved["end"])
             job.queued_again = [Span(*span) for span in saved["queued_again"]]
             for member in saved["members"]:

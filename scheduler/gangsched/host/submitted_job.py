@@ -64,6 +64,13 @@ class Member:
             yield member
             members.extend(member.children.values())
 
+    def any_pod(self) -> Pod | None:
+        """Return a pod at or below this member that waits or runs."""
+        for member in (self,) if self.pods else self.walk():
+            for pod in member.pods.values():
+                return pod
+        return None
+
     def note_success(self, pod: Pod) -> None:
         group = self.group
         if group is None or len(self.succeeded) < group.required or _has_minimum_by_task(group):
@@ -102,6 +109,7 @@ class SubmittedJob:
     started: int | None = None
     """When it first had its minimum."""
     has_minimum: bool = False
+    has_waiting_pods: bool = False
     end: JobEnd | None = None
     is_end_final: bool = False
     """An end that only follows from the job's pods is taken back if the job gets more work, such as a completion."""
@@ -118,8 +126,13 @@ class SubmittedJob:
 
     queued_again: list[Span] = field(factory=list)
     queued_since: int | None = None
+    """Since when it lacks its minimum again. That time counts as queued only if a pod waits now, or comes later."""
     below_full_size: int = 0
     below_full_size_since: int | None = None
+
+    def time_of(self, outcome: JobOutcome) -> int | None:
+        """Return when the job ended with this outcome, or None if it has not."""
+        return self.end.time if self.end is not None and self.end.outcome == outcome else None
 
     def spans_queued(self, now: int) -> list[Span]:
         """Return when the job waited for its minimum, up to ``now``.
@@ -130,7 +143,7 @@ class SubmittedJob:
         if self.started is None:
             return [Span(self.arrived, max(self.arrived, now if self.end is None else self.end.time))]
         spans = [Span(self.arrived, self.started), *self.queued_again]
-        if self.queued_since is not None and self.queued_since < now:
+        if self.queued_since is not None and self.queued_since < now and self.has_waiting_pods:
             spans.append(Span(self.queued_since, now))
         return spans
 
@@ -150,16 +163,17 @@ class SubmittedJob:
                 self.end = end
         if self.started is not None:
             self._update_spans(now)
+        self.has_waiting_pods = self.pods > self.running
 
     def _update_spans(self, now: int) -> None:
         is_active, has_waiting_pods = self.end is None, self.pods > self.running
-        if is_active and has_waiting_pods and not self.has_minimum:
-            if self.queued_since is None:
-                self.queued_since = now
-        elif self.queued_since is not None:
-            if self.queued_since < now:
+        is_short = is_active and not self.has_minimum
+        if self.queued_since is not None and (not is_short or (self.has_waiting_pods and not has_waiting_pods)):
+            if self.queued_since < now and (self.has_waiting_pods or self.has_minimum):
                 self.queued_again.append(Span(self.queued_since, now))
             self.queued_since = None
+        if is_short and self.queued_since is None:
+            self.queued_since = now
         if self.below_full_size_since is not None:
             self.below_full_size += now - self.below_full_size_since
         is_below_full_size = is_active and self.has_minimum and (has_waiting_pods or self.lost > 0)

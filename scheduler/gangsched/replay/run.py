@@ -120,15 +120,24 @@ class Replay(ShownAsText):
         return list(tables.job_rows(self.figures.records))
 
     @cached_property
+    def whole_jobs(self) -> list[tables.Row]:
+        """Return one row for each submitted job, with its outcome. A tree of groups is one job."""
+        return list(tables.whole_job_rows(self.figures.records))
+
+    @cached_property
+    def evictions(self) -> list[tables.Row]:
+        """Return one row for each evicted pod. Join it to ``whole_jobs`` on ``id``, or on ``by_id``."""
+        return list(tables.eviction_rows(self.figures.records))
+
+    @cached_property
     def pods(self) -> list[tables.Row]:
         """Return one row for each run of a pod. Join it to ``jobs`` on ``job``, and to ``queues`` on ``queue``."""
-        queues = {job["job"]: job["queue"] for job in self.jobs}
-        return [row | {"queue": queues.get(row["job"], row["queue"])} for row in tables.pod_rows(self.figures.records)]
+        return list(tables.pod_rows(self.figures.records, with_queue_of_job=True))
 
     @cached_property
     def queues(self) -> list[tables.Row]:
         """Return one row for each queue. Join it to ``jobs`` on ``queue``."""
-        return list(tables.queue_rows(self.figures, self.jobs))
+        return list(tables.queue_rows(self.figures, self.whole_jobs))
 
     @cached_property
     def shares(self) -> list[tables.Row]:
@@ -472,7 +481,7 @@ def _publish(
     files = [file for name in named if name for file in _files(name)]
     inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}
     variation = source.variation if isinstance(source, TableTrace | JobList | NativeTrace) else Variation(seed=seed)
-    run = {
+    run: dict[str, Any] = {
         "gangsched": version("gangsched"),
         "inputs": [{"path": path, "sha256": digest} for path, digest in inputs.items()],
         "seed": variation.seed,
@@ -497,8 +506,23 @@ def _publish(
         csvs["causes.csv"] = (BIN_COLUMNS, replay.causes)
     if replay.figures.cost is not None:
         csvs["costs.csv"] = (COST_COLUMNS, replay.figures.cost.rows())
+    newer = _newer_tables(replay)
+    run["tables"] = names = {table: folder.free_name(table) for table in newer}
+    csvs |= {names[table]: newer[table] for table in newer}
     config = describe(engine.config, engine.registry).as_dict()
     folder.publish({"config.json": config, "summary.json": replay.summary, "run.json": run}, csvs)
+
+
+def _newer_tables(replay: Replay) -> dict[str, CsvTable]:
+    """The tables whose files run.json names. A table without rows has no file."""
+    records, found = replay.figures.records, dict[str, CsvTable]()
+    if first := next(tables.whole_job_rows(records), None):
+        found["whole_jobs"] = list(first), tables.whole_job_rows(records)
+    if records.evictions:
+        found["evictions"] = tables.EVICTION_COLUMNS, tables.eviction_rows(records)
+    if capacity := tables.capacity_rows(records):
+        found["capacity"] = tables.CAPACITY_COLUMNS, capacity
+    return found
 
 
 def _files(name: str) -> list[str]:

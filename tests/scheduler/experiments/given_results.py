@@ -3,6 +3,7 @@
 from gangsched.experiments.cheapest import Candidate, Choice
 from gangsched.experiments.figures import Figures, Measured
 from gangsched.experiments.goals import parse_goals
+from gangsched.experiments.old_folders import Part, recount
 from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.run import Run
 
@@ -25,7 +26,10 @@ def run(name, *jobs, end=300, options=None, shares=(), bins=(), **summary):
         for at in range(row["pods"] or 0)
     ]
     known = dict(end_seconds=end, gpu_utilisation=None, utilisation={}, decisions_hash="abc", trace={})
-    return Run(name, options or {}, known | summary, list(jobs), pods, list(shares), cause_bins=list(bins))
+    whole = recount([Part(row, [pod for pod in pods if pod["job"] == row["job"]]) for row in jobs], known | summary)
+    return Run(
+        name, options or {}, known | summary, list(jobs), pods, list(shares), whole_rows=whole, cause_bins=list(bins)
+    )
 
 
 def split(evicted=0, **hours):

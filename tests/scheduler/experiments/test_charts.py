@@ -80,7 +80,10 @@ def test_a_curve_of_waits_has_the_share_of_all_jobs_that_had_started():
 
 def test_a_curve_of_time_in_line_leaves_out_the_jobs_whose_time_is_open_or_unknown():
     jobs = job("a", 0, 0, queued=2), job("never", 0, None, queued=3), job("b", 0, 0, queued=None), job("c", 0, 0)
-    (axes,) = charts.time_in_line_cdf([run("r", *jobs)]).axes
+    own = run("r", *jobs)
+    for whole, given in zip(own.whole_rows, jobs, strict=True):
+        whole["queued"] = given["queued"]
+    (axes,) = charts.time_in_line_cdf([own]).axes
     assert at(axes.lines[0], 0, 1, 12) == [0.25, 0.25, 0.5]
     assert (axes.get_xlabel(), axes.get_ylabel()) == ("time queued", "jobs queued for at most this time")
     assert axes.get_xlim() == (0, 12)
@@ -208,14 +211,14 @@ def test_the_timeline_knows_a_tables_job_in_another_namespace():
         return run(namespace, job("x", 60, 120, 300) | {"job": f"podgroup/{namespace}/job-000001"})
 
     runs = [in_namespace("default"), in_namespace("research")]
-    waits = [spans_of(axes.collections[0]) for axes in charts.timeline(runs, runs[0].jobs).axes]
+    waits = [spans_of(axes.collections[0]) for axes in charts.timeline(runs, runs[0].whole_rows).axes]
     assert waits[0] == waits[1] != []
 
 
 def test_a_job_waits_along_a_line_and_runs_along_a_bar_in_the_panel_of_each_run():
     first = run("a", job("x", 60, 60, 300), job("y", 120, 300, 660, gpus=2.5), job("z", 180, None, gpus=None), end=660)
     second = run("b", job("x", 60, 420, 540), job("y", 120, 120, 420), job("not shown", 0, 0), end=540)
-    figure = charts.timeline([first, second], first.jobs)
+    figure = charts.timeline([first, second], first.whole_rows)
     assert [[spans_of(lines) for lines in axes.collections] for axes in figure.axes] == [
         [[(0, 0, 0.033333), (1, 1, 4), (2, 2, 10)], [(0, 0, 4), (1, 4, 10)]],  # no span is too short to see
         [[(0, 0, 6), (1, 1, 1.033333)], [(0, 6, 8), (1, 1, 6)]],
@@ -229,14 +232,18 @@ def test_a_job_waits_along_a_line_and_runs_along_a_bar_in_the_panel_of_each_run(
 
 def test_jobs_that_run_together_keep_their_own_rows():
     own = run("a", job("x", 0, 0, 50), job("y", 0, 0, 60), job("z", 0, 1, 2))
-    assert spans_of(charts.timeline([own], own.jobs).axes[0].collections[1]) == [(0, 0, 50), (1, 0, 60), (2, 1, 2)]
+    assert spans_of(charts.timeline([own], own.whole_rows).axes[0].collections[1]) == [
+        (0, 0, 50),
+        (1, 0, 60),
+        (2, 1, 2),
+    ]
 
 
 def test_the_bar_of_an_evicted_job_has_a_gap_and_the_pods_of_a_gang_have_one_bar():
     own = run("a", job("x", 0, 5, 90, pods=4))
     for pod, (bound, ended) in zip(own.pods, [(5, 30), (10, 20), (30, 40), (60, 90)], strict=True):
         pod.update(bound=bound, finished=ended)
-    assert spans_of(charts.timeline([own], own.jobs).axes[0].collections[1]) == [(0, 5, 40), (0, 60, 90)]
+    assert spans_of(charts.timeline([own], own.whole_rows).axes[0].collections[1]) == [(0, 5, 40), (0, 60, 90)]
 
 
 @pytest.mark.parametrize(
@@ -250,13 +257,14 @@ def test_the_bar_of_an_evicted_job_has_a_gap_and_the_pods_of_a_gang_have_one_bar
     ],
 )
 def test_one_long_job_does_not_squeeze_the_timeline(jobs, seconds):
-    assert charts.timeline([run("a", *jobs)], jobs).axes[0].get_xlim() == pytest.approx((0, 1.02 * seconds))
+    own = run("a", *jobs)
+    assert charts.timeline([own], own.whole_rows).axes[0].get_xlim() == pytest.approx((0, 1.02 * seconds))
 
 
 @pytest.mark.parametrize("count, grid, named", [(4, (2, 2), [0, 2]), (5, (2, 3), [0, 3])])
 def test_the_panels_of_many_runs_continue_below_and_each_row_names_the_jobs(count, grid, named):
     own = run("a", job("x", 0, 0, 10))
-    figure = charts.timeline([own] * count, own.jobs)
+    figure = charts.timeline([own] * count, own.whole_rows)
     assert places_of(figure) == ([divmod(number, grid[1]) for number in range(count)], grid)
     assert [number for number, axes in enumerate(figure.axes) if len(axes.get_yticks())] == named
 

@@ -125,6 +125,7 @@ def test_a_folder_equals_its_replay_also_without_the_columns_that_0_1_0_lacked(g
         result = compare(runs={"live": replay, "read": "run"})
         assert {**result.table[0], "run": "read"} == result.table[1]
         assert result.first_difference is None
+        Path("run/run.json").write_text(Path("run/run.json").read_text().replace('"tables"', '"unknown"'))
         for file, count in ((Path("run/pods.csv"), 8), (Path("run/groups.csv"), 9)):
             lines = file.read_text().replace(",default/", ",").splitlines()
             file.write_text("".join(",".join(line.split(",")[:count]) + "\n" for line in lines))

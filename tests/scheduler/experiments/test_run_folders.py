@@ -37,7 +37,15 @@ def edit_summary(change):
     Path("run/summary.json").write_text(json.dumps(summary))
 
 
+def as_of_0_6_0():
+    """Make the folder one that does not record its whole jobs."""
+    record = json.loads(Path("run/run.json").read_text())
+    record.pop("tables", None)
+    Path("run/run.json").write_text(json.dumps(record))
+
+
 def keep_columns(file, count):
+    as_of_0_6_0()
     rows = [row[:count] for row in csv.reader(Path("run", file).read_text().splitlines())]
     with open(Path("run", file), "w", newline="") as stream:
         csv.writer(stream).writerows(rows)
@@ -106,6 +114,8 @@ def test_a_folder_has_the_jobs_of_its_replay(events, expected):
     live, stored = both(trace(*events), grace=0)
     assert jobs_of(stored) == jobs_of(live)
     assert sorted(jobs_of(live), key=lambda job: job[2]) == expected
+    as_of_0_6_0()
+    assert jobs_of(compare(runs="run")) == jobs_of(live)
 
 
 def test_a_pod_that_an_outage_restarts_is_one_job():
@@ -206,7 +216,9 @@ NEVER = dict(name="never", submit=0, duration=1, gpus=16, priority=1)
     ids=["lost", "a lost tree", "beside others", "evicted", "back again", "above its minimum"],
 )
 def test_a_folder_and_its_replay_count_the_same_unserved_jobs(jobs, options, failed, never_placed, stopped):
-    for result in both(jobs, "1x8gpu", require="queued_max<=1d", **options):
+    results = both(jobs, "1x8gpu", require="queued_max<=1d", **options)
+    as_of_0_6_0()
+    for result in (*results, compare(runs="run", require="queued_max<=1d")):
         (goal,), (run,) = result.goals, result.runs
         assert (len(run.failed), goal["never_placed"], goal["stopped"]) == (failed, never_placed, stopped)
 
@@ -217,6 +229,7 @@ def test_a_folder_and_its_replay_count_the_same_unserved_jobs(jobs, options, fai
 )
 def test_a_folder_that_does_not_count_its_failed_jobs_still_shows_them(jobs, options, stopped):
     both(jobs, "1x8gpu", **options)
+    as_of_0_6_0()
     edit_summary(lambda summary: summary.pop("failed"))
     assert compare(runs="run", require="queued_max<=1d").goals[0]["stopped"] == stopped
 
@@ -236,9 +249,9 @@ def test_only_a_job_that_started_and_has_no_pod_left_is_taken_for_failed():
         ([delete(10, "Pod", "b"), add(10, pod("c", "9", "g"))], 1),
         ([add(10, pod("c", "9", "g"))], 0),
         ([delete(10, "Pod", "b")], 0),
-        ([add(10, pod("c", "1", "g", "1s")), delete(15, "Pod", "b"), add(15, pod("d", "9", "g"))], 1),
+        ([add(10, pod("c", "1", "g", "1s")), delete(15, "Pod", "b"), add(15, pod("d", "9", "g"))], 0),
     ],
-    ids=["a missing pod waits", "a further pod waits", "no pod waits", "a finished pod does not run"],
+    ids=["a missing pod waits", "a further pod waits", "no pod waits", "a finished pod counts"],
 )
 def test_a_gang_is_stuck_if_too_few_pods_run_and_one_waits(last_events, stopped):
     gang = [add(0, group("g", 2)), add(0, pod("a", "1", "g", "90s")), add(0, pod("b", "1", "g", "90s"))]

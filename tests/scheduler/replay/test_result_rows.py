@@ -4,8 +4,8 @@ import csv
 
 import pytest
 
+from gangsched.experiments.old_folders import Part, recount
 from gangsched.replay.results.tables import names_in_results
-from gangsched.replay.results.trees import whole_job_rows
 from tests import kueue_manifests as kueue
 from tests.scheduler.replay.noted import columns, marked, noted, replayed, row
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod
@@ -42,12 +42,13 @@ def test_a_column_of_the_trace_gets_a_name_that_is_free(own, shown):
         ((None, None), (None, None), (None, None, None, None)),
     ],
 )
-def test_a_tree_starts_with_its_first_group_and_ends_with_the_last_that_started(placed, finished, want):
-    shared = {"root": "compositepodgroup/default/t", "pods": 2, "gpus": 4, "cpus": None}
+def test_an_old_folders_tree_starts_with_its_first_group_and_ends_with_the_last_that_started(placed, finished, want):
+    shared = {"root": "compositepodgroup/default/t", "pods": 2, "gpus": 4, "cpus": None, "minimum": 2}
     leaves = [
         shared | {"created": 1 + n, "placed": placed[n], "finished": finished[n], "duration": 5 + n} for n in range(2)
     ]
-    found = columns(whole_job_rows(leaves), "placed finished wait completion created duration pods gpus cpus")
+    whole = recount([Part(leaf, []) for leaf in leaves], {"end_seconds": 10})
+    found = columns(whole, "placed finished wait completion created duration pods gpus cpus")
     assert found == [(*want, 1, 6, 4, 8, 0)]
 
 

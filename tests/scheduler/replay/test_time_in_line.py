@@ -7,7 +7,8 @@ from itertools import pairwise
 import pytest
 
 from gangsched import compare, replay_trace
-from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods, spans_of_tree
+from gangsched.experiments.old_folders import spans_of_tree
+from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods
 from tests import kueue_manifests as kueue
 
 LOW = dict(name="low", submit=0, duration=7200, gpus=8, priority=0)

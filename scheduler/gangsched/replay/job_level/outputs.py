@@ -90,7 +90,7 @@ class JobPods:
             for number, at in sorted(zip(job.shape.numbers, range(job.pods), strict=True)):
                 node = self._nodes[job.nodes[at]] if job.nodes else None
                 yield PodRun(
-                    f"{key}-{number}", key, node, *times, job.own_queue, key, job.shape.kinds[at].gpus, job.why
+                    f"{key}-{number}", key, node, *times, job.own_queue, job, job.shape.kinds[at].gpus, job.why
                 )
 
     def bindings(self) -> dict[str, str]:

@@ -131,6 +131,7 @@ class JobPlayer:
             path="job-level",
             header=self._trace.header,
             jobs=jobs,
+            whole_jobs=jobs,
             extra_columns=self._trace.extra_columns,
             pods=JobPods(jobs, self._names),
             capacity=capacity,

@@ -160,7 +160,20 @@ def _outcome(report: CycleReport) -> dict[str, Any]:
     else:
         refused = [verdict.status.code.value for verdict in report.pods.values() if verdict.status is not None]
         code = refused[0] if refused else "Success" if pods else "Skipped"
-    return {"outcome": code, "pods": pods, **({"early": True} if report.early else {})}
+    outcome: dict[str, Any] = {"outcome": code, "pods": pods, **({"early": True} if report.early else {})}
+    if len(report.groups) > 1 and (groups := _rolled_back(report)):
+        outcome["rolled_back"] = groups
+    return outcome
+
+
+def _rolled_back(report: CycleReport) -> list[str]:
+    """Return the groups that had found room and then failed with a group above them (S→F), if the cycle placed a pod.
+
+    Other cycles name none, because their retries may be skipped, and the log must not depend on that.
+    """
+    if not any(verdict.status is None or verdict.status.code is Code.WAIT for verdict in report.pods.values()):
+        return []
+    return [key for key, final in report.groups.items() if report.raw.get(key) is Code.SUCCESS and not final.status.ok]
 
 
 def _refusal(verdict: Refused) -> dict[str, Any]:

@@ -10,11 +10,12 @@ from attrs import define, field, frozen
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.replay.playing.gpu_time import GpuMeter, Loss
 from gangsched.replay.playing.ledger import Ledger, PodRecord
 from gangsched_framework.gpus import WHOLE_GPU
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import POD, EntityKey, Pod
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
 
 Fate = Literal["restart", "resume", "lost"]
@@ -40,6 +41,10 @@ class Victim:
     priority: int
     time: int
     loss: Loss = field(factory=Loss)
+    by: str = field(default="", kw_only=True)
+    """``kind/namespace/name`` of the preemptor, or of whatever else evicted the pod, such as a drained node."""
+    preemptor: PodRecord | None = field(default=None, kw_only=True)
+    """A pod of the job that ``by`` names, if it names one."""
 
     @property
     def lost(self) -> int:
@@ -73,10 +78,23 @@ class Evictions(Observer):
 
     def evicting(self, victim: Pod) -> None:
         core = self.engine.core
-        record = Victim(self.ledger.pods[victim.key], _priority(victim, core.world.forest), core.now)
+        by = self.engine.api_server.eviction_effects.removals[holder_of(victim)][victim.key].by
+        priority = _priority(victim, core.world.forest)
+        record = Victim(self.ledger.pods[victim.key], priority, core.now, by=by, preemptor=self._pod_of(EntityKey(by)))
         self.victims.append(record)
         self._losses[victim.key] = record.loss
         self.meter.blame(victim.key, record.loss)
+
+    def _pod_of(self, by: EntityKey) -> PodRecord | None:
+        """Return a pod of the preemptor. A scheduler names a pod or a root group, and Kueue names a workload."""
+        api = self.engine.api_server
+        if by.kind == POD:
+            return self.ledger.pods.get(by.full_name)
+        if (member := api.lifecycle.records.member(by)) is not None:
+            pod = member.any_pod()
+        else:
+            pod = next(iter(api.jobs.by_workload().pods(by)), None) if api.kueue is not None else None
+        return None if pod is None else self.ledger.pods.get(pod.key)
 
     def taking_along(self, victim: Pod, pods: Sequence[Pod]) -> None:
         if (loss := self._losses.get(victim.key)) is not None:

@@ -6,7 +6,6 @@ the engine.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from functools import lru_cache
 
@@ -15,6 +14,7 @@ from attrs import define, field, frozen
 from gangsched.host.controller import GateQueue
 from gangsched.host.needs import meets_needs
 from gangsched.host.owners import top_owner_key
+from gangsched.host.submitted_job import Member, SubmittedJob
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
 from gangsched.traces.owners import submission_of
@@ -55,6 +55,10 @@ class PodRecord:
     """Whether its job failed while this run was the pod's last."""
     gate_queue: GateQueue | None = field(init=False, default=None)
     """The queue in which this run has last waited, if a gate such as Kueue has one."""
+    first_run: PodRecord | None = field(init=False, default=None)
+    """Set if this run is a restart."""
+    job: SubmittedJob | None = field(init=False, default=None)
+    """The host's record, on the first run of a pod without a group."""
 
     def __attrs_post_init__(self) -> None:
         self.arrived = self.created
@@ -97,12 +101,15 @@ class GangRecord:
     gpus: float = 0
     duration: int | None = None
     first_pod: Pod | None = None
-    queue: str = ""
-    priority: int | None = None
-    """This and ``queue`` are read from the job index when the gang is placed, or else when the replay ends."""
+    member: Member | None = field(init=False, default=None)
+    """Its place in the host's record of its job."""
+    in_sessions: tuple[str, int] | None = field(init=False, default=None)
+    """Its own queue and priority, if it is part of a tree that Volcano's sessions schedule gang by gang."""
     gate_queue: GateQueue | None = field(init=False, default=None)
-    root: str = field(init=False, default="")
-    """The CompositePodGroup at the top of its tree, if there is one."""
+    submitted: int = field(init=False, default=0)
+    """The pods that it has ever had, without their restarts."""
+    run_time: int | None = field(init=False, default=None)
+    """How long its work takes on the nodes that it got, if nodes differ in speed."""
     minimum: int = field(init=False)
     """The pods that must run for it to be placed."""
     name: str = field(init=False)
@@ -138,6 +145,7 @@ class GangRecord:
             self.finished = None
         self.first_pod = self.first_pod or record.pod
         if not record.restarts:
+            self.submitted += 1
             self.gpus = round(self.gpus + record.gpus, 3)
             self.milli_cpu += record.pod.incoming.requested.milli_cpu
         if record.duration is not None:
@@ -202,7 +210,12 @@ class Ledger:
     permit_waits: list[PermitWait] = field(init=False, factory=list)
     _open_waits: dict[str, PermitWait] = field(init=False, factory=dict)
     _before_outages: Integrals = Integrals()
-    _trees_named: Counter[EntityKey] = field(factory=Counter)
+    capacities: dict[int, Mapping[str, int]] = field(init=False, factory=dict)
+    """The capacity from each time on at which it changed."""
+    root_minimums: dict[SubmittedJob, int] = field(init=False, factory=dict)
+    late_parts: dict[SubmittedJob, SubmittedJob] = field(init=False, factory=dict)
+    """For groups that the trace added to a tree after the host had ended and removed it: that tree."""
+    _last_capacity: Mapping[str, int] | None = field(init=False, default=None)
     _failed: set[Hashable] = field(init=False, factory=set)
     _workloads: dict[str, object] = field(init=False, factory=dict)  # a name that is used again gets another object
 
@@ -212,6 +225,8 @@ class Ledger:
         """Extend the integrals to ``time``, with the current capacity and usage."""
         passed = time - self.now
         if passed:
+            if self.capacity != self._last_capacity:
+                self._last_capacity = self.capacities[self.now] = dict(self.capacity)
             for integral, amounts in ((self.offered, self.capacity), (self.served, self.used)):
                 for name, amount in amounts.items():
                     integral[name] = integral.get(name, 0) + amount * passed
@@ -266,8 +281,6 @@ class Ledger:
                 gang.running += record.running
                 gang.succeeded += record.finished is not None
             self._look_whether_placed(gang)
-        else:
-            self._trees_named[group.key] += 1
 
     def group_updated(self, group: Group) -> None:
         self.groups[group.key] = group
@@ -300,7 +313,8 @@ class Ledger:
         record = self.pods[pod.key] = PodRecord(pod, self.now, duration, restarts=restarts)
         if pod.group_key:
             self.members.setdefault(pod.group_key, {})[pod.key] = record
-        if gang := self.gang_of(pod):
+        # A new pod that names a deleted group is an early one of the next group of that name.
+        if (gang := self.gang_of(pod)) and (gang.gone is None or restarts):
             gang.add(record)
         if pod.node_name:
             self.pod_bound(pod.key, pod.node_name)
@@ -342,7 +356,7 @@ class Ledger:
         record = self.pods[key]
         record.bound, record.node, record.why = self.now, node, ""
         self._occupy(record, 1)
-        if gang := self.gang_of(record.pod):
+        if gang := record.gang:
             gang.running += 1
             self._look_whether_placed(gang)
         return record
@@ -352,7 +366,7 @@ class Ledger:
         record = self.pods[key]
         self._stop(record)
         record.finished = self.now
-        gang = self.gang_of(record.pod)
+        gang = record.gang
         if gang is None:
             return None
         gang.succeeded += 1
@@ -373,7 +387,7 @@ class Ledger:
         """Record that a waiting pod is removed, because its job has finished without it."""
         record = self.pods[key]
         record.gone, record.unneeded = self.now, True
-        if gang := self.gang_of(record.pod):
+        if gang := record.gang:
             gang.unneeded += 1
 
     def pod_restarted(self, new: Pod) -> None:
@@ -383,14 +397,15 @@ class Ledger:
             old.pod = new
             return
         self.pod_deleted(new.key)
-        self.pod_added(new, old.duration, old.restarts + 1).arrived = old.arrived
+        record = self.pod_added(new, old.duration, old.restarts + 1)
+        record.arrived, record.first_run = old.arrived, old.first_run or old
 
     def pod_lost(self, key: str) -> None:
         """Record that an evicted pod is not replaced. It stays a member of its group until the trace deletes it."""
         record = self.pods[key]
         self._stop(record)
         record.gone, record.lost = self.now, True
-        if gang := self.gang_of(record.pod):
+        if gang := record.gang:
             gang.lost += 1
 
     def workload_applied(self, key: str) -> None:
@@ -407,7 +422,7 @@ class Ledger:
         key, submission = top_owner_key(pod), submission_of(pod)
         if key in self._workloads or (key and submission):
             return key, submission or self._workloads[key]
-        return (gang and gang.root) or gang or record
+        return record if gang is None else self.job_of(gang) or gang
 
     def job_failed(self, keys: Iterable[str]) -> None:
         """Record that a job has failed. ``keys`` are its last pods. It counts once, even if it loses more pods."""
@@ -428,14 +443,14 @@ class Ledger:
         if record.finished is None and not record.unneeded:
             self._stop(record)
             record.gone = self.now if record.gone is None else record.gone
-            if gang := self.gang_of(record.pod):
+            if gang := record.gang:
                 gang.pods -= 1
                 gang.lost -= record.lost
 
     def _stop(self, record: PodRecord) -> None:
         if record.running:
             self._occupy(record, -1)
-            if gang := self.gang_of(record.pod):
+            if gang := record.gang:
                 gang.running -= 1
 
     def _occupy(self, record: PodRecord, sign: int) -> None:
@@ -456,10 +471,9 @@ class Ledger:
         running = (record.pod for record in self.members.get(gang.group.key, {}).values() if record.running)
         return gang.running >= gang.minimum and meets_needs(gang.group, running)
 
-    def tree_name(self, root: EntityKey) -> str:
-        """The tree's job name. A later tree that reuses the name is another job, so it gets a number."""
-        number = self._trees_named[root]
-        return f"{root}#{number}" if number > 1 else str(root)
+    def job_of(self, gang: GangRecord) -> SubmittedJob | None:
+        """The host's record of the job that the gang belongs to."""
+        return None if gang.member is None else self.late_parts.get(gang.member.job, gang.member.job)
 
     def gang_of(self, pod: Pod) -> GangRecord | None:
         """The gang a pod belongs to, None for a plain pod or an unknown group."""

@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
-from gangsched.host.jobs import JobIndex
+from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.observer import Observer
+from gangsched.host.submitted_job import Member
 from gangsched.replay.playing.check import check_bindings, members_bind_alone
 from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
@@ -21,9 +22,11 @@ class Listener(Observer):
     With ``check``, it raises CheckFailed for a wrong binding.
     """
 
-    def __init__(self, ledger: Ledger, jobs: JobIndex, digest: DecisionHash, log: OutcomeLog | None, check: bool):
-        self._ledger, self._jobs, self._hash, self._log, self._check = ledger, jobs, digest, log, check
-        self._core = jobs.core
+    def __init__(self, ledger: Ledger, host: Lifecycle, digest: DecisionHash, log: OutcomeLog | None, check: bool):
+        self._ledger, self._jobs, self._hash, self._log, self._check = ledger, host.jobs, digest, log, check
+        self._core, self._records = host.jobs.core, host.records
+        self._records.switch_on()
+        self._composites: dict[EntityKey, Member] = {}  # until the trace deletes them
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -43,7 +46,20 @@ class Listener(Observer):
                 return
             self.deleted(record.pod)
         if not pod.terminal:
-            self.note_gate_queue(ledger.pod_added(pod, None if duration == FOREVER else duration))
+            self._pod_added(pod, None if duration == FOREVER else duration)
+
+    def _pod_added(self, pod: Pod, duration: int | None) -> None:
+        if (gang := self._ledger.gang_of(pod)) is not None and gang.group.parent_name and gang.gone is None:
+            member = self._records.member(gang.group.key)
+            if member is not gang.member and member is not None and member.parent and member.parent.group:
+                self.deleted(gang.group)  # the PodGroup has outlived its tree, and now serves the next one
+                self._group_applied(gang.group)
+        record = self._ledger.pod_added(pod, duration)
+        self.note_gate_queue(record)
+        if pod.group_key is None:
+            record.job = self._records.of_pod(pod)
+        elif record.gang is not None and record.gang.group.parent_name:
+            self._note_sessions(record.gang)
 
     def _group_applied(self, group: Group) -> None:
         ledger = self._ledger
@@ -53,6 +69,26 @@ class Listener(Observer):
                 return
             self.deleted(known)  # the host removed it when its job ended, and now the name is used again
         ledger.group_added(group)
+        self._link_to_job(group)
+
+    def _link_to_job(self, group: Group) -> None:
+        """Hold on to the host's record of a new group's job, which the host drops when the job is gone."""
+        ledger, member = self._ledger, self._records.member(group.key)
+        assert member is not None
+        if (gang := ledger.gangs.get(group.key)) is not None:
+            gang.member = member
+            self._note_sessions(gang)
+        else:
+            self._composites[group.key] = member
+            if member.parent is None:
+                ledger.root_minimums[member.job] = group.required
+                ledger.late_parts.pop(member.job, None)
+        if member.parent is not None and member.parent.group is None and member.parent.key in self._composites:
+            ledger.late_parts[member.job] = self._composites[member.parent.key].job
+
+    def _note_sessions(self, gang: GangRecord) -> None:
+        if gang.group.parent_name and (pod := gang.first_pod) is not None and self._jobs.in_sessions(pod):
+            gang.in_sessions = self._jobs.scheduler_queue_of(pod), self._jobs.priority_of(pod)
 
     def deleted(self, obj: ClusterObject) -> None:
         ledger = self._ledger
@@ -62,14 +98,13 @@ class Listener(Observer):
             self._forget(obj.entity_key)
         elif isinstance(obj, Group) and obj.key in ledger.groups:
             ledger.group_deleted(obj.key)
+            self._composites.pop(obj.key, None)
             self._forget(obj.key)
         elif isinstance(obj, Node) and obj.name in ledger.nodes:
             ledger.node_deleted(obj.name)
 
     def deleting(self, obj: ClusterObject) -> None:
-        if isinstance(obj, Group):
-            self.note_queue_and_priority(self._ledger.gangs.get(obj.key))
-        elif isinstance(obj, Pod) and (record := self._ledger.pods.get(obj.key)) is not None and record.bound is None:
+        if isinstance(obj, Pod) and (record := self._ledger.pods.get(obj.key)) is not None and record.bound is None:
             self.note_gate_queue(record)
 
     def workload_applied(self, key: str) -> None:
@@ -117,7 +152,6 @@ class Listener(Observer):
                 bound.append(self._ledger.pod_bound(decision.pod, decision.node))
         for record in bound:
             self.note_gate_queue(record)
-            self.note_queue_and_priority(record.gang)
         if self._check:
             alone = members_bind_alone(self._core, report)
             check_bindings(self._ledger, bound, sessions=report.jobs is not None, alone=alone)
@@ -148,24 +182,15 @@ class Listener(Observer):
         for record in self._ledger.pods.values() if self._jobs.gates else ():
             if record.bound is None and record.gone is None:
                 self.note_gate_queue(record)
-        for gang in self._ledger.gangs.values():
-            self.note_queue_and_priority(gang)
 
     def note_gate_queue(self, record: PodRecord) -> None:
         """Read it while the gate still knows the pod. A job may move to another queue until it starts."""
         if self._jobs.gates and (queue := self._jobs.gate_queue_of(record.pod)) is not None:
             record.gate_queue = queue
-            if (gang := record.gang) is not None and (gang.gate_queue is None or not gang.queue):
+            if (gang := record.gang) is not None and (
+                gang.gate_queue is None or gang.placed in (None, self._ledger.now)
+            ):
                 gang.gate_queue = queue
-
-    def note_queue_and_priority(self, gang: GangRecord | None) -> None:
-        """Read them from the job index, while it still has the gang's groups."""
-        if gang is not None and not gang.queue and gang.first_pod is not None:
-            jobs = self._jobs
-            gang.queue, gang.priority = jobs.scheduler_queue_of(gang.first_pod), jobs.priority_of(gang.first_pod)
-            root = jobs.root_of(gang.first_pod)
-            if root is not None and root != gang.group.key:
-                gang.root = self._ledger.tree_name(root)
 
     def _note_refusals(self, groups: Mapping[EntityKey, GroupVerdict], pods: Mapping[str, PodVerdict]) -> None:
         """Record why each gang waits: the reason of its last pod that plugins rejected, or else the group's reason."""

@@ -56,4 +56,4 @@ class RunTimeMeter:
                 if record.gang is not None:
                     of_gangs[record.gang] = max(time, of_gangs.get(record.gang, 0))
         for gang, time in of_gangs.items():
-            gang.duration = time
+            gang.duration = gang.run_time = time

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.observer import Observer
+from gangsched.host.submitted_job import SubmittedJob
 from gangsched.manifests.reading.own_annotations import STARTS_JOB, WHOLE_JOB
 from gangsched.replay.playing.ledger import PodRecord
 from gangsched.replay.playing.player import Player
@@ -21,7 +23,7 @@ def only_weighted(queue: Queue) -> bool:
     return queue.weight > 0 and not queue.guarantee and not queue.capability
 
 
-class ShareSeries:
+class ShareSeries(Observer):
     """Logs the shares of ``engine``. Call it with that engine's player after each instant."""
 
     def __init__(self, engine: Engine) -> None:
@@ -31,10 +33,11 @@ class ShareSeries:
         self._setting: Setting | None = None
         self._changed: dict[str, None] = {}
         self._had_pods: dict[str, None] = {}
-        self._waited: dict[str, None] = {}
+        self._started: dict[SubmittedJob, tuple[str, int]] = {}  # in this instant, with the queue and the wait
         self._starting: dict[str, tuple[int, int]] = {}  # by job: how many pods have started, and its arrival
         self._bound: list[str] = []
         engine.on_report.append(self._on_report)
+        engine.api_server.watch(self)
         self._admission = engine.api_server.admission
         self._held = self._admission.held
         self._admission.on_change.append(self._count_held)
@@ -103,26 +106,22 @@ class ShareSeries:
     def _on_report(self, report: CycleReport) -> None:
         self._bound += [decision.pod for decision in report.decisions if isinstance(decision, Bind)]
 
+    def job_gained_minimum(self, job: SubmittedJob) -> None:
+        if job.started != self._core.now or job.arrived is None:
+            return
+        pod = job.root.any_pod()
+        if pod is not None and WHOLE_JOB not in pod.annotations:
+            self._started[job] = self._watch.accounts.tenant_name(pod) or job.queue, self._core.now - job.arrived
+
     def _note_waits(self, player: Player) -> None:
-        """Log the waits that ended: a gang's when it is placed, and a plain pod's when it is first bound."""
+        """Log the wait of each job that has started in this instant."""
+        for queue, wait in self._started.values():
+            self.log.waited(queue, wait)
+        self._started.clear()
         bound, self._bound = self._bound, []
-        for key in bound:
-            record = player.ledger.pods.get(key)
-            if record is None:
-                continue
-            gang = player.ledger.gang_of(record.pod)
-            start = (record.bound if gang is None else gang.placed) if not record.restarts else None
-            subject = f"{record.pod.uid}" if gang is None else str(gang.group.uid)
+        for record in filter(None, map(player.ledger.pods.get, bound)) if player.header.recorded else ():
             if job := record.pod.annotations.get(WHOLE_JOB):
                 self._note_start_in(job, record)
-                continue
-            if start is None or subject in self._waited:
-                continue
-            tenant = self._watch.accounts.tenant_name(record.pod)
-            if tenant is not None:
-                self._waited[subject] = None
-                arrived = record.arrived if gang is None else gang.arrived
-                self.log.waited(tenant, start - arrived)
 
     def _note_start_in(self, job: str, record: PodRecord) -> None:
         """A history's job that is no gang has waited until the last of its first pods starts."""

@@ -59,8 +59,8 @@ def _doubtful_splits(records: Records, table: TableTrace) -> Iterator[str]:
 
 def _pods_that_never_ran(records: Records, table: TableTrace) -> Iterator[str]:
     if any(size.minimum for size in table.sizes):
-        started = {job.key: job.root or job.key for job in records.jobs if job.placed is not None}
-        if short := {started[run.job] for run in records.pods.runs() if run.bound is None and run.job in started}:
+        waiting = (run.job for run in records.pods.runs() if run.bound is None)
+        if short := {job.tree or job for job in waiting if job.placed is not None}:
             yield (
                 counted(
                     len(short),

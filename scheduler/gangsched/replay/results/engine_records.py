@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Container, Iterator, Mapping, Sequence, Set
-from itertools import zip_longest
+from collections.abc import Iterator, Mapping, Sequence, Set
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from attrs import frozen
@@ -15,8 +14,8 @@ from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.playing.player import ReplayResult
 from gangsched.replay.results.jobs_of_pods import job_of_pods, pods_by_job, shown_queue
-from gangsched.replay.results.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
-from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods
+from gangsched.replay.results.records import Eviction, JobRecord, NeverPlaced, PodRun, Records, Stuck
+from gangsched.replay.results.trees import trees_of
 from gangsched.replay.results.unplaced import Reasons
 from gangsched.traces.annotations import JOB_NAME, source_of
 from gangsched.traces.timeline import Recorded
@@ -37,23 +36,30 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     whole = pods_by_job(ledger) if result.header.recorded else {}
     gangs, alone = _outside_of(ledger, {record for pods in whole.values() for record in pods})
     columns = _column_names(extra_columns, ledger, [*alone, *(pods[0] for pods in whole.values())])
-    jobs = [_gang(gang, columns, reasons, names) for gang in gangs]
-    jobs += [_pod(first, last, columns, reasons, names) for first, last in _first_and_last_runs(alone)]
+    owners = _Owners(
+        {gang: _gang(gang, ledger, columns, reasons, names) for gang in gangs},
+        {first: _pod(first, last, columns, reasons, names) for first, last in _first_and_last_runs(alone)},
+        {
+            key: job_of_pods(key, pods, _pod(pods[0], pods[0], columns, reasons, names), reasons, result.end)
+            for key, pods in whole.items()
+        },
+    )
+    jobs = [*owners.gangs.values(), *owners.pods.values(), *owners.of_history.values()]
+    for record, amount in result.evictions.meter.lost_by_run.items():
+        owners.of(record).lost_gpu_time += amount
+    trees = trees_of(ledger, {gang: job for gang, job in owners.gangs.items() if _is_in_tree(gang)})
     assert result.gpu_time is not None
     assert result.node_time is not None
     api = result.evictions.engine.api_server
-    _note_spans_in_line(jobs, gangs, result)
-    _note_lost_gpu_time(jobs, gangs, result)
-    for key, pods in whole.items():
-        job = job_of_pods(key, pods, _pod(pods[0], pods[0], columns, reasons, names), reasons, result.end)
-        job.lost_gpu_time = sum(result.evictions.meter.lost_by_run[record] for record in pods)
-        jobs.append(job)
     return Records(
         path="engine",
         header=result.header,
         jobs=jobs,
+        whole_jobs=sorted([*(job for job in jobs if job.tree is None), *trees], key=attrgetter("created")),
         extra_columns=columns,
-        pods=_LedgerPods(result, reasons, names, {job.key for job in jobs if job.waited_as and job.placed is None}),
+        pods=_LedgerPods(result, reasons, names, owners),
+        evictions=list(_evictions(result, owners)),
+        capacities={time: amounts for time, amounts in ledger.capacities.items() if time < result.end},
         capacity=ledger.capacity,
         whole=ledger.integrals_at(result.end),
         busy=ledger.arrived,
@@ -78,6 +84,8 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
 def _outside_of(ledger: Ledger, in_whole_jobs: Set[PodRecord]) -> tuple[list[GangRecord], list[PodRecord]]:
     """The gangs, and the pods without one, that are not part of a history's whole job."""
     their_groups = {record.gang for record in in_whole_jobs}
+    if their_groups:  # a group that also has other pods keeps its record
+        their_groups -= {record.gang for record in ledger.all_pods() if record not in in_whole_jobs}
     gangs = [gang for gang in ledger.all_gangs() if gang not in their_groups]
     return gangs, [record for record in ledger.all_pods() if record.gang is None and record not in in_whole_jobs]
 
@@ -89,9 +97,9 @@ def _column_names(of_table: Sequence[str], ledger: Ledger, pods: Sequence[PodRec
 
 
 def _first_and_last_runs(runs: Sequence[PodRecord]) -> Iterator[tuple[PodRecord, PodRecord]]:
-    last_run = {(record.pod.key, record.arrived): record for record in runs if record.restarts}
+    last_run = {record.first_run: record for record in runs if record.restarts}
     firsts = (record for record in runs if not record.restarts)
-    return ((first, last_run.get((first.pod.key, first.arrived), first)) for first in firsts)
+    return ((first, last_run.get(first, first)) for first in firsts)
 
 
 def _queue_names(ledger: Ledger) -> _QueueNames:
@@ -101,33 +109,30 @@ def _queue_names(ledger: Ledger) -> _QueueNames:
     return {queue: str(queue._replace(is_ambiguous=queue.name in ambiguous)) for queue in queues}
 
 
-def _note_spans_in_line(jobs: Sequence[JobRecord], gangs: Sequence[GangRecord], result: ReplayResult) -> None:
-    """Set ``in_line`` for each job that had a pod removed before its end. ``jobs`` begins with ``gangs``."""
-    ledger = result.ledger
-    pods: dict[object, list[PodTimes]] = {_owner(each): [] for each in ledger.all_pods() if each.gone is not None}
-    if not pods:
-        return
-    for record in ledger.all_pods():
-        if (own := pods.get(_owner(record))) is not None:
-            own.append(PodTimes(record.bound, record.finished, record.gone))
-    for job, gang in zip_longest(jobs, gangs):
-        if own := pods.get(gang or (job.key, job.created)):
-            end = result.end if job.deleted is None else job.deleted
-            job.in_line = spans_from_pods(job.created, job.placed, job.minimum, own, end)
+@frozen
+class _Owners:
+    """The records of the gangs, of the pods without one, and of a history's jobs that consist of several of those."""
+
+    gangs: Mapping[GangRecord, JobRecord]
+    pods: Mapping[PodRecord, JobRecord]
+    of_history: Mapping[str, JobRecord]
+
+    def of(self, run: PodRecord) -> JobRecord:
+        if self.of_history and (key := run.pod.annotations.get(WHOLE_JOB)):
+            return self.of_history[key]
+        first = run.first_run or run
+        gang = run.gang or first.gang
+        return self.pods[first] if gang is None else self.gangs[gang]
 
 
-def _note_lost_gpu_time(jobs: Sequence[JobRecord], gangs: Sequence[GangRecord], result: ReplayResult) -> None:
-    """Give each job the GPU time that all runs of its pods have lost. ``jobs`` begins with ``gangs``."""
-    lost: Counter[object] = Counter()
-    for record, amount in result.evictions.meter.lost_by_run.items():
-        lost[_owner(record)] += amount
-    for job, gang in zip_longest(jobs, gangs) if lost else ():
-        job.lost_gpu_time = lost[gang or (job.key, job.created)]
+def _is_in_tree(gang: GangRecord) -> bool:
+    return gang.member is not None and gang.member.parent is not None
 
 
-def _owner(record: PodRecord) -> object:
-    """The pod's gang. For a pod without one, what all its runs have in common: its key and its first arrival."""
-    return record.gang or (str(record.pod.entity_key), record.arrived)
+def _evictions(result: ReplayResult, owners: _Owners) -> Iterator[Eviction]:
+    for victim in result.evictions.victims:
+        run, by_job = victim.record, victim.preemptor and owners.of(victim.preemptor)
+        yield Eviction(victim.time, run.pod.key, run.node, owners.of(run), victim.by, by_job)
 
 
 def _pool_deadlocks(result: ReplayResult) -> Sequence[Deadlock]:
@@ -151,9 +156,17 @@ def _stuck(result: ReplayResult) -> Iterator[Stuck]:
             yield Stuck(key.full_name, gang.name, gang.running, gang.minimum, held)
 
 
-def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
-    group, of_gate = gang.group, names.get(gang.gate_queue) or shown_queue(gang.first_pod, gang.queue)
-    queue = of_gate or gang.queue or queue_of(group)
+def _gang(gang: GangRecord, ledger: Ledger, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
+    group, job = gang.group, ledger.job_of(gang)
+    assert job is not None
+    of_scheduler, priority = gang.in_sessions or (job.queue, job.priority)
+    of_gate = names.get(gang.gate_queue) or shown_queue(gang.first_pod, of_scheduler)
+    queue = of_gate or of_scheduler
+    placed, finished, duration = gang.placed, gang.finished, gang.duration
+    if not _is_in_tree(gang):
+        placed = job.started
+        finished = job.time_of("succeeded") if finished is None else finished
+        duration = job.duration if duration is None else duration
     # Without a queue in groups.csv, a reader takes that of the first pod, or else the default.
     is_named = any(QUEUE_NAME in each.annotations for each in (group, gang.first_pod or group))
     return JobRecord(
@@ -163,22 +176,22 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons, names: _Qu
         row=gang.row,
         queue=queue,
         own_queue=queue if of_gate or is_named or queue != DEFAULT_QUEUE else None,
-        priority=group.effective_priority if gang.priority is None else gang.priority,
+        priority=priority,
         pods=gang.pods,
         minimum=gang.minimum,
         gpus=gang.gpus,
         milli_cpu=gang.milli_cpu,
-        duration=gang.duration,
+        duration=duration,
         recorded_wait=gang.recorded.wait,
         recorded_queued=gang.recorded.queued,
         is_estimated=gang.recorded.is_estimated,
         extra=_cells(gang.columns, columns),
         created=gang.created,
-        placed=gang.placed,
-        finished=gang.finished,
+        placed=placed,
+        finished=finished,
         deleted=gang.gone,
-        why=reasons.of_gang(gang) if gang.placed is None else None,
-        root=gang.root,
+        why=reasons.of_gang(gang) if placed is None else None,
+        submitted=job,
         failed=gang.failed is not None,
         cluster_queue=gang.gate_queue.cluster_queue if gang.gate_queue else "",
         workload=workload_name(gang.first_pod or group),
@@ -187,7 +200,8 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons, names: _Qu
 
 def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
     pod, recorded = first.pod, Recorded.of(first.pod)
-    of_gate = names.get(first.gate_queue) or shown_queue(pod, first.gang.queue if first.gang else queue_of(pod))
+    of_scheduler = first.gang.member.job.queue if first.gang and first.gang.member else queue_of(pod)
+    of_gate = names.get(first.gate_queue) or shown_queue(pod, of_scheduler)
     return JobRecord(
         kind="orphan" if pod.group_name else "pod",
         key=str(pod.entity_key),
@@ -207,10 +221,11 @@ def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Rea
         extra=_cells(columns_of(pod), columns),
         created=first.created,
         placed=first.bound,
-        finished=last.finished,
+        finished=first.job.time_of("succeeded") if first.job and last.finished is None else last.finished,
         deleted=last.gone,
         why=reasons.of_pod(first) if first.bound is None else None,
         failed=last.failed,
+        submitted=first.job,
         cluster_queue=first.gate_queue.cluster_queue if first.gate_queue else "",
         workload=workload_name(pod),
     )
@@ -227,13 +242,13 @@ class _LedgerPods:
     _result: ReplayResult
     _reasons: Reasons
     _queue_names: _QueueNames
-    _unplaced_jobs: Container[str | None]
+    _owners: _Owners
 
     def runs(self) -> Iterator[PodRun]:
         for record in self._result.ledger.all_pods():
             pod, times = record.pod, (record.created, record.bound, record.finished, record.gone)
             group = pod.group_key.full_name if pod.group_key else None
-            job = pod.annotations.get(WHOLE_JOB) or (group if record.gang is not None else str(pod.entity_key))
+            job = self._owners.of(record)
             why = self._reasons.of_pod(record) if record.bound is None else None
             queue = self._queue_names.get(record.gate_queue) or pod.annotations.get(QUEUE_NAME) or shown_queue(pod, "")
             lost = self._result.evictions.meter.lost_by_run.get(record, 0)
@@ -248,9 +263,10 @@ class _LedgerPods:
         return len(first), sum(pod.bound is not None for pod in first), sum(pod.finished is not None for pod in pods)
 
     def never_placed(self) -> tuple[NeverPlaced, ...]:
+        unplaced_jobs = {key for key, job in self._owners.of_history.items() if job.placed is None}
         return tuple(
             NeverPlaced(each.pod.key, each.created, self._reasons.of_pod(each), each.pod.annotations.get(JOB_NAME, ""))
             for each in self._result.ledger.all_pods()
             if each.bound is None and not each.unneeded and (each.gang is None or each.gang.placed is not None)
-            if each.pod.annotations.get(WHOLE_JOB) not in self._unplaced_jobs
+            if each.pod.annotations.get(WHOLE_JOB) not in unplaced_jobs
         )

@@ -23,7 +23,7 @@ class Estimated(NamedTuple):
         if not (own := [job for job in records.jobs if job.is_estimated]):
             return cls()
         asked, of_all = (sum(job.gpus * (job.duration or 0) for job in jobs) for jobs in (own, records.jobs))
-        return cls(len({job.root or id(job) for job in own}), round(asked / of_all, 6) if of_all else None)
+        return cls(len({job.tree or job for job in own}), round(asked / of_all, 6) if of_all else None)
 
     @classmethod
     def in_summary(cls, summary: Mapping[str, Any]) -> Estimated:

@@ -9,11 +9,13 @@ import csv
 import ctypes
 import json
 import os
+import re
 import shutil
 import sys
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import count
 from pathlib import Path
 from typing import Any, TextIO
 
@@ -25,6 +27,7 @@ DECISIONS = "decisions.jsonl"
 _MARKERS = ("summary.json", "run.json")
 """A folder that has both of these files holds a finished run."""
 _FILES = (DECISIONS, "config.json", "pods.csv", "groups.csv", "queues.csv", "causes.csv", "costs.csv", *_MARKERS)
+_NAMED_TABLE = re.compile(r"(whole_jobs|evictions|capacity)(-[0-9]+)?\.csv")
 _STAGING = ".gangsched-"
 
 CsvTable = tuple[Sequence[str], Iterable[Mapping[str, Any]]]
@@ -49,6 +52,15 @@ class RunFolder:
     def close(self) -> None:
         with suppress(OSError):  # on a full disk, flushing the buffer fails again
             self.decisions.close()
+
+    def free_name(self, table: str) -> str:
+        """Return a file name for a table that earlier releases did not write, such as ``evictions.csv``.
+
+        A user may have added a file of that name to the folder. The name then gets a number, and run.json records it.
+        """
+        earlier = _files_of_run(self._path)
+        names = (f"{table}-{number}.csv" if number > 1 else f"{table}.csv" for number in count(1))
+        return next(name for name in names if name in earlier or not os.path.lexists(self._path / name))
 
     def publish(self, documents: Mapping[str, Any], tables: Mapping[str, CsvTable]) -> None:
         """Write the JSON documents and CSV tables, by file name, to a staging folder, and put that in place."""
@@ -86,6 +98,19 @@ class RunFolder:
             yield
         except OSError as problem:
             raise invalid(f"the replay cannot write to {self._name}: {problem.strerror or problem}", "--out") from None
+
+
+def named_tables(run: Mapping[str, Any]) -> dict[str, str]:
+    """Return the file of each table that the document run.json names. It cannot name any other file."""
+    return {table: name for table, name in run.get("tables", {}).items() if _NAMED_TABLE.fullmatch(name)}
+
+
+def _files_of_run(folder: Path) -> Sequence[str]:
+    """Return the names that belong to the run in ``folder``, and not to the user. The markers come last."""
+    try:
+        return (*named_tables(json.loads((folder / "run.json").read_bytes())).values(), *_FILES)
+    except (OSError, ValueError, TypeError, AttributeError, RecursionError):
+        return _FILES
 
 
 def write_csv(stream: TextIO, header: Sequence[str], rows: Iterable[Mapping[str, Any]]) -> None:
@@ -131,7 +156,7 @@ def _swap_in(new: Path, path: Path) -> bool:
         return True
 
     def earlier_run(folder: str, _names: list[str]) -> Sequence[str]:
-        return _FILES if Path(folder) == path else ()
+        return _files_of_run(path) if Path(folder) == path else ()
 
     try:
         shutil.copytree(path, new, symlinks=True, ignore=earlier_run, copy_function=os.link, dirs_exist_ok=True)
@@ -153,11 +178,11 @@ def _replace_files(new: Path, path: Path) -> None:
 
     The marker files are removed first and written last, so a half-replaced folder never looks finished.
     """
-    names = [name for name in _FILES if (new / name).exists()]
+    names = [name for name in _files_of_run(new) if (new / name).exists()]
     with tempfile.TemporaryDirectory(prefix=_STAGING, dir=path) as ready:
         for name in names:  # copy first, so that a full disk cannot damage the earlier run
             shutil.copyfile(new / name, Path(ready, name))
-        for name in reversed(_FILES):
+        for name in reversed(_files_of_run(path)):
             if name in _MARKERS or name not in names:
                 (path / name).unlink(missing_ok=True)
         for name in names:

@@ -73,6 +73,7 @@ def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: R
         why=reasons.of_pod(slowest) if slowest.bound is None else None,
         failed=any(each.failed for each in last_runs),
         in_line=spans_from_pods(like.created, slowest.bound, len(first), times, end if deleted is None else deleted),
+        submitted=None,
         waited_as=str(slowest.pod.group_key or slowest.pod.entity_key),
     )
 

@@ -11,8 +11,6 @@ from gangsched.documents.columns import duration, grouped
 from gangsched.documents.errors import printable
 from gangsched.documents.narrow import blocks
 from gangsched.replay.results.records import JobRecord, Records
-from gangsched.replay.results.time_in_line import InLine
-from gangsched.replay.results.trees import whole_jobs
 from gangsched.traces.times import SECOND, seconds
 
 _MOST_QUEUES = 10
@@ -78,8 +76,7 @@ class Match:
     def of(cls, records: Records) -> Match:
         if all(recorded_time_in_line(job) is None for job in records.jobs):
             return cls()
-        leaves = [job for job in records.jobs if job.kind != "orphan"]
-        jobs, in_line = whole_jobs(leaves), InLine(leaves, records.end)
+        jobs = [job for job in records.whole_jobs if job.kind != "orphan"]
         has_evictions = any(job.recorded_queued is not None for job in jobs)
         by_queue: dict[str, list[tuple[int, int]]] = {}
         unplaced = 0
@@ -89,7 +86,7 @@ class Match:
             if job.placed is None:
                 unplaced += 1
             else:
-                replayed = in_line.total(job) if has_evictions else job.placed - job.created
+                replayed = job.time_queued(records.end) if has_evictions else job.placed - job.created
                 by_queue.setdefault(job.queue, []).append((replayed, recorded))
         whole = _Means.of([times for own in by_queue.values() for times in own]) if by_queue else None
         means = {name: _Means.of(by_queue[name]) for name in sorted(by_queue)}

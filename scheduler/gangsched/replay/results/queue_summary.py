@@ -16,7 +16,7 @@ from gangsched_framework.errors import on_one_line
 from gangsched_framework.resources import MEMORY
 
 DEFINITIONS = {
-    "queues": "waiting is defined as above, over the gangs and ungrouped pods of the queue. "
+    "queues": "waiting is defined as above, over the jobs of the queue. "
     "allocated and deserved are means over the whole replay, in CPUs, bytes, pods "
     "and devices. contending_seconds is how long the queue asked for more than it "
     "held. share is the mean of allocated / deserved (of the worst resource) over "

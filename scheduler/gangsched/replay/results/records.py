@@ -10,18 +10,12 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 from attrs import define, field, frozen
 
+from gangsched.host.submitted_job import COMPLETED, DELETED, POD_LOST, JobEnd, SubmittedJob
+from gangsched.host.submitted_job import Span as Span
 from gangsched.replay.playing.gpu_time import GpuTime
 from gangsched.replay.playing.ledger import Integrals
 from gangsched.replay.playing.node_time import PoolSummary
 from gangsched.traces.events import TraceHeader
-
-
-class Span(NamedTuple):
-    """A period of time."""
-
-    start: int
-    end: int
-
 
 if TYPE_CHECKING:
     from gangsched.host.pools.deadlocks import Deadlock
@@ -31,7 +25,8 @@ if TYPE_CHECKING:
 class JobRecord:
     """One PodGroup, or one ungrouped pod with all its restarts. An ``orphan`` is a pod whose group is missing.
 
-    The pods of one Workload in a history count as a ``gang`` too, even if they have no PodGroup.
+    The pods of one Workload in a history count as a ``gang`` too, even if they have no PodGroup. So does a whole
+    tree in ``Records.whole_jobs``.
 
     ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is its ``queue``, or None if
     nothing names one. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a cell for each of
@@ -58,7 +53,11 @@ class JobRecord:
     deleted: int | None = None
     why: str | None = None
     in_line: Sequence[Span] = field(default=(), kw_only=True)
-    """Set only if a pod was removed before its end. ``time_in_line.InLine`` has the spans of every job."""
+    """The spans of a history's job that consists of several jobs of the host."""
+    submitted: SubmittedJob | None = field(default=None, kw_only=True)
+    """The host's record of the whole job. A job-level replay needs none, as its jobs run at full size to their end."""
+    tree: JobRecord | None = field(default=None, kw_only=True)
+    """For a PodGroup of a tree, the record of the whole tree."""
     recorded_queued: int | None = field(default=None, kw_only=True)
     """The time queued that the history recorded. It is set only if the job was evicted there."""
     is_estimated: bool = field(default=False, kw_only=True)
@@ -75,9 +74,38 @@ class JobRecord:
     lost_gpu_time: int = field(default=0, kw_only=True)
     """Its part of ``GpuTime.lost``, in milli-GPUs × nanoseconds."""
 
+    def spans_queued(self, end: int) -> Sequence[Span]:
+        """Return when the whole job was queued in a replay that ends at ``end``. The first span is its first wait."""
+        if self.submitted is not None:
+            return self.submitted.spans_queued(end)
+        left = next(time for time in (self.placed, self.deleted, end) if time is not None)
+        return self.in_line or [Span(self.created, max(self.created, left))]
+
+    def time_queued(self, end: int) -> int:
+        if self.has_waited_once and self.placed is not None:  # nearly every job, so make no spans
+            return self.placed - self.created
+        return sum(until - since for since, until in self.spans_queued(end))
+
+    @property
+    def has_waited_once(self) -> bool:
+        """Whether this is a whole job that was not queued again after its start."""
+        job = self.submitted
+        return not self.in_line if job is None else not (self.tree or job.queued_again) and job.queued_since is None
+
+    @property
+    def end(self) -> JobEnd | None:
+        """How the whole job ended, if it has."""
+        if self.submitted is not None:
+            return self.submitted.end
+        if self.finished is not None:
+            return JobEnd(self.finished, "succeeded", COMPLETED)
+        if self.deleted is None:
+            return None
+        return JobEnd(self.deleted, "failed", POD_LOST) if self.failed else JobEnd(self.deleted, "deleted", DELETED)
+
 
 class PodRun(NamedTuple):
-    """One run of a pod. ``queue`` is like a job's ``own_queue``, and ``job`` is the key of its JobRecord."""
+    """One run of a pod. ``queue`` is like a job's ``own_queue``, and ``job`` is the record of its gang, or its own."""
 
     pod: str
     group: str | None
@@ -87,10 +115,21 @@ class PodRun(NamedTuple):
     finished: int | None
     deleted: int | None
     queue: str | None
-    job: str | None
+    job: JobRecord
     gpus: float
     why: str | None
     lost_gpu_time: int = 0
+
+
+class Eviction(NamedTuple):
+    """The eviction of one pod of ``job``. ``by`` is the key of what evicted it, which is a part of ``by_job``."""
+
+    time: int
+    pod: str
+    node: str
+    job: JobRecord
+    by: str
+    by_job: JobRecord | None
 
 
 @frozen
@@ -104,6 +143,8 @@ class NeverPlaced:
     since: int
     why: str
     name: str = ""
+    is_optional: bool = False
+    """Whether its tree has started without it."""
 
 
 @frozen
@@ -138,6 +179,8 @@ class Records:
     path: Literal["engine", "job-level"]
     header: TraceHeader
     jobs: Sequence[JobRecord]
+    whole_jobs: Sequence[JobRecord]
+    """One record for each submitted job, by arrival. A job that is no tree has the same record in ``jobs``."""
     extra_columns: Sequence[str]
     pods: Pods
     capacity: Mapping[str, int]
@@ -152,6 +195,9 @@ class Records:
     decisions: int
     decisions_hash: str
     gpu_time: GpuTime
+    evictions: Sequence[Eviction] = ()
+    capacities: Mapping[int, Mapping[str, int]] = {}
+    """The capacity from each time on. It may be empty if the capacity never changed."""
     deadlock: Sequence[Stuck] = ()
     failed: int = 0
     """The number of jobs that failed. A workload or a tree counts once."""

@@ -25,8 +25,6 @@ from gangsched.replay.results.match import Match
 from gangsched.replay.results.queue_summary import QueuesSummary
 from gangsched.replay.results.records import JobRecord, NeverPlaced, Records
 from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, bounded_slowdown, spread_of_ratios
-from gangsched.replay.results.time_in_line import InLine
-from gangsched.replay.results.trees import whole_jobs
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
 
@@ -34,7 +32,7 @@ DEFINITIONS = {
     "gangs": "The PodGroups of the trace. A gang is placed once as many pods as it requires "
     "have run at one time, and finished once all its pods have succeeded. "
     "never_placed holds those that were not placed when the replay ended, or that "
-    "were deleted before they were placed.",
+    "were deleted before they were placed. It marks a gang as optional if its tree started without it.",
     "pods": "The pods of the trace, with or without a group. Each counts once, however "
     "often it restarts. A pod is placed once it is bound to a node, and finished "
     "once it has succeeded.",
@@ -46,7 +44,7 @@ DEFINITIONS = {
     "tree of groups counts once, here and in completion.",
     "queued": "The time queued, over all jobs. It is all time between a job's arrival and its end in which it lacks "
     "its minimum number of pods, including time after an eviction or a failure. For a job that never starts, it "
-    "lasts until the job's deletion or the replay's end.",
+    "lasts until the job's deletion or the replay's end. A tree is queued only while its root lacks its minimum.",
     "causes": DEFINITION,
     "completion": "For a finished gang, the time from the group's arrival to the end of its last "
     "pod. For a finished pod without a group, the time from its arrival to its end.",
@@ -237,7 +235,9 @@ class ReplaySummary:
             **({"failures": dict(self.failures)} if self.failures is not None else {}),
             **({"deadlock": [asdict(job) for job in result.deadlock]} if result.deadlock else {}),
             "never_placed": [
-                {"gang": gang.gang, "since_seconds": seconds(gang.since), "why": gang.why} for gang in self.never_placed
+                {"gang": gang.gang, "since_seconds": seconds(gang.since), "why": gang.why}
+                | ({"optional": True} if gang.is_optional else {})
+                for gang in self.never_placed
             ],
             "never_placed_pods": [
                 {"pod": pod.gang, "since_seconds": seconds(pod.since), "why": pod.why} for pod in self.never_placed_pods
@@ -288,11 +288,9 @@ def summarise(
 
 
 def summarise_records(records: Records, shares: ShareLog | None, left_out: Mapping[str, int] | None) -> ReplaySummary:
-    jobs, whole = [job for job in records.jobs if job.kind != "orphan"], records.whole
-    gangs = [job for job in jobs if job.kind == "gang"]
-    unplaced = tuple(NeverPlaced(job.key, job.created, job.why or "", job.name) for job in gangs if job.placed is None)
-    in_line = InLine(jobs, records.end)
-    jobs = whole_jobs(jobs)
+    jobs, whole = [job for job in records.whole_jobs if job.kind != "orphan"], records.whole
+    gangs = [job for job in records.jobs if job.kind == "gang"]
+    unplaced = tuple(_never_placed(gang) for gang in gangs if gang.placed is None)
     return ReplaySummary(
         records,
         len(gangs),
@@ -300,7 +298,7 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
         sum(gang.finished is not None for gang in gangs),
         *records.pods.counts(),
         waiting=Spread.of([job.placed - job.created for job in jobs if job.placed is not None]),
-        queued=Spread.of(map(in_line.total, jobs)),
+        queued=Spread.of([job.time_queued(records.end) for job in jobs]),
         completion=Spread.of([job.finished - job.created for job in jobs if job.finished is not None]),
         recorded_waiting=Spread.of([job.recorded_wait for job in jobs if job.recorded_wait is not None]),
         bounded_slowdown=spread_of_ratios(_slowdowns(jobs)),
@@ -313,6 +311,11 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
         never_placed_pods=records.pods.never_placed(),
         left_out=dict(left_out or {}),
     )
+
+
+def _never_placed(gang: JobRecord) -> NeverPlaced:
+    is_optional = gang.tree is not None and gang.tree.placed is not None
+    return NeverPlaced(gang.key, gang.created, gang.why or "", gang.name, is_optional)
 
 
 def _slowdowns(jobs: Sequence[JobRecord]) -> Iterator[float]:

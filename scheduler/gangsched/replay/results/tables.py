@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
-from typing import Any
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
 
 from gangsched.replay.playing.gpu_time import gpu_seconds
 from gangsched.replay.playing.share_log import ShareLog
 from gangsched.replay.results.match import recorded_time_in_line
-from gangsched.replay.results.records import JobRecord, Records
+from gangsched.replay.results.records import JobRecord, Records, Span
 from gangsched.replay.results.summary import ReplaySummary
-from gangsched.replay.results.time_in_line import InLine
-from gangsched.replay.results.trees import LOST as LOST
-from gangsched.replay.results.trees import whole_job_rows
+from gangsched.replay.results.trees import numbered
 from gangsched.traces.times import seconds
 from gangsched.traces.workload_list import FORMAT as WORKLOADS
+from gangsched_framework.resources import CPU
 
 Row = dict[str, Any]
 
@@ -27,6 +28,36 @@ GROUP_COLUMNS = (
 _OF_HISTORIES = ("estimated", "recorded_queued")
 SHARE_COLUMNS = ("time", "queue", "resource", "allocated", "deserved", "share")
 _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priority", "wait", "completion"})
+LOST = "lost_gpu_seconds"
+"""The column for the GPU time that a job, or one run of a pod, has lost."""
+EVICTION_COLUMNS = ("time", "pod", "node", "job", "id", "queue", "by", "by_id", "by_queue")
+CAPACITY_COLUMNS = ("time", "gpus", "cpus")
+
+
+class OwnColumns(NamedTuple):
+    """The names that our later columns have in a table of jobs. ``own_column`` may have given them a prefix."""
+
+    root: str
+    queued: str
+    estimated: str
+    recorded_queued: str
+    lost_gpu_seconds: str
+    id: str
+    outcome: str
+    reason: str
+    ended: str
+    below_full_size: str
+    queued_again: str
+
+    @classmethod
+    def beside(cls, trace_columns: Collection[str]) -> OwnColumns:
+        return cls(*(own_column(name, trace_columns) for name in cls._fields))
+
+    @classmethod
+    def among(cls, columns: Iterable[str]) -> OwnColumns:
+        """Find them among a table's columns. The last match is ours, since a trace's own columns come first."""
+        last = {re.sub("^(job_)+", "", name): name for name in columns}
+        return cls(*(last.get(name, name) for name in cls._fields))
 
 
 def extra_columns(records: Records) -> list[str]:
@@ -66,15 +97,15 @@ def _last_cells(job: JobRecord) -> tuple[str | None, ...]:
     return job.root or job.key, job.cluster_queue or None, job.workload or None
 
 
-def pod_rows(records: Records) -> Iterator[Row]:
-    """One row per run of a pod. ``queue`` is its LocalQueue, or else the queue that the pod names itself."""
+def pod_rows(records: Records, *, with_queue_of_job: bool = False) -> Iterator[Row]:
+    """One row per run of a pod. By default, ``queue`` is its LocalQueue, or else the queue that it names itself."""
     last = last_columns(records)
-    cells_of: dict[str | None, tuple[str | None, ...]] = {job.key: _last_cells(job) for job in records.jobs}
     for run in records.pods.runs():
         row = run._asdict()
         for name in ("created", "bound", "finished", "deleted"):
             row[name] = _seconds(row[name])
-        row.update(zip(last, cells_of.get(run.job, (run.job, None, None)), strict=True))
+        row["job"], row["queue"] = run.job.key, run.job.queue if with_queue_of_job else run.queue
+        row.update(zip(last, _last_cells(run.job), strict=True))
         row[LOST] = gpu_seconds(row.pop("lost_gpu_time"))
         yield row
 
@@ -88,11 +119,62 @@ def group_rows(records: Records) -> Iterator[Row]:
 
 def job_rows(records: Records) -> Iterator[Row]:
     """One row per PodGroup, then one per ungrouped pod. A pod that restarted still has one row."""
+    return _rows(records, records.jobs)
+
+
+def whole_job_rows(records: Records) -> Iterator[Row]:
+    """One row per submitted job, by arrival. It has the columns of ``job_rows``, and then those of the job's life."""
+    own, jobs = OwnColumns.beside(records.extra_columns), records.whole_jobs
+    for job, identity, row in zip(jobs, _identities(records), _rows(records, jobs), strict=True):
+        end, later = job.end, () if job.has_waited_once else job.spans_queued(records.end)[1:]
+        row[own.id] = identity
+        row[own.outcome] = _state(job, records.end) if end is None else end.outcome
+        row[own.reason], row[own.ended] = (None, None) if end is None else (end.reason, seconds(end.time))
+        row[own.below_full_size] = _seconds(_time_below_full_size(job, records.end))
+        row[own.queued_again] = spans_text(later) if later else None
+        yield row
+
+
+def _identities(records: Records) -> Iterator[str]:
+    """The ``id`` of each whole job: its key, which gets a number if an earlier job had the same."""
+    uses = Counter[str]()
+    return (numbered(job.key, uses) for job in records.whole_jobs)
+
+
+def _state(job: JobRecord, end: int) -> str:
+    """Return the outcome of a job that has not ended. A ``stalled`` job lacks its minimum, and no pod of it waits."""
+    if job.failed:
+        return "failed"
+    if job.placed is None:
+        return "queued"
+    if job.submitted is None:
+        return "queued" if len(job.in_line) > 1 and job.in_line[-1].end == end else "running"
+    return "running" if job.submitted.has_minimum else "queued" if job.submitted.has_waiting_pods else "stalled"
+
+
+def _time_below_full_size(job: JobRecord, end: int) -> int | None:
+    if job.submitted is not None:
+        return job.submitted.time_below_full_size(end)
+    return None if job.waited_as else 0  # it is not measured for a history's job that is no gang
+
+
+def spans_text(spans: Iterable[Span]) -> str:
+    """Write spans as one cell, such as ``100..160 400..415.5``."""
+    return " ".join(f"{seconds(start)}..{seconds(end)}" for start, end in spans)
+
+
+def spans_in(cell: str | None) -> list[tuple[float, float]]:
+    """Read a cell of ``spans_text``, in seconds. Raises ValueError."""
+    pairs = (text.partition("..") for text in (cell or "").split())
+    return [(float(start), float(end)) for start, _, end in pairs]
+
+
+def _rows(records: Records, jobs: Sequence[JobRecord]) -> Iterator[Row]:
     extra, last = extra_columns(records), last_columns(records)
-    queued, in_line = own_column("queued", records.extra_columns), InLine(records.jobs, records.end)
+    queued = own_column("queued", records.extra_columns)
     estimated, recorded_queued = (own_column(name, records.extra_columns) for name in _OF_HISTORIES)
     is_history, lost = bool(history_columns(records)), own_column(LOST, records.extra_columns)
-    for job in records.jobs:
+    for job in jobs:
         yield {
             "job": job.key,
             "name": job.name or job.key.rpartition("/")[2],
@@ -113,11 +195,34 @@ def job_rows(records: Records) -> Iterator[Row]:
             "recorded_wait": _seconds(job.recorded_wait),
             **{name: cell or None for name, cell in zip(extra, job.extra, strict=True)},
             **dict(zip(last, _last_cells(job), strict=True)),
-            queued: seconds(in_line.total(job)),
+            queued: seconds(job.time_queued(records.end)),
             estimated: job.is_estimated,
             **({recorded_queued: _seconds(recorded_time_in_line(job))} if is_history else {}),
             lost: gpu_seconds(job.lost_gpu_time),
         }
+
+
+def eviction_rows(records: Records) -> Iterator[Row]:
+    """One row per evicted pod. ``id`` and ``by_id`` name the whole jobs of the victim and of its preemptor."""
+    identities = dict(zip(records.whole_jobs, _identities(records), strict=True))
+
+    def id_and_queue(job: JobRecord | None) -> tuple[str | None, str | None]:
+        return (None, None) if job is None else (identities[job.tree or job], job.queue)
+
+    for time, pod, node, job, by, by_job in records.evictions:
+        cells = seconds(time), pod, node, job.key, *id_and_queue(job), by, *id_and_queue(by_job)
+        yield dict(zip(EVICTION_COLUMNS, cells, strict=True))
+
+
+def capacity_rows(records: Records) -> list[Row]:
+    """One row for each time from which the cluster had other GPUs or CPUs. There is none if they never changed."""
+    rows: list[Row] = []
+    for time, amounts in records.capacities.items():
+        gpus = sum(amount for name, amount in amounts.items() if name.endswith("/gpu"))
+        cpus = amounts.get(CPU, 0) / 1000
+        if not rows or (gpus, cpus) != (rows[-1]["gpus"], rows[-1]["cpus"]):
+            rows.append({"time": seconds(time), "gpus": gpus, "cpus": cpus})
+    return rows if len(rows) > 1 else []
 
 
 def share_rows(shares: ShareLog) -> Iterator[Row]:
@@ -127,12 +232,12 @@ def share_rows(shares: ShareLog) -> Iterator[Row]:
         yield dict(zip(SHARE_COLUMNS, values, strict=True))
 
 
-def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
+def queue_rows(summary: ReplaySummary, whole_jobs: Sequence[Row]) -> Iterator[Row]:
     """One row per queue that had jobs, by name. The share of a LocalQueue is that of its ClusterQueue."""
     cluster_queues = {job.queue: job.cluster_queue for job in summary.records.jobs if job.cluster_queue}
     shares = {queue.name: queue.share for queue in summary.queues.queues} if summary.queues is not None else {}
     members: dict[str, list[Row]] = {}
-    for job in whole_job_rows(jobs):
+    for job in whole_jobs:
         members.setdefault(job["queue"], []).append(job)
     for name, rows in sorted(members.items()):
         waits = [row["wait"] for row in rows if row["wait"] is not None]

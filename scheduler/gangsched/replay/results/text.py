@@ -13,10 +13,9 @@ from gangsched.replay.results.cost import money
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.match import Match
 from gangsched.replay.results.queue_summary import queues_text
-from gangsched.replay.results.records import JobRecord, NeverPlaced, Stuck
+from gangsched.replay.results.records import JobRecord, NeverPlaced, Records, Stuck
 from gangsched.replay.results.spread import PERCENTS, Spread
 from gangsched.replay.results.summary import PreemptionSummary, ReplaySummary
-from gangsched.replay.results.trees import whole_jobs
 from gangsched.traces.times import seconds
 
 _MOST_REASONS = 10
@@ -28,7 +27,7 @@ def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
     result = summary.records
     counts = [
         ("", "SUBMITTED", "PLACED", "FINISHED"),
-        *_whole_job_counts(result.jobs),
+        *_whole_job_counts(result.whole_jobs),
         ("gangs", *map(grouped, (summary.gangs_submitted, summary.gangs_placed, summary.gangs_finished))),
         ("pods", *map(grouped, (summary.pods_submitted, summary.pods_placed, summary.pods_finished))),
     ]
@@ -43,7 +42,7 @@ def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
     used = (name for name in _TITLES if summary.utilisation_of(name)[0])
     asked = dict.fromkeys([summary.main_resource or "gpu", *used])
     facts = [
-        ("virtual time", f"{duration(result.end)} (last arrival at {duration(result.arrived)})"),
+        ("virtual time", f"{duration(result.end)} ({_last_event(result)} at {duration(result.arrived)})"),
         ("cycles", grouped(result.cycles)),
         *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
         *_gpu_time(summary),
@@ -69,18 +68,27 @@ def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
         parts.append(_deadlock(result.deadlock, width))
     if summary.queues is not None:
         parts.append(queues_text(summary.queues, width))
-    if unplaced := summary.never_placed + summary.never_placed_pods:
-        parts.append(_never_placed(unplaced, width))
+    unplaced = summary.never_placed + summary.never_placed_pods
+    if needed := [each for each in unplaced if not each.is_optional]:
+        parts.append(_never_placed("NEVER PLACED", needed, width))
+    if optional := [each for each in unplaced if each.is_optional]:
+        parts.append(_never_placed("OPTIONAL, NOT PLACED", optional, width))
     return "\n\n".join(parts)
 
 
 def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]:
     """The row that counts whole jobs. It is left out unless a tree or a Workload has joined some into one."""
     if any(record.root or record.waited_as for record in records):
-        jobs = whole_jobs(record for record in records if record.kind != "orphan")
+        jobs = [record for record in records if record.kind != "orphan"]
         placed = sum(job.placed is not None for job in jobs)
         finished = sum(job.finished is not None for job in jobs)
         yield "jobs", *map(grouped, (len(jobs), placed, finished))
+
+
+def _last_event(records: Records) -> str:
+    """Return what to call the trace's last event, which may be a deletion or an update."""
+    is_arrival = not records.jobs or any(job.created == records.arrived for job in reversed(records.jobs))
+    return "last arrival" if is_arrival else "last event"
 
 
 def _spread(spread: Spread) -> list[str]:
@@ -98,7 +106,7 @@ def _utilisation(summary: ReplaySummary, resource: str) -> str:
     if whole is None:
         offered = any(amount for name, amount in summary.records.capacity.items() if name.split("/")[-1] == resource)
         return "- (no time passed)" if offered else f"- (no node has {_TITLES[resource]}{'s' * (resource != 'memory')})"
-    return f"{whole:.1%}" + ("" if until is None else f" ({until:.1%} until the last arrival)")
+    return f"{whole:.1%}" + ("" if until is None else f" ({until:.1%} until the {_last_event(summary.records)})")
 
 
 def _gpu_time(summary: ReplaySummary) -> Iterator[tuple[str, str]]:
@@ -146,13 +154,13 @@ def _preemption(preemption: PreemptionSummary) -> str:
     return columns(rows)
 
 
-def _never_placed(gangs: tuple[NeverPlaced, ...], width: int | None) -> str:
+def _never_placed(title: str, gangs: Sequence[NeverPlaced], width: int | None) -> str:
     """A table of the reasons why gangs were never placed, the most frequent first, each with an example."""
     examples: dict[str, list[str]] = {}
     for gang in gangs:
         examples.setdefault(gang.why, []).append(f"{gang.gang} ({gang.name})" if gang.name else gang.gang)
     ordered = sorted(examples.items(), key=lambda item: (-len(item[1]), item[0]))
-    rows = [("NEVER PLACED", "FIRST", "WHY")]
+    rows = [(title, "FIRST", "WHY")]
     rows += [(grouped(len(names)), names[0], why) for why, names in ordered[:_MOST_REASONS]]
     if len(ordered) > _MOST_REASONS:
         rows.append((grouped(sum(len(names) for _, names in ordered[_MOST_REASONS:])), "", "other reasons"))

@@ -44,7 +44,7 @@ def account_for(history: History) -> Causes:
         by_queue={queue: split_of(np.array(own)) for queue, own in sorted(of_queue.items())},
         bins=list(_bins(space, clocks, waits, idle_over_time)),
         jobs=[wait.job for wait in waits],
-        until_first_start=in_line - after_eviction,
+        queued=in_line,
         timeline=clocks.timeline(),
     )
 

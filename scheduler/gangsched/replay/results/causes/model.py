@@ -140,5 +140,5 @@ def root_key(job: JobRecord) -> str:
     if job.waited_as:
         return job.waited_as
     if job.root:
-        return job.root.partition("#")[0]  # see Ledger.tree_name
+        return job.root.partition("#")[0]  # see trees_of
     return f"{POD_GROUP}/{job.key}" if job.kind == "gang" else job.key

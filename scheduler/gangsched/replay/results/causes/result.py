@@ -68,7 +68,7 @@ class Causes:
     by_queue: Mapping[str, Split] = {}
     bins: Sequence[Bin] = ()
     jobs: Sequence[JobRecord] = ()
-    until_first_start: NDArray[Any] = field(factory=lambda: np.zeros((len(Cause), 0), int))
+    queued: NDArray[Any] = field(factory=lambda: np.zeros((len(Cause), 0), int))
     """Nanoseconds, with a row for each cause and a column for each of ``jobs``. A job may stand there repeatedly."""
     timeline: Timeline | None = None
     """It has a wait for each of ``jobs``."""
@@ -84,7 +84,7 @@ class Causes:
             yield dict(zip(BIN_COLUMNS, (start, end, cause.key, _rounded(in_line), _rounded(idle)), strict=True))
 
     def of_wait(self, key: str, created: float) -> list[dict[str, Any]]:
-        """The causes of one job's wait for its first start, largest first, in the form of ``replay --why``.
+        """The causes of one job's time queued, largest first, in the form of ``replay --why``.
 
         ``key`` is that of the job's root. A later job may reuse a name, so ``created`` is its arrival in seconds.
         """
@@ -92,7 +92,7 @@ class Causes:
         def is_meant(job: JobRecord) -> bool:
             return job.root == key if job.root else job.key == key and seconds(job.created) == created
 
-        times = self.until_first_start[:, list(map(is_meant, self.jobs))].sum(axis=1).tolist()
+        times = self.queued[:, list(map(is_meant, self.jobs))].sum(axis=1).tolist()
         return [
             {"cause": cause.key, "seconds": seconds(time), "share": time / sum(times), "example": MEANINGS[cause.key]}
             for cause, time in sorted(zip(Cause, times, strict=True), key=lambda pair: -pair[1])

@@ -27,7 +27,6 @@ from gangsched.replay.results.causes.model import (
     root_key,
 )
 from gangsched.replay.results.records import Records
-from gangsched.replay.results.time_in_line import InLine
 from gangsched.why.state.nodes import broken_rules
 from gangsched_framework.backfill import Need, Request, request_of
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, HyperNode, Node, Pod
@@ -205,15 +204,11 @@ class CauseWatch(Observer):
 
     def _waits(self, records: Records) -> Iterator[Wait]:
         """Cut each job's time queued where its notes change. So the causes add up to that time, whatever they are."""
-        jobs = [job for job in records.jobs if job.kind != "orphan"]
-        in_line, trees = InLine(jobs, records.end), set()
-        for job in jobs:
-            if job.root in trees or not in_line.total(job):
+        for job in records.whole_jobs:
+            if job.kind == "orphan" or not job.time_queued(records.end):
                 continue
-            if job.root:
-                trees.add(job.root)
             notes = self._notes.get(root_key(job), [])
-            for number, (start, end) in enumerate(in_line.spans(job)):
+            for number, (start, end) in enumerate(job.spans_queued(records.end)):
                 at = bisect_right(notes, start, key=attrgetter("time"))
                 while start < end:
                     _, shape, hold = notes[at - 1] if at else _UNKNOWN
