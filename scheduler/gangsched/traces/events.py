@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Literal, NamedTuple, Protocol
 
 from attrs import frozen
@@ -12,6 +12,7 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched.manifests.reading.expansion import identity_of
 from gangsched.manifests.reading.kinds import KINDS
+from gangsched.traces.later_lines import LaterLines
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.values import value
 
@@ -42,8 +43,8 @@ class Manifest:
     path: tuple[Step, ...] = ()
     """Where it is in its line."""
     is_class: bool = False
-    spared: Container[object] = ()
-    """The identities of the objects that a later line names. If the workload has any, this change deletes no pod."""
+    spared: LaterLines | None = None
+    """The rest of the trace. If it manages the workload's pods itself, this change deletes none."""
     has_listed_pods: bool = False
     """True for a workload of a history. The engine follows its rules, but creates no pod for it."""
 

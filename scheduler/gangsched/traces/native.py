@@ -30,6 +30,7 @@ from gangsched.traces.held_jobs import HeldJobs
 from gangsched.traces.history import as_submitted
 from gangsched.traces.in_memory import GivenObjects
 from gangsched.traces.json_lines import parse_line
+from gangsched.traces.later_lines import LineIndex
 from gangsched.traces.listed_workloads import is_kueues_workload, is_listed_workload, workload_event
 from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.owners import with_submission
@@ -65,7 +66,8 @@ class NativeTrace:
             self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
-        self._objects = NativeObjects(self._decoder, self._complaints, self._last_line_about)
+        self._index = LineIndex(self._search_ahead)
+        self._objects = NativeObjects(self._decoder, self._complaints, self._index)
         self._held = HeldJobs(self._decoder.context, self._complaints.tell)
         self._groups = WaitingGroups(self._complaints.tell)
         self.assumptions = Assumptions()
@@ -74,7 +76,6 @@ class NativeTrace:
         """Whether a seed varies the replay even if it can move no job."""
         self._end = 0
         self._siblings: Siblings | None = None
-        self._last_named: dict[object, int] = {}
         self._has_searched_ahead = False
 
     @property
@@ -136,7 +137,7 @@ class NativeTrace:
     def _events_as_written(self) -> Iterator[TraceEvent]:
         if self._header.recorded:
             self._lines = self._whole_lines(self._lines)
-        while (numbered := next(self._lines, None)) is not None:  # `_last_line_about` may replace the iterator
+        while (numbered := next(self._lines, None)) is not None:  # `_search_ahead` may replace the iterator
             line, text = numbered
             if self._siblings is not None and (name := self._siblings.name_in(text)):
                 yield from self._objects.add_sibling(self._end, line, self._siblings.first, name)
@@ -159,7 +160,7 @@ class NativeTrace:
             self._complaints.add(line, problem)
             return []
         if self._objects.may_spare and not self._has_searched_ahead:
-            self._last_named.update(dict.fromkeys(_pods_and_groups_changed(verb, body), line))
+            self._index_line(line, verb, body)
         events = []
         for path, item in items:
             try:
@@ -182,20 +183,25 @@ class NativeTrace:
                 duration_of(event.identity, event.obj)  # raises here, where the line is known
         return events
 
-    def _last_line_about(self, identity: object) -> int:
-        """The last line that updates or deletes this pod or group, or 0.
-
-        The first call reads ahead to the end of the trace, and so keeps the rest of its text in memory.
-        """
+    def _search_ahead(self) -> None:
+        """Index the rest of the trace, which keeps its text in memory."""
         if not self._has_searched_ahead:
             self._has_searched_ahead = True
             self._lines, ahead = tee(self._lines)
             for line, text in ahead:
                 with suppress(InputError):  # a bad line is reported when its turn comes
-                    if '"update"' in text or '"delete"' in text:
+                    if '"update"' in text or '"delete"' in text or '"template"' in text:
                         _, verb, body = _event(parse_line(text), self._header.start)
-                        self._last_named.update(dict.fromkeys(_pods_and_groups_changed(verb, body), line))
-        return self._last_named.get(identity, 0)
+                        self._index_line(line, verb, body)
+
+    def _index_line(self, line: int, verb: str, body: Any) -> None:
+        for _, item in _items(verb, body):
+            if verb != "delete" and isinstance(item, Mapping) and self._decoder.context.kinds.expands(item):
+                self._index.note_workload(identity_in(item), line, item)
+            elif verb != "add":
+                fails = verb == "update" and text_at(item, "status", "phase") == "Failed"
+                for identity in _pods_and_groups_meant(verb, item):
+                    self._index.note_mention(identity, line, fails=fails)
 
     def _whole_lines(self, lines: Iterator[tuple[int, str]]) -> Iterator[tuple[int, str]]:
         """The lines of a recording. The last one is dropped if it is incomplete, as after the recorder was killed."""
@@ -331,14 +337,13 @@ def _items(verb: str, body: Any) -> list[tuple[Steps, Any]]:
     return list(chain.from_iterable(unpacked))
 
 
-def _pods_and_groups_changed(verb: str, body: Any) -> Iterator[Identity]:
-    """Yield the pods and PodGroups that an update or a deletion may mean. A bad item means none."""
-    for _, item in _items(verb, body) if verb != "add" else ():
-        if isinstance(item, str):
-            yield from spelt_identities(item, ["Pod", "PodGroup"])
-        elif text_at(item, "kind") in ("Pod", "PodGroup"):
-            with suppress(InputError):
-                yield deleted_identity(item) if verb == "delete" else identity_in(item)
+def _pods_and_groups_meant(verb: str, item: Any) -> Iterator[Identity]:
+    """Yield the pods and PodGroups that an item of an update or a deletion may mean. A bad item means none."""
+    if isinstance(item, str):
+        yield from spelt_identities(item, ["Pod", "PodGroup"])
+    elif text_at(item, "kind") in ("Pod", "PodGroup"):
+        with suppress(InputError):
+            yield deleted_identity(item) if verb == "delete" else identity_in(item)
 
 
 def _without_nulls(value: Mapping[str, Any]) -> dict[str, Any]:

@@ -10,10 +10,10 @@ of the same name.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Literal
 
-from attrs import evolve, frozen
+from attrs import evolve
 
 from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.engine.model.group_gate import refuse_group
@@ -34,6 +34,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.deletions import NameIndex
 from gangsched.traces.events import CLUSTER_WIDE, Identity, Manifest, TraceEvent
 from gangsched.traces.first_release import as_read, was_created, was_skipped
+from gangsched.traces.later_lines import LaterLines, LineIndex
 from gangsched.traces.siblings import renamed
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Group, Pod, PriorityClass
@@ -41,27 +42,14 @@ from gangsched_framework.objects import ClusterObject, Group, Pod, PriorityClass
 Verb = Literal["add", "update"]
 
 
-@frozen
-class _NamedLater:
-    """The objects that a line after ``line`` updates or deletes by name."""
-
-    line: int
-    last_line_about: Callable[[object], int]
-
-    def __contains__(self, identity: object) -> bool:
-        return self.last_line_about(identity) > self.line
-
-
 class NativeObjects:
     """Remembers the objects of one trace. Its methods raise InputError.
 
-    ``last_line_about(identity)`` is the last line of the trace that updates or deletes that object, or 0.
+    ``lines`` tells a change of a workload what the rest of the trace does to its pods.
     """
 
-    def __init__(
-        self, decoder: Decoder, complaints: Complaints, last_line_about: Callable[[object], int] = lambda _: 0
-    ) -> None:
-        self._decoder, self._complaints, self._last_line_about = decoder, complaints, last_line_about
+    def __init__(self, decoder: Decoder, complaints: Complaints, lines: LineIndex | None = None) -> None:
+        self._decoder, self._complaints, self._lines = decoder, complaints, lines or LineIndex()
         self._newest: dict[Identity, ClusterObject] = {}
         self._optional: set[Identity] = set()
         # For each manifest that is not an object itself, the objects that it gave. A trace may delete such a manifest.
@@ -70,7 +58,7 @@ class NativeObjects:
         self._passed_on: dict[Identity, dict[str, Raw]] = {}
         self._names: NameIndex | None = None  # only a trace that deletes by name pays for it
         self.may_spare = False
-        """Whether a workload was changed or deleted, so that ``last_line_about`` may be asked about later lines."""
+        """Whether a workload was changed or deleted, so that ``lines`` may be asked about later lines."""
 
     @property
     def _kinds(self) -> WorkloadKinds:
@@ -171,7 +159,7 @@ class NativeObjects:
             return Manifest(content, path, is_class=not is_of_kueue(content))
         self.may_spare |= spares
         # Until 0.3.0 no controller removed a workload's pods, so a stored trace does that itself, by name.
-        return Manifest(content, path, spared=_NamedLater(line, self._last_line_about) if spares else ())
+        return Manifest(content, path, spared=LaterLines(self._lines, identity_in(content), line) if spares else None)
 
     def _events_of_objects(
         self, time: int, line: int, verb: Verb, content: Raw, objects: list[ClusterObject]

@@ -9,8 +9,11 @@ version of the format needs none of them, and takes the plain ``Client``.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import accumulate
+import re
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import accumulate, chain
 
 from attrs import evolve
 
@@ -22,6 +25,7 @@ from gangsched.host.targets import Deletion
 from gangsched.manifests.dumps.facts import key_of_manifest
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.skipped import skip
+from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.replay.playing.client import Client, exists, missing
 from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
@@ -29,6 +33,9 @@ from gangsched.traces.events import Identity, Manifest, TraceEvent
 from gangsched.traces.first_release import as_read, took_any_update, was_created, was_skipped
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+
+_GENERATED_NAME = re.compile(r".*-[0-9]{5}")
+"""A controller never gives such a name to a second pod after it has scaled down."""
 
 
 class OldTraceClient(Client):
@@ -42,6 +49,7 @@ class OldTraceClient(Client):
         self._optional: set[Identity] = set()  # the workloads' objects that 0.1.0 did not create
         self._was_changed: dict[tuple[str, str], bool] = {}
         """By a workload's namespace and name: whether the trace has updated it, or added it again."""
+        self._wanted: dict[int, set[Identity]] = {}  # by the id of a later line's manifest, during one event
         self._has_read_objects = False
         """Whether the current event's workload has been expanded. A later error is a refusal of the update."""
 
@@ -233,7 +241,7 @@ class OldTraceClient(Client):
             plan.deleted = []  # what is left of the earlier run goes on beside the new one
         else:
             stopped = self._stopped_by_suspension(key_of_manifest(manifest.content), batch)
-            if stopped and self._keeps_its_objects(event, manifest):
+            if stopped and self._keeps_its_objects(event, manifest, plan.deleted):
                 self._disown(stopped, batch)
                 plan.deleted = [obj for obj in plan.deleted if not isinstance(obj, Pod | PodGroup)]
             else:
@@ -258,16 +266,17 @@ class OldTraceClient(Client):
     ) -> list[ClusterObject]:
         others: list[ClusterObject] = [obj for obj in deleted if not isinstance(obj, Pod | PodGroup)]
         # The answer may need the rest of the trace, so it is sought only if a pod or a group is about to go.
-        return others if len(others) < len(deleted) and self._keeps_its_objects(event, manifest) else list(deleted)
+        is_spared = len(others) < len(deleted) and self._keeps_its_objects(event, manifest, deleted)
+        return others if is_spared else list(deleted)
 
-    def _keeps_its_objects(self, event: TraceEvent, manifest: Manifest) -> bool:
+    def _keeps_its_objects(self, event: TraceEvent, manifest: Manifest, deleted: Sequence[ClusterObject]) -> bool:
         """Return whether the workload's pods and groups must survive the event that updates or deletes the workload.
 
         Up to gangsched 0.3.0, such an event removed no pods, so older traces remove the pods by name later. The pods
         and groups therefore survive if a later line of the trace names one of them. The method then also warns.
         """
         workload = self._api.workloads.applied.get(key_of_manifest(manifest.content))
-        if workload is None or not any(Identity.of(obj) in manifest.spared for obj in workload.objects):
+        if workload is None or not self._is_any_named_later(event, manifest, workload.objects, deleted):
             return False
         named = at(
             event.identity,
@@ -277,3 +286,37 @@ class OldTraceClient(Client):
             event.line, named, "the workload's existing pods stay until they end or the trace deletes them"
         )
         return True
+
+    def _is_any_named_later(
+        self, event: TraceEvent, manifest: Manifest, objects: Iterable[ClusterObject], deleted: Sequence[ClusterObject]
+    ) -> bool:
+        if (later := manifest.spared) is None:
+            return False
+        if event.verb == "delete":
+            return any(later.names_after_deletion(Identity.of(obj)) for obj in objects)
+        self._wanted.clear()
+        dropped = set(map(Identity.of, deleted))
+        return any(
+            later.names_after_update(each, partial(self._creates_again, each, manifest.content, each in dropped))
+            for each in map(Identity.of, objects)
+        )
+
+    def _creates_again(self, identity: Identity, update: Raw, is_dropped: bool, later: Iterable[Raw]) -> bool:
+        """Return whether the workload's ``update`` and ``later`` manifests remove the object and then bring it back."""
+        has_generated_name, is_gone = bool(_GENERATED_NAME.fullmatch(identity.name)), False
+        if is_dropped and has_generated_name:
+            return False
+        for content in chain([update], later):
+            is_suspended = self._api.workloads.kinds.is_suspended(content)
+            is_wanted = not is_suspended and (has_generated_name or identity in self._wanted_by(content))
+            if is_gone and is_wanted:
+                return True
+            is_gone = not is_wanted
+        return False
+
+    def _wanted_by(self, content: Raw) -> set[Identity]:
+        if id(content) not in self._wanted:
+            wanted = self._wanted[id(content)] = set()
+            with suppress(InputError):  # a bad line is reported when its turn comes
+                wanted.update(map(Identity.of, expand_apart(self._engine.decoder.context, content, strict=False)))
+        return self._wanted[id(content)]

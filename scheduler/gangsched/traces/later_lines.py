@@ -1,0 +1,73 @@
+"""Decides whether a trace removes a workload's pods itself, from the lines that follow a change of that workload.
+
+Until 0.3.0 no controller removed a workload's pods, so a trace of those releases names them on later lines. Two kinds
+of line are no such sign: one that fails a pod, and one that names a pod which its controller has created again.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterator
+from operator import itemgetter
+
+from attrs import frozen
+
+from gangsched.manifests.reading.fields import Raw
+
+_line_of = itemgetter(0)
+
+
+class LineIndex:
+    """The lines of a trace that name a pod or group, and those that apply a workload. Note them in order.
+
+    ``read_ahead`` notes all the remaining lines, when the first question needs them.
+    """
+
+    def __init__(self, read_ahead: Callable[[], None] = lambda: None) -> None:
+        self._read_ahead = read_ahead
+        self._mentions: dict[object, list[tuple[int, bool]]] = {}
+        self._manifests: dict[object, list[tuple[int, Raw]]] = {}
+
+    def note_mention(self, identity: object, line: int, *, fails: bool) -> None:
+        self._mentions.setdefault(identity, []).append((line, fails))
+
+    def note_workload(self, identity: object, line: int, manifest: Raw) -> None:
+        self._manifests.setdefault(identity, []).append((line, manifest))
+
+    def next_mention(self, identity: object, after: int) -> tuple[int, bool] | None:
+        """Return the next line that updates or deletes the pod or group, and whether it fails the pod."""
+        self._read_ahead()
+        mentions = self._mentions.get(identity, [])
+        index = bisect_right(mentions, after, key=_line_of)
+        return mentions[index] if index < len(mentions) else None
+
+    def manifests_between(self, workload: object, after: int, last: int) -> Iterator[Raw]:
+        manifests = self._manifests.get(workload, [])
+        start, end = (bisect_right(manifests, line, key=_line_of) for line in (after, last))
+        return (manifests[index][1] for index in range(start, end))
+
+
+@frozen
+class LaterLines:
+    """The lines that follow the one which updates or deletes ``workload``."""
+
+    index: LineIndex
+    workload: object
+    line: int
+
+    def names_after_update(self, identity: object, creates_again: Callable[[Iterator[Raw]], bool]) -> bool:
+        """Whether a later line manages this very pod or group, and not a later one of its name.
+
+        ``creates_again`` says whether the workload's manifests up to that line would create the object again.
+        """
+        if (mention := self.index.next_mention(identity, self.line)) is None:
+            return False
+        line, fails = mention
+        return not fails and not creates_again(self.index.manifests_between(self.workload, self.line, line))
+
+    def names_after_deletion(self, identity: object) -> bool:
+        """Whether a later line manages this pod or group. A failure in a later run of the workload does not."""
+        if (mention := self.index.next_mention(identity, self.line)) is None:
+            return False
+        line, fails = mention
+        return not (fails and any(self.index.manifests_between(self.workload, self.line, line)))
