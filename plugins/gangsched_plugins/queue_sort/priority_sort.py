@@ -14,10 +14,23 @@ class PrioritySort:
     """QueueSort of pods and groups alike. Takes no arguments."""
 
     name = PRIORITY_SORT
+    _handle: Handle | None = None  # a subclass need not call the constructor
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
-        pass
+        self._handle = handle
 
     def sort_key(self, entity: Sortable) -> tuple[int, ...]:
-        """(−priority, queue timestamp)."""
+        """(−priority, queue timestamp), with a third item for a job that was added to a cluster's dump.
+
+        A dump's jobs enter our queue when the dump is read, although they have waited in the real one. They must not
+        tie with a job that is submitted at that instant.
+        """
+        if getattr(self._handle, "has_dump", False) and _is_added(entity):
+            return (-entity.priority, entity.timestamp, 1)
         return (-entity.priority, entity.timestamp)
+
+
+def _is_added(entity: Any) -> bool:
+    """Whether the job's pods are the simulation's own: no server gave them a uid, and they are newer than the dump."""
+    first = next(iter(entity.members()), None)
+    return first is not None and "|" in first.pod.uid and first.pod.creation_timestamp >= 0

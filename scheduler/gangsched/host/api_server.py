@@ -30,11 +30,13 @@ from gangsched.host.options import HostOptions, KueueOptions
 from gangsched.host.outages import Outages, without_maintenance
 from gangsched.host.owners import belongs_to_node, owner_chain, owner_keys
 from gangsched.host.provisioning import ProvisioningRequests
+from gangsched.host.server_objects import is_another, leaves_orphans, uid_on_server, watched
 from gangsched.host.sources import Source as Source
 from gangsched.host.sources import deleted_by_watch, flat, form_of, read_sources
 from gangsched.host.stand_ins import prefer_real_pods
 from gangsched.host.suspensions import Suspensions
 from gangsched.host.targets import AlreadyRemoved, Deletion, Target, Targets
+from gangsched.host.unread_durations import warn_of_unread_durations
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.host.victims import has_controller
 from gangsched.manifests import Decoder
@@ -53,6 +55,8 @@ from gangsched_framework.saved_state import State
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.pools.controller import Autoscaler
+
+_POD_OR_GROUP = Pod | Group
 
 
 class ApiServer:
@@ -73,6 +77,7 @@ class ApiServer:
         self.progress: Progress = self.lifecycle.clock
         self.eviction_effects = self.lifecycle.victims.effects
         self.targets = Targets(self._core, decoder, self.workloads, self.admission)
+        self._core.world.gpu_times.follow_host(self._applied_workload_of, self.admission.held)
         self.outages = Outages()
         self._is_history = False
         self._completions: Completions | None = None
@@ -180,6 +185,7 @@ class ApiServer:
         return {name: state for name, state in states.items() if state is not None}
 
     def restore_controllers(self, states: State) -> None:
+        self._note_dump()
         self.outages.restore_state(states.get("outages"))
         if "kueue" in states:
             self._add_kueue()
@@ -219,7 +225,7 @@ class ApiServer:
     def update(self, obj: ClusterObject) -> None:
         """Update an object or a held pod, which keeps its uid, node and status. Raises InputError."""
         self._catch_up_on(obj)
-        known = self.admission.known(obj)
+        known = self.outages.down[obj.name] if self.outages.is_down(obj) else self.admission.known(obj)
         self.put(obj if known is None else merged(known, obj))
 
     def remove(self, obj: ClusterObject) -> None:
@@ -344,12 +350,25 @@ class ApiServer:
             return
         for is_deletion, run in groupby(given, lambda source: deleted_by_watch(source) is not None):
             if is_deletion:
-                self.delete([obj for obj in map(deleted_by_watch, run) if obj is not None])
+                self._follow_deletions([obj for obj in map(deleted_by_watch, run) if obj is not None])
             else:
                 self._apply_together(list(run))
 
+    def _follow_deletions(self, deleted: Sequence[Source]) -> None:
+        """Delete the objects of a watch's DELETED events, but no orphan and no newer object of the same name."""
+        for has_orphans, alike in groupby(deleted, leaves_orphans):
+            deletion = self.targets.deletion_of(alike)
+            objects = deletion.objects
+            if has_orphans and deletion.workloads:
+                objects = [obj for obj in objects if not (isinstance(obj, Pod | Group) and has_server_uid(obj))]
+            known = (self.admission.known(obj) or obj for obj in objects)
+            pairs = zip(known, objects, strict=True)
+            deletion.objects = [obj for now, obj in pairs if not (uid_on_server(now) and is_another(now, obj))]
+            self.carry_out(deletion)
+
     def _apply_together(self, given: Sequence[Source]) -> None:
         with self.applying() as batch:
+            batch.watched = watched(given)
             for form, alike in groupby(given, form_of):
                 batch.add(self._read("apply", list(alike), batch), replace=form == "object")
             prefer_real_pods(batch, self.jobs, self.workloads, Facts(self._decoder.context.facts))
@@ -370,6 +389,7 @@ class ApiServer:
 
     def apply_batch(self, batch: Batch) -> None:
         workloads, entries, plan, read = self.workloads, batch.entries, batch.plan, batch.read
+        self._note_dump()
         self._remove(plan.deleted)
         for key in read.latest if batch.is_resubmission else ():
             self._forget_workload(key)
@@ -387,6 +407,9 @@ class ApiServer:
         for warning in plan.warnings:
             self._decoder.tell(warning)
         self._end_request()
+
+    def _note_dump(self) -> None:
+        self._core.world.has_dump = Facts(self._decoder.context.facts).read_at is not None
 
     def register(self, manifest: Mapping[str, Any]) -> None:
         """Take a new workload whose pods the caller creates. Kueue reads its labels, and evictions follow its rules."""
@@ -455,7 +478,12 @@ class ApiServer:
         elif isinstance(obj, Pod) and obj.workload is None and self.eviction_effects.removals:
             # A new pod must not inherit the eviction of an earlier pod with its name.
             self.eviction_effects.removals.pop(holder_of(obj), None)
-        if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
+        if isinstance(obj, _POD_OR_GROUP):
+            if obj.annotations:
+                warn_of_unread_durations(self._decoder.context, obj)
+            if known is None and not (isinstance(obj, Pod) and obj.key in self.admission.held):
+                core.world.gpu_times.forget_job(obj)  # that of an earlier job with this name
+        elif isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell(
                 "a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)"
             )
@@ -518,10 +546,15 @@ class ApiServer:
         self._end_request()
 
     def _forget_workload(self, key: str) -> None:
+        self._core.world.gpu_times.forget_workload(key)
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
         for observer in self.lifecycle.observers:
             observer.workload_deleted(key)
+
+    def _applied_workload_of(self, obj: Pod | Group) -> str:
+        key = workload_key(obj)
+        return key if key in self.workloads.applied else ""
 
     def finish(self, target: Target) -> None:
         try:

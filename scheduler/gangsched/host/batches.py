@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from itertools import islice
@@ -13,12 +13,13 @@ from attrs import Factory, define
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.owners import owner_keys
 from gangsched.host.rollout import Plan
+from gangsched.host.server_objects import as_reported, displaces, uid_on_server
 from gangsched.host.sources import collecting
 from gangsched.host.updates import merged
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
-from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, identity_of
+from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Identity, identity_of
 from gangsched_framework.objects import ClusterObject, Pod
 
 
@@ -33,9 +34,15 @@ class Batch:
     entries: list[tuple[ClusterObject, bool]] = Factory(list)
     is_resubmission: bool = False
     """Whether a workload that exists is deleted and created again."""
+    watched: Container[Identity] = ()
+    """The objects that came as events of a watch."""
 
     def add(self, objects: Iterable[ClusterObject], *, replace: bool = False) -> None:
         self.entries += ((obj, replace) for obj in objects)
+
+    def is_reported(self, obj: ClusterObject) -> bool:
+        """Whether an API server reports the object. What a user resubmits is a manifest, even if it has a uid."""
+        return not self.is_resubmission and (bool(uid_on_server(obj)) or identity_of(obj) in self.watched)
 
     def is_kept(self, obj: ClusterObject) -> bool:
         """Whether the plan leaves this expanded object unapplied.
@@ -73,21 +80,30 @@ def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmi
                     workloads.plan(old, new, plan)
             plan.warnings += islice(workloads.clashes(new, plan), 1)
         batch.entries = _without_superseded(batch.entries, read)
-        _check_updates(core, batch)
+        _plan_updates(core, batch)
     plan.warnings += _also_dumped(batch.entries, read)
 
 
-def _check_updates(core: Scheduler, batch: Batch) -> None:
-    """Raise InputError if the API server would refuse one of the updates."""
+def _plan_updates(core: Scheduler, batch: Batch) -> None:
+    """Work out what each known object becomes that its server reports again.
+
+    Raises InputError if the API server would refuse one of the updates.
+    """
     entries, plan, read = batch.entries, batch.plan, batch.read
     latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))
-    for obj, replace in () if all(replace for _, replace in entries) else entries:
+    for index, (obj, replace) in enumerate(() if all(replace for _, replace in entries) else entries):
         if not batch.is_kept(obj):
             known = None if replace else latest.get(identity_of(obj), core.known(obj))
             new = obj
             if known is not None:
                 with read.locating([obj]):
-                    new = merged(known, obj)
+                    if batch.is_reported(obj):
+                        new = as_reported(core, known, obj)
+                        entries[index] = new, True
+                        if displaces(known, obj):
+                            plan.deleted.append(known)
+                    else:
+                        new = merged(known, obj)
             latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
 
 

@@ -18,6 +18,7 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.job_rules import follows_its_pods
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup, Queue
+from gangsched_framework.resources import NOTHING
 from gangsched_framework.values import Unset
 
 
@@ -43,7 +44,7 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
             )
     status = evolve(current.status, phase=new.status.phase, allocated=new.status.allocated)
     if new.status.phase == "Failed":  # the rules of its workload ask how it has failed
-        status = evolve(status, conditions=new.status.conditions or status.conditions, exit_code=new.status.exit_code)
+        status = evolve(new.status, conditions=new.status.conditions or status.conditions, start_time=status.start_time)
     return evolve(
         new,
         uid=current.uid,
@@ -120,7 +121,16 @@ def updated_group(current: Group, new: Group) -> Group:
 
 
 def updated_node(current: Node, new: Node) -> Node:
-    """``new`` with the identity of ``current``."""
+    """``new`` with the identity of ``current``. Without a status, it keeps what the kubelet has written."""
+    if not (new.written_allocatable or new.conditions) and new.allocatable == NOTHING:
+        new = evolve(
+            new,
+            allocatable=current.allocatable,
+            written_allocatable=current.written_allocatable,
+            conditions=current.conditions,
+            images=new.images or current.images,
+            declared_features=new.declared_features or current.declared_features,
+        )
     return evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp, is_dated=current.is_dated)
 
 

@@ -110,3 +110,47 @@ def test_a_controller_has_a_job_tried_again_when_only_time_has_passed(retries):
 def test_only_a_job_of_the_view_has_gpu_seconds(given):
     with pytest.raises(GangschedError, match=r"expected a job, such as cluster.jobs\[NAME\]"):
         Engine().cluster.gpu_seconds(given)
+
+
+@pytest.mark.parametrize("gang", [{}, {"scheduling": None}])
+def test_it_survives_a_suspension_and_goes_with_the_workload(tmp_path, gang):
+    engine = Engine(policy="fifo")
+    engine.apply(node("n"), job("a", 2, template(4), **gang))
+    until(engine, 100)
+    engine.apply(job("a", 2, template(4), suspend=True, **gang))
+    until(engine, 150)
+    engine.save(tmp_path / "engine")
+    engine = Engine.load(tmp_path / "engine")
+    assert attained(engine) == {"a": 800}
+    engine.apply(job("a", 2, template(4), suspend=False, **gang))
+    until(engine, 160)
+    assert attained(engine) == {"a": 880}
+    engine.delete("job/a")
+    engine.apply(job("a", 2, template(4), **gang))
+    assert attained(engine) == {"a": 0}
+
+
+def test_it_includes_finished_completions():
+    engine = Engine(policy="fifo")
+    engine.apply(node("n"), job("a", 2, template(1), completions=5, scheduling=None))
+    for second in (10, 20):
+        until(engine, second)
+        engine.finish(next(iter(engine.bindings)))
+        assert attained(engine) == {"a": 2 * second}
+
+
+def test_a_new_pod_inherits_nothing_from_a_namesake_that_ends_at_that_instant():
+    engine, pod = Engine(), make_pod("p").requests(gpu=1).obj()
+    engine.apply(node("n"), pod)
+    until(engine, 10)
+    engine.finish("p")
+    engine.apply(pod)
+    assert attained(engine) == {"p": 0}
+
+
+def test_the_records_of_an_old_checkpoint_are_added_up_by_job():
+    engine = Engine()
+    engine.apply(job("a", 2, scheduling=None))
+    records = {pod.entity_key: (7000 * 10**9, 0) for pod in engine.cluster.pods.values()}
+    engine.core.world.gpu_times.restore_state({"records": records})
+    assert attained(engine) == {"a": 14}

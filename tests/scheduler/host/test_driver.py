@@ -15,6 +15,8 @@ from tests.scheduler.host.running import HIGH, at, lasting, ran
 from tests.scheduler.replay.traces import add, write
 from tests.scheduler.why.manifests import GPU, job, loaded, node, obj, pod, priority_class, template, with_meta
 
+pytestmark = pytest.mark.filterwarnings("ignore:plugin .* protects no pod")
+
 POST_FILTER = {"enabled": [{"name": "PreemptionToleration"}], "disabled": [{"name": "DefaultPreemption"}]}
 TOLERATING = {
     "apiVersion": "kubescheduler.config.k8s.io/v1",

@@ -1,12 +1,14 @@
-"""docs/guides/engine-recipes.md, beside a real API server, scheduler and Job controller."""
+"""An engine that follows a watch, beside a real API server, scheduler and Job controller."""
 
+import json
 import sys
 
 import pytest
 
+from gangsched import Engine
 from tests.docs.pages import blocks
 from tests.scheduler.live.control_plane import ABSENT, INSTALLED, PODS, ControlPlane, eventually
-from tests.scheduler.why.manifests import job, node, pod, template, with_meta
+from tests.scheduler.why.manifests import job, node, pod, priority_class, template, with_meta
 
 pytestmark = pytest.mark.skipif(not INSTALLED, reason=ABSENT)
 
@@ -69,3 +71,61 @@ def test_the_service_counts_what_fits_as_the_cluster_changes(cluster):
     cluster.start_api_server()
     cluster.create(node("n3"))
     becomes(4)
+
+
+def answers(engine):
+    """What the engine knows of each pod, why pods wait, and whom one more urgent pod would evict."""
+    pods = {
+        key: (each.uid, each.node_name, each.workload, each.deleting, each.status.nominated_node_name)
+        for key, each in engine.cluster.pods.items()
+    }
+    fork = engine.fork()
+    fork.apply(pod("probe", priority=9))
+    fork.run()
+    waiting = sorted((each.job, each.cause) for each in engine.why())
+    return pods, waiting, engine.whatif(fit=pod("small", 2)).document()["fit"]["copies"], list(fork.evicted)
+
+
+def test_an_engine_that_follows_the_watch_answers_as_one_that_is_given_the_list(cluster):
+    cluster.create(node("n1"), node("n2"), node("n3"), priority_class("high", 9))
+    nodes, version = cluster.admin.get("/api/v1/nodes"), cluster.admin.get(PODS)["metadata"]["resourceVersion"]
+    follower = Engine()
+    follower.apply(nodes)
+
+    def compare():
+        """Follow the watch until a second passes without a change. Returns the victims that both engines name."""
+        nonlocal version
+        while True:
+            pods = cluster.admin.get(PODS)
+            events = [each for each in cluster.admin.watch(PODS, version, 1) if each[0] != "BOOKMARK"]
+            if not events:
+                break
+            for kind, manifest in events:
+                follower.apply({"type": kind, "object": manifest})
+                version = manifest["metadata"]["resourceVersion"]
+        listed = Engine()
+        listed.apply(nodes, pods)
+        expected = answers(listed)
+        assert answers(follower) == expected
+        return expected[-1]
+
+    def start(name, hour):
+        """Do what the pod's kubelet would."""
+        eventually(lambda: name in cluster.bindings())
+        status = json.dumps({"status": {"phase": "Running", "startTime": f"2020-01-01T{hour}:00:00Z"}})
+        cluster.kubectl("patch", "pod", name, "--subresource=status", "--type=merge", "-p", status)
+
+    for name, on, hour in (("oldest", "n1", 10), ("youngest", "n2", 12), ("middle", "n3", 11)):
+        cluster.create(pod(name, nodeSelector={"kubernetes.io/hostname": on}))
+        start(name, hour)
+    assert compare() == ["default/youngest"]
+
+    cluster.create(pod("urgent", priorityClassName="high"))
+    eventually(lambda: cluster.items(PODS)["urgent"]["status"].get("nominatedNodeName") == "n2")
+    eventually(lambda: "deletionTimestamp" in cluster.items(PODS)["youngest"]["metadata"])
+    compare()
+
+    cluster.delete(f"{PODS}/youngest")
+    start("urgent", 13)
+    cluster.create(pod("youngest"))
+    assert compare() == ["default/middle"]

@@ -77,6 +77,8 @@ class World:
     nominator: Nominator = field(init=False)
     clock: Clock = field(factory=WatchedClock, kw_only=True)
     gpu_times: GpuTimes = field(init=False)
+    has_dump: bool = field(default=False, init=False)
+    """Whether the host has read jobs from a real cluster, to which a user may add others."""
     job_progress: Callable[[EntityKey], JobProgress | None] = field(default=lambda _: None, init=False)
     """``Handle.job_progress``. A host that has a clock sets it."""
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
@@ -182,6 +184,7 @@ class World:
             self.changed_pods.pop(pod.key, None)  # new pods stay in the order of their arrival
             self.changed_pods[pod.key] = True
         if pod.node_name:
+            self.gpu_times.pod_changed(None, pod)
             self._on_table(self.table.add_pod, pod, pod.node_name)
         elif pod.scheduler_name not in self.schedulers:
             return False
@@ -200,6 +203,7 @@ class World:
         self.pods[key] = new
         if self.changed_pods is not None:
             self.changed_pods.setdefault(key, False)
+        self.gpu_times.pod_changed(old, new)
         # Testing `node_name` first saves a call for each bound pod.
         takes_part = node_name != "" or self._takes_part(new)
         if takes_part and (old.group_key is not None or new.group_key is not None):
@@ -239,6 +243,8 @@ class World:
             self.changed_pods.setdefault(key, False)
         if new.group_key is not None:
             self.forest.renew_pod(new)
+        elif new.workload is not None:
+            self.gpu_times.pod_changed(None, new)
         self.table.replace_pod(new, node_name, old)
         return True
 

@@ -35,8 +35,7 @@ def add(engine: Simulator, sources: Sequence[Source], finished: FinishedPods) ->
     """
     api, old_nodes = engine.api_server, dict(Inspector(engine.core).nodes)
     with api.applying(resubmit=True) as batch:
-        objects = api.read("--add", sources)
-        batch.add([_with_status(obj, old_nodes.get(obj.name)) if isinstance(obj, Node) else obj for obj in objects])
+        batch.add(api.read("--add", sources))
     evicted: dict[str, str] = {}
 
     def evict_intolerant_pods() -> None:
@@ -49,15 +48,6 @@ def add(engine: Simulator, sources: Sequence[Source], finished: FinishedPods) ->
 
     api.request(evict_intolerant_pods)
     return evicted
-
-
-def _with_status(node: Node, old: Node | None) -> Node:
-    """A manifest without a status leaves the node's as it is, since that is the kubelet's to write."""
-    if old is None or node.written_allocatable or node.conditions:
-        return node
-    return evolve(
-        old, labels=node.labels, annotations=node.annotations, taints=node.taints, unschedulable=node.unschedulable
-    )
 
 
 def add_nodes(engine: Simulator, text: Source) -> None:

@@ -162,11 +162,12 @@ class EqualPods:
 
         Call it before the clock moves, when the host has delivered the conditions of the real attempts.
         """
-        alike: dict[tuple[PodFailure, int, int], list[PodBatch]] = {}
+        alike: dict[tuple[PodFailure, SortKey, int], list[PodBatch]] = {}
         for key in self._just_failed:
             if (batch := self._batches.get(key)) is not None and self._waiting.parked.get(key) is not None:
                 backoff = backoff_duration(batch.first.unschedulable_count, 1, self._queue.settings)
-                alike.setdefault((batch.failure, batch.first.timestamp, backoff), []).append(batch)
+                position = self._frameworks[batch.first.pod.scheduler_name].sort_key(batch.first)
+                alike.setdefault((batch.failure, position, backoff), []).append(batch)
         self._just_failed.clear()
         for batches in alike.values():
             if len(batches) == 1:

@@ -42,4 +42,6 @@ class RetryOrder:
         return (-entity.priority, last_attempt) if self._by_last_attempt else ()
 
     def member(self, entity: Entity) -> Member:
+        if self.by_priority_and_time:  # the rank holds those two
+            return self._key(entity)[2:], entity.key
         return self._key(entity) if self._stable else (), entity.key
