@@ -579,7 +579,7 @@ class Engine:
         takes a file, they also take manifests. ``add_nodes`` may be a number. Raises GangschedError for bad input.
         """
         from gangsched.whatif.keywords import refuse_unknown, trial_of, whatif
-        from gangsched.whatif.other_config import under_config
+        from gangsched.whatif.other_config import with_same_options
 
         if positional:
             raise GangschedError("whatif takes only keywords; say what to try, as in whatif(add=pod)")
@@ -588,11 +588,17 @@ class Engine:
         has_config = with_config is not None
         trial = trial_of(**changes, has_other_config=has_config, fit=fit, fail_on=fail_on, namespace=namespace)
         self.core.require_closed("whatif")
-        changed = self.fork()
-        if has_config:
-            state = under_config(changed, changed._export("whatif"), with_config)
-            changed._restore(state, changed._plugins, changed.registry)
+        changed = self.restarted(with_same_options(self, with_config)) if has_config else self.fork()
         return whatif(trial, self.fork(), changed)
+
+    def restarted(self, config: SchedulerConfig) -> Self:
+        """Return a fork whose scheduler has restarted with ``config``. ``whatif`` tests a configuration on it."""
+        from gangsched.whatif.other_config import under_config
+
+        fork = self.fork()
+        state = under_config(fork, fork._export("whatif"), config, self.decoder.context)
+        fork._restore(state, fork._plugins, fork.registry)
+        return fork
 
     def recent_failures(self, *, namespace: str | None = None) -> list[Answer]:
         """Return the answer of ``Engine.why`` for each job that has failed, the latest first.

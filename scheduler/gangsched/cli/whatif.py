@@ -14,8 +14,7 @@ from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.refused_queues import reporting_refused_queues
 from gangsched.gc_tuning import calm_collector
-from gangsched.manifests.reading.decoder_state import export_context, restore_context
-from gangsched.manifests.workloads.user_kinds import workload_kinds
+from gangsched.whatif.other_config import read_also_for, with_same_options
 from gangsched.whatif.trial import Trial, run_trial
 from gangsched.why.whatif.checks import CHECKS
 from gangsched.why.whatif.finished_pods import FinishedPods
@@ -106,19 +105,9 @@ def _engines(
     The second has admitted no job yet, so that the changes come first.
     """
     first = options.empty_engine(skip_extenders=True)
-    second = evolve(options, config=other_config).empty_engine(skip_extenders=True) if other_config else None
-    if second is not None:  # a pod keeps its schedulerName if either configuration has that profile
-        first.decoder.context.profiles += second.decoder.context.profiles
-        custom_kinds = dict.fromkeys((*first.core.custom_kinds, *second.core.custom_kinds))  # such as ElasticQuota
-        first.decoder.context.kinds = workload_kinds(first.registry.kind_plugins, tuple(custom_kinds))
+    config = with_same_options(first, other_config) if other_config else None
+    if config is not None:
+        read_also_for(config, first)
     with first.api_server.admitting_later():
         objects = options.load(first, more_pods=more_pods)
-        if second is None:
-            return first, first.fork(), FinishedPods(objects)
-    warn(second.config.warnings)
-    restore_context(second.decoder.context, export_context(first.decoder.context))
-    second.api_server.workloads.applied.update(first.cluster.workloads)
-    second.api_server.admits_later = True  # until the changes are made
-    with second.api_server.applying() as batch:
-        batch.add(objects, replace=True)
-    return first, second, FinishedPods(objects)
+        return first, first.fork() if config is None else first.restarted(config), FinishedPods(objects)

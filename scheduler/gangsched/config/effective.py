@@ -10,7 +10,8 @@ from attrs import evolve
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
 from gangsched.config.idle_plugins import idle_behind_kueue, replaced_by_preset
 from gangsched.config.load import ConfigSource
-from gangsched.config.plugin_arguments import PluginArguments, with_arguments
+from gangsched.config.model import Overrides
+from gangsched.config.plugin_arguments import PluginArguments, argument_texts, with_arguments
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied
 from gangsched_framework.errors import GangschedError
@@ -46,4 +47,5 @@ def effective_config(
     idle += idle_behind_kueue(config, registry) if config.queues_in_kueue else ()
     if idle:
         config = evolve(config, warnings=tuple(dict.fromkeys((*config.warnings, *idle))))
-    return override(config, check_choices(group_scheduling or {}))
+    given = Overrides(policy, retry, check_choices(group_scheduling or {}), argument_texts(plugin_args))
+    return evolve(override(config, given.group_scheduling), overrides=(config.overrides or Overrides()).then(given))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Literal
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from gangsched.config.gates import FeatureGates
 from gangsched.config.plugin_loading import plugin_registry
@@ -16,6 +16,22 @@ from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
 NodeOrder = Literal["name", "upstream"]
+
+
+@frozen
+class Overrides:
+    """The options of an engine that override its configuration. ``plugin_args`` are ``PLUGIN.NAME=VALUE``."""
+
+    policy: str | None = None
+    retry: str | None = None
+    group_scheduling: Mapping[str, str | bool] = {}
+    plugin_args: tuple[str, ...] = ()
+
+    def then(self, later: Overrides) -> Overrides:
+        """Return these options, overridden by the ``later`` ones."""
+        choices = {**self.group_scheduling, **later.group_scheduling}
+        arguments = self.plugin_args + later.plugin_args
+        return Overrides(later.policy or self.policy, later.retry or self.retry, choices, arguments)
 
 
 @frozen
@@ -35,6 +51,7 @@ class SchedulerConfig:
         kueue: Kueue's Configuration, if one was given.
         queues_in_kueue: Whether Kueue admits every job, with or without its label. The policy ``kueue`` sets this.
         kueue_places: Whether Kueue also chooses the nodes of every job. The policy ``kueue-topology`` sets both.
+        overrides: The options that an engine has laid over the configuration, or None if no engine has.
     """
 
     profiles: tuple[Profile, ...]
@@ -53,6 +70,7 @@ class SchedulerConfig:
     kueue: KueueConfig | None = None
     queues_in_kueue: bool = False
     kueue_places: bool = False
+    overrides: Overrides | None = field(default=None, eq=False, repr=False)
 
     def settings(self, **changes: Any) -> Settings:
         """Return the settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""

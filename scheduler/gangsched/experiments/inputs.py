@@ -26,7 +26,7 @@ from gangsched.documents.errors import describe, found, invalid
 from gangsched.experiments.libraries import is_library, loaders_in
 from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
-from gangsched.manifests.reading.sources import STDIN, standard_input
+from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
 from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds
 from gangsched.traces import pool_option
 from gangsched.traces.by_model import is_inline
@@ -68,7 +68,7 @@ def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
             return copies.setdefault(value, list(value))
         if not isinstance(value, str | os.PathLike):
             return value
-        if value not in copies and (value == STDIN or (os.path.exists(value) and Path(value).is_fifo())):
+        if value not in copies and is_pipe(value):
             copies[value] = os.path.join(folder, f"piped-{name}-{len(copies)}")
             with (
                 nullcontext(standard_input()) if value == STDIN else open(value, "rb") as source,

@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import math
+import os
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from itertools import product
+from functools import cache
+from itertools import chain, product
+from typing import Any
 
 from attrs import evolve
 
+from gangsched.config import FeatureGates
 from gangsched.config.effective import effective_config
 from gangsched.config.plugin_arguments import ASSIGNMENT, Argument, argument_texts, parse_argument, running_plugins
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.documents.errors import found
+from gangsched.documents.strict_yaml import decode, parse, read_text
+from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
 from gangsched.replay.options import ReplayOptions
+from gangsched.replay.recorded_options import as_flag
 from gangsched_framework.errors import GangschedError
 
 _MOST_COMBINATIONS = 10_000
@@ -29,6 +36,7 @@ def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[s
     every policy gets the argument, so that the replays report the mistake.
     """
     shared = list(map(parse_argument, common))
+    policies = _with_pipes_read(policies) if shared else policies
     plugins_of = {name: _plugins_of(options) for name, options in policies.items()} if shared else {}
     anywhere = {plugin for plugins in plugins_of.values() for plugin in plugins}
     varied: dict[str, ReplayOptions] = {}
@@ -43,14 +51,28 @@ def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[s
     return varied
 
 
-def _plugins_of(options: ReplayOptions) -> list[str]:
-    """Return the names of the plugins that the policy in ``options`` runs, or an empty list if the policy is invalid.
+def _with_pipes_read(policies: Mapping[str, ReplayOptions]) -> dict[str, ReplayOptions]:
+    """Replace each configuration that is a pipe by its documents, because a pipe can be read only once."""
 
-    The scheduler's configuration file is not read, because the file may be a pipe, which can be read only once.
-    """
+    @cache
+    def documents(pipe: str) -> list[Any]:
+        text = decode(standard_input().read(), pipe) if pipe == STDIN else read_text(pipe)
+        return list(filter(None, parse(text, pipe)))
+
+    read = dict(policies)
+    for name, options in policies.items():
+        sources: Sequence[Any] = options.config if isinstance(options.config, list | tuple) else [options.config]
+        if any(map(is_pipe, sources)):
+            parts = (documents(os.fspath(each)) if is_pipe(each) else [each] for each in sources)
+            read[name] = evolve(options, config=list(chain.from_iterable(parts)))
+    return read
+
+
+def _plugins_of(options: ReplayOptions) -> list[str]:
+    """Return the names of the plugins that the policy in ``options`` runs, or none if the policy is invalid."""
     try:
-        registry = plugin_registry(options.plugins)
-        return running_plugins(effective_config(None, registry, options.policy, None, None, None), registry)
+        registry, gates = plugin_registry(options.plugins), FeatureGates.parse(as_flag(options.feature_gates or ""))
+        return running_plugins(effective_config(options.config, registry, options.policy, None, gates, None), registry)
     except GangschedError:  # the policy's own replay reports that
         return []
 

@@ -1,29 +1,34 @@
-"""``Engine.whatif(with_config=…)``: an engine's state under another configuration."""
+"""An engine's state under another configuration, for ``whatif --with-config`` and ``Engine.whatif``."""
 
 from __future__ import annotations
 
 from gangsched.config import SchedulerConfig, load_config
 from gangsched.config.effective import GivenConfig, effective_config
 from gangsched.config.group_scheduling import SECTION, fields_of
+from gangsched.config.model import Overrides
+from gangsched.config.plugin_arguments import argument_texts
 from gangsched.config.policies import KUEUE, KUEUE_TOPOLOGY
 from gangsched.engine.scheduler import Scheduler
+from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
+from gangsched.manifests.reading.context import Context
+from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.why.model import Simulator
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 
 
-def under_config(engine: Simulator, state: State, given: GivenConfig) -> State:
-    """Return the engine's exported ``state`` as it would be if the scheduler restarted with the config ``given``.
+def under_config(engine: Simulator, state: State, config: SchedulerConfig, reader: Context) -> State:
+    """Return the engine's exported ``state`` as it would be if the scheduler restarted with ``config``.
 
     The cluster's objects and controllers keep their state. The new scheduler lists all objects afresh, so no pod is in
-    backoff.
+    backoff. Raises GangschedError if the ``reader`` of the input has skipped objects that ``config`` needs.
     """
-    config = _with_same_options(engine, given)
     old = state["settings"]
     is_order_an_option = old.node_order != engine.config.node_order
     settings = config.settings(node_order=old.node_order if is_order_an_option else config.node_order, idle=old.idle)
     core = Scheduler.from_config(config, engine.registry, settings=settings, default_volcano=True)
+    _require_read_for(core, reader)
     core.jump(engine.now)
     core.speeds = engine.core.speeds
     world = engine.core.world
@@ -33,18 +38,40 @@ def under_config(engine: Simulator, state: State, given: GivenConfig) -> State:
     return {**state, "config": config, "settings": settings, "core": core.export_state()}
 
 
-def _with_same_options(engine: Simulator, given: GivenConfig) -> SchedulerConfig:
-    """Return the scheduler configuration ``given``, overridden by the options with which ``engine`` was created.
+def read_also_for(config: SchedulerConfig, engine: Simulator) -> None:
+    """Make the engine's reader keep what only ``config`` uses: its custom kinds, and the names of its profiles."""
+    other, context = Scheduler.from_config(config, engine.registry, default_volcano=True), engine.decoder.context
+    context.profiles += tuple(other.frameworks)
+    custom_kinds = dict.fromkeys((*engine.core.custom_kinds, *other.custom_kinds))
+    context.kinds = workload_kinds(engine.registry.kind_plugins, tuple(custom_kinds))
 
-    Those options are the scheduling policy, such as ``volcano``, the retry mode, the feature gates, the options for
-    group scheduling and the plugin arguments. ``gangsched whatif --with-config`` combines a new configuration with the
-    command's options in the same way.
-    """
+
+def _require_read_for(core: Scheduler, context: Context) -> None:
+    """Raise GangschedError if the reader has dropped something that the scheduler ``core`` would use."""
+    new_kinds = (each.kind for each in core.custom_kinds if each.kind not in context.kinds.custom)
+    lost = [f"its objects of the kind {kind}" for kind in new_kinds if kind in context.skipped]
+    if OWN_SCHEDULER in core.frameworks and OWN_SCHEDULER not in context.profiles and context.facts.get("routed"):
+        lost.append(f"the schedulerName {OWN_SCHEDULER} of its pods")
+    if lost:
+        raise GangschedError(
+            f"with_config: the change cannot be judged, because this engine has skipped {' and '.join(lost)}, which"
+            " the new configuration reads; run gangsched whatif --with-config on the files instead"
+        )
+
+
+def with_same_options(engine: Simulator, given: GivenConfig) -> SchedulerConfig:
+    """Return the scheduler configuration ``given``, overridden by the options with which ``engine`` was created."""
     old, registry = engine.config, engine.registry
     if isinstance(given, bool | int | float):
         raise GangschedError(f"with_config: found {given!r}, but expected a file name, a mapping or a SchedulerConfig")
     if given is not None and not isinstance(given, SchedulerConfig):
         given = load_config(given, old.gates, registry, skip_extenders=True)
+    own = old.overrides or _overrides_in_origins(old)
+    return effective_config(given, registry, own.policy, own.retry, old.gates, own.group_scheduling, own.plugin_args)
+
+
+def _overrides_in_origins(old: SchedulerConfig) -> Overrides:
+    """Recover the options of an engine from a checkpoint of 0.6.0 or earlier, which does not store them."""
     is_option = {path for path, origin in old.origins.items() if origin == "option"}
     choices = {name: each for name, each in fields_of(old.group_scheduling).items() if f"{SECTION}.{name}" in is_option}
     arguments = {
@@ -55,7 +82,7 @@ def _with_same_options(engine: Simulator, given: GivenConfig) -> SchedulerConfig
         if f"profiles.{profile.scheduler_name}.args.{plugin}.{name}" in is_option
     }
     retry = old.retry if "retry" in is_option else None
-    return effective_config(given, registry, _policy_of(old), retry, old.gates, choices, arguments)
+    return Overrides(_policy_of(old), retry, choices, argument_texts(arguments))
 
 
 def _policy_of(config: SchedulerConfig) -> str | None:

@@ -81,6 +81,7 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     copies = fit(changed, trial.fit) if trial.fit else None
     rules += copies.not_modelled if copies else ()
     warnings = [*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)]
+    warnings += changed.config.warnings if trial.has_other_config else ()
     warnings += () if checks else (each.message for each in queue_check.problems)
     return WhatIf(
         warnings=tuple(warnings),

@@ -12,6 +12,7 @@ import re
 import sys
 import zlib
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import IO, BinaryIO
 
 from attrs import frozen
@@ -79,6 +80,13 @@ def open_sources(paths: Sequence[str], stdin: IO[bytes] | IO[str] | None = None)
                 yield _open(name)
         else:
             yield _open(path)
+
+
+def is_pipe(value: object) -> bool:
+    """Whether the value names standard input or a pipe."""
+    return isinstance(value, str | os.PathLike) and (
+        value == STDIN or (os.path.exists(value) and Path(value).is_fifo())
+    )
 
 
 def standard_input() -> BinaryIO:
