@@ -27,7 +27,17 @@ _SWITCHES = (  # "enable" and "enabled" are mixed as in Volcano
 )
 # fmt: on
 _PLUGIN_FIELDS = ("name", "arguments", *_SWITCHES)
-_MISSING_PLUGINS = ("cdp", "deviceshare", "extender", "numa-aware", "rescheduling", "task-topology", "tdm", "usage")
+_MISSING_PLUGINS = (
+    "cdp",
+    "deviceshare",
+    "extender",
+    "fairshare",
+    "numa-aware",
+    "rescheduling",
+    "task-topology",
+    "tdm",
+    "usage",
+)
 _MISSING_ACTIONS = ("shuffle",)
 _ERROR_CACHE = "predicateErrorCacheEnable"
 _TYPES = {

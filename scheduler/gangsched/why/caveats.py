@@ -100,6 +100,7 @@ class Caveats:
             *self._of_profiles(pods),
             *self._of_dump([pod for pod in pods if self._facts.is_observed(pod)], groups),
             *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], marks),
+            *self._of_newer_kueue(samples),
             *self._of_operator(samples, groups),
             *self._of_lost_members(groups),
             *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
@@ -211,6 +212,14 @@ class Caveats:
             for plugin in self._view.profiles[name].profile.not_modelled if name in self._view.profiles else ():
                 if grouped or plugin != COSCHEDULING:
                     yield left_out_text(plugin)
+
+    def _of_newer_kueue(self, pods: Sequence[Pod]) -> Iterator[str]:
+        """Another job may have made a rule of Kueue 0.20 matter since these pods were queued."""
+        if (kueue := self._engine.api_server.kueue) is not None:
+            from gangsched.host.kueue.topology.newer_rules import newer_rules  # most inputs have no Kueue
+
+            for pod in filter(kueue.manages, pods):
+                yield from newer_rules(kueue.members.of_pod[pod.key][0], kueue.queues)
 
     def _of_operator(self, pods: Sequence[Pod], groups: Sequence[Group]) -> Iterator[str]:
         """A caveat for a job that names no scheduler, since its operator may still hand it to Volcano.

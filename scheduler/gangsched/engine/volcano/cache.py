@@ -17,7 +17,17 @@ from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import DEFAULT_QUEUE, POD, EntityKey, Pod, PodGroup, Queue
 from gangsched_framework.resources import CPU, MEMORY, PODS
-from gangsched_framework.volcano.infos import HOLDING, INQUEUE, PENDING, RUNNING, Counts, JobInfo, NodeInfo, QueueInfo
+from gangsched_framework.volcano.infos import (
+    COMPLETED,
+    HOLDING,
+    INQUEUE,
+    PENDING,
+    RUNNING,
+    Counts,
+    JobInfo,
+    NodeInfo,
+    QueueInfo,
+)
 from gangsched_framework.volcano.reasons import Refusal
 from gangsched_framework.volcano.session import ClusterInfo
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -223,6 +233,8 @@ class SessionCache:
             return None
         if not pods and (world.forest.pods(key) or not (group.phase or group.min_resources)):
             return None  # nothing shows that the group is Volcano's
+        if group.phase == COMPLETED and len(pods) < group.required and all(pod.terminal for pod in pods):
+            return None  # Volcano 1.16 keeps it Completed when its pods are deleted; 1.15 would admit it again
         name = queue_of(group, pods[0] if pods else None)
         queue = self._cluster.queues.get(name)
         if queue is None:

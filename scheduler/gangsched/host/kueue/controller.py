@@ -33,6 +33,7 @@ from gangsched.host.kueue.quota import Queue, QuotaNode
 from gangsched.host.kueue.readiness import Readiness
 from gangsched.host.kueue.topology.controller import TopologyController
 from gangsched.host.kueue.topology.ledger import Ledger
+from gangsched.host.kueue.topology.newer_rules import newer_rules
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
 from gangsched.host.options import KueueOptions
@@ -449,8 +450,9 @@ class Kueue(Gate):
         return [*of_queue, *of_config, *self._assumed(workload, queue)]
 
     def _assumed(self, workload: Workload, queue: Queue | None) -> list[str]:
-        """Describe what was assumed about the Workload, because the input lacks an object."""
+        """Describe what was assumed about the Workload, because the input lacks an object or Kueue's release."""
         texts = [] if queue is None else self.catalog.unknown_topologies(queue.spec, workload)
+        texts += newer_rules(workload, self.queues)
         return [*texts, *self.queues.assumed.get((workload.namespace, workload.local_queue), ())]
 
     def _enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
