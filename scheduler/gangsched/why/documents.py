@@ -19,6 +19,8 @@ NEW_CLAIM_SIZE = "1Gi"
 LOCAL_DISKS = "/mnt/disks"
 LOWER_REQUESTS = "lowerRequests"
 """An extra key in the patch of a pod's spec: container -> resource -> the most that it may request."""
+REMOVE_RULES = "removeRules"
+"""Another extra key: the rules of affinity or spread to remove, the pod's labels, and the paths in its spec."""
 
 
 def amounts_of(resources: Resources) -> dict[str, int]:
@@ -40,13 +42,16 @@ def reference(obj: ClusterObject) -> dict[str, str]:
 
 def patch_entry(obj: ClusterObject, patch: Mapping[str, Any]) -> dict[str, Any]:
     """An entry of ``patch`` in JSON. A merge patch cannot edit one container, so that takes a JSON patch."""
-    if isinstance(obj, Pod) and (operations := request_operations(obj, patch)):
+    if isinstance(obj, Pod) and (operations := pod_operations(obj, patch)):
         return {**reference(obj), "patch": {}, "jsonPatch": operations}
     return {**reference(obj), "patch": patch}
 
 
-def request_operations(edited: Pod, patch: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """The JSON patch for the ``LOWER_REQUESTS`` of a pod's patch. Empty if it has none."""
+def pod_operations(edited: Pod, patch: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The JSON patch for the ``LOWER_REQUESTS`` or ``REMOVE_RULES`` of a pod's patch. Empty if it has none."""
+    if removal := patch.get("spec", {}).get(REMOVE_RULES):
+        *_, paths = removal
+        return [{"op": "remove", "path": "/".join(map(str, ("/spec", *path)))} for path in paths]
     lowered = patch.get("spec", {}).get(LOWER_REQUESTS, ())
     return [
         {

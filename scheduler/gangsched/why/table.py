@@ -28,7 +28,6 @@ from gangsched.why.remedies.edit_job import (
     lower_minimum,
     raise_priority,
     relax_node_rules,
-    relax_pod_rules,
     remove_gates,
     remove_topology,
     set_scheduler,
@@ -60,6 +59,7 @@ from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_le
 from gangsched.why.remedies.lower_requests import lower_requests
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.raise_pool import raise_pool_maximum
+from gangsched.why.remedies.remove_rules import relax_pod_rules
 from gangsched.why.remedies.rollout import raise_max_unavailable
 from gangsched.why.remedies.scale_down import lower_replicas
 from gangsched.why.remedies.wait import delete_failed, delete_quota_holders, delete_stuck, wait_for

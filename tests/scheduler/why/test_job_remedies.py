@@ -328,8 +328,8 @@ SPREAD = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule
         (
             {"topologySpreadConstraints": [SPREAD, SPREAD | {"whenUnsatisfiable": "ScheduleAnyway"}]},
             "remove-spread",
-            "required and preferred topology spread",
-            "topologySpreadConstraints",
+            "required topology spread",
+            "topologySpreadConstraints[0]",
         ),
     ],
 )

@@ -9,6 +9,7 @@ from gangsched.live.client.resources import Resource
 from gangsched.manifests.dumps.autoscalers import is_scaling_event
 from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.dumps.losses import tells_of_loss
+from gangsched.manifests.dumps.observations import SKIPPED_RUN
 from gangsched.manifests.workloads.cron_job import CRON_JOB
 
 _WHY_A_POD_WAITS = {
@@ -37,7 +38,7 @@ def is_about_scheduling(event: Manifest) -> bool:
         return True
     if kind == "Pod":
         return reason in _WHY_A_POD_WAITS or reason.startswith(_OUT_OF_RESOURCE) or is_scaling_event(reason, message)
-    return kind in ("PodGroup", "Workload") or event.get("type") == "Warning"
+    return kind in ("PodGroup", "Workload") or event.get("type") == "Warning" or reason in SKIPPED_RUN
 
 
 def without_unrelated_events(objects: Sequence[Manifest], resources: Iterable[Resource]) -> list[Manifest]:

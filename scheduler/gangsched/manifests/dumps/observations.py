@@ -31,6 +31,8 @@ _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
 
 ``Pod`` itself holds PodScheduled, and the others are false for every Pending pod.
 """
+SKIPPED_RUN = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes", "UnparseableSchedule", "UnknownTimeZone")
+"""The reasons of the events in which a CronJob's controller says that it has not started a run."""
 NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
 OBSERVED_KINDS = ("Event", "Workload", CRON_JOB, *_OF_KUEUE, *AUTOSCALER_KINDS)
@@ -62,6 +64,7 @@ def _note_by_kind(context: Context, facts: Facts, key: str, manifest: Raw, *, wo
     elif kind == "Node":
         _note_time(context, last_seen(manifest))
         losses.note_node(context.facts, manifest)
+        _note_capacity(facts, manifest)
     elif api.startswith(KUEUE_API) and kind == "Workload":
         _keep_kueues_workload(facts, manifest)
     elif is_of_autoscaler(api, kind, manifest):
@@ -72,8 +75,28 @@ def _note_by_kind(context: Context, facts: Facts, key: str, manifest: Raw, *, wo
     elif (api, kind) == (CRON_JOB_API, CRON_JOB) and is_from_server(manifest):
         suspended = ", and it is suspended" if dig(manifest, "spec", "suspend") else ""
         facts.note_ended(key, f"The input holds no active Job of it{suspended}.")
+        facts.note_signs(key, _why_runs_are_skipped(manifest))
     elif is_from_server(manifest) and (workload or kind.endswith("PodGroup")):
         _note_dumped_status(context, facts, key, manifest, workload=workload)
+
+
+def _note_capacity(facts: Facts, node: Raw) -> None:
+    """Keep a node's capacity of the devices that it does not offer in full. The kubelet leaves unhealthy ones out."""
+    capacity, offered = dig(node, "status", "capacity"), dig(node, "status", "allocatable")
+    if isinstance(capacity, dict) and isinstance(offered, dict):
+        if devices := {
+            name: count for name, count in capacity.items() if "/" in str(name) and count != offered.get(name)
+        }:
+            facts.keep({"capacity": devices}, key_of_manifest(node))
+
+
+def _why_runs_are_skipped(cron_job: Raw) -> list[str]:
+    active = items_at(cron_job, "status", "active")
+    if not active or dig(cron_job, "spec", "concurrencyPolicy") != "Forbid":
+        return []
+    last = text_at(cron_job, "status", "lastScheduleTime")
+    text = f"its concurrencyPolicy is Forbid, and job/{text_at(active[0], 'name')} has not ended"
+    return [f"{text}; its last run was due at {last}" if last else text]
 
 
 def _note_dumped_status(context: Context, facts: Facts, key: str, manifest: Raw, *, workload: bool) -> None:
@@ -241,7 +264,7 @@ def _event(context: Context, event: Raw) -> None:
         facts.note_event(key, time, uid, f"{reason}: {message}", of_autoscaler=of_autoscaler)
     elif preemptor := _PREEMPTED_BY.match(message):
         facts.note_victim(preemptor[1], key.partition("/")[2])
-    elif event.get("type") == "Warning":
+    elif event.get("type") == "Warning" or reason in SKIPPED_RUN:
         facts.note_warning(key, time, uid, reason, message)
 
 

@@ -8,9 +8,13 @@ from attrs import evolve
 
 from gangsched.host.jobs import state_of
 from gangsched.host.owners import top_owner_key
+from gangsched.manifests.dumps.facts import workload_key
+from gangsched.manifests.dumps.observations import SKIPPED_RUN
+from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched.why.answers.case import Case
 from gangsched.why.causes.hypernodes import surprises
 from gangsched.why.causes.not_started import stuck_pods
+from gangsched.why.evidence.autoscaler import OF_ROOM
 from gangsched.why.evidence.holders import stalled_holders
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import too_few_bound
@@ -19,13 +23,16 @@ from gangsched.why.evidence.obstacles import obstacles
 from gangsched.why.evidence.protections import misplaced_protections
 from gangsched.why.evidence.reports import reports
 from gangsched.why.evidence.schedulers import bypassed_gang
+from gangsched.why.evidence.unoffered import unoffered_devices
 from gangsched.why.happened.kueue_prevention import prevention_of
 from gangsched.why.model import Answer, Forecast
 
 
 def completed(case: Case, answer: Answer) -> Answer:
     """The answer with all its fields. Each is computed here, from the case and from what the step has answered."""
-    if case.is_podless():  # all this evidence is about pods and groups
+    if skipped := _skipped_runs(case):
+        answer = evolve(answer, details=(skipped, *answer.details))
+    if case.is_podless():  # all other evidence is about pods and groups
         return answer
     given, goal = case.given, case.goal
     observed, hindrances = is_observed(given, goal.job), obstacles(given, goal.job)
@@ -47,6 +54,18 @@ def completed(case: Case, answer: Answer) -> Answer:
         titles=given.titles,
     )
     return evolve(whole, beside_the_point=given.caveats.beside_the_point(whole))
+
+
+def _skipped_runs(case: Case) -> str:
+    """Return a sentence on why the job's CronJob starts no further run, or ''."""
+    key = workload_key(case.pods[0]) if case.pods else case.workload
+    if not key.startswith(f"{CRON_JOB}/"):
+        return ""
+    facts = case.question.as_read.facts
+    if rules := facts.signs(key):
+        return f"The CronJob skips each run that is due, because {rules[0]}."
+    event = next((text for text in facts.warnings(key) if text.startswith(SKIPPED_RUN)), "")
+    return event and f"The CronJob has skipped a run ({event})."
 
 
 def with_prevention(case: Case, answer: Answer) -> Answer:
@@ -75,6 +94,8 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
     yield from (line for line in hindrances if line[1:].removesuffix(".") not in answer.summary)
     yield too_few_bound(given, after_run, job)
     yield from answer.details
+    if case.is_named and answer.cause in (*OF_ROOM, "queue"):
+        yield unoffered_devices(given, case.goal.pending)
     if case.is_named and case.pods and answer.state == "running":
         yield from misplaced_protections(given.manifest(top_owner_key(case.pods[0])), case.pods)
     if case.is_named and answer.cause in ("capacity", "fragmentation", "constraint"):

@@ -19,6 +19,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
 from gangsched.why.causes.not_started import bound_at, running_init, stuck_pods
+from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched.why.model import Cause, OpenStep
@@ -164,11 +165,11 @@ class Walk:
     def _admission(self) -> Iterator[OpenStep]:
         for key, workload in self._family.queued.items():
             runs = self._runs and (key in self._with_pods or key.startswith("Pod/"))
-            if lack := self._lack_of_admission(workload, runs=runs):
+            if lack := self._lack_of_admission(key, workload, runs=runs):
                 since = parsed(lack.since or text_at(workload, "metadata", "creationTimestamp"))
                 yield self._step(_key_of_queued(workload), lack.text, lack.turn, since, lack.urgency)
 
-    def _lack_of_admission(self, workload: Raw, *, runs: bool) -> _Lack | None:
+    def _lack_of_admission(self, key: str, workload: Raw, *, runs: bool) -> _Lack | None:
         """Return the admission step that a Kueue Workload waits for, or None if no step is outstanding.
 
         ``runs`` is True if the job's pods are running.
@@ -188,9 +189,9 @@ class Walk:
             return _Lack(text, "whoever created its pods", _changed_at(workload, condition), "fault")
         if "QuotaReserved" in holds:
             return _lack_of_checks(workload, runs=runs)
-        return self._lack_of_quota(workload, runs=runs)
+        return self._lack_of_quota(key, workload, runs=runs)
 
-    def _lack_of_quota(self, workload: Raw, *, runs: bool) -> _Lack | None:
+    def _lack_of_quota(self, key: str, workload: Raw, *, runs: bool) -> _Lack | None:
         """Describe the state of a Workload to which Kueue has given no quota, and say who must act next.
 
         ``runs`` is True if the job's pods are running. Pods that run without quota are reported as a fault. Return None
@@ -205,6 +206,8 @@ class Walk:
             return _Lack("is deactivated", "its owner", _changed_at(workload, "Evicted") or since, "wait")
         if not view.holds("Requeued") and (age(self._given, parsed(view.backoff_end)) or 0) > 0:
             return _Lack("is not queued again, although its backoff has ended", "Kueue", view.backoff_end, "due")
+        if fitted := written(Queued(self._given, [key]).fits_since()):
+            return _Lack("fits the free quota, but has not been given any", "Kueue's controller", fitted, "due")
         return _Lack("has no quota", "Kueue", since, "wait")
 
     def _suspension(self) -> Iterator[OpenStep]:

@@ -10,7 +10,7 @@ from weakref import WeakKeyDictionary
 from attrs import evolve
 
 from gangsched.manifests.dumps.common_fields import condition_of, conditions
-from gangsched.manifests.dumps.facts import key_of, keys_of, text_at
+from gangsched.manifests.dumps.facts import dig, key_of, keys_of, text_at
 from gangsched.manifests.dumps.observations import KUEUE_API
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
@@ -34,6 +34,8 @@ _WAITS: WeakKeyDictionary[Cluster, Waits] = WeakKeyDictionary()
 """One ``Waits`` for each ``Cluster``, shared by its jobs."""
 _RETRIED: WeakKeyDictionary[Cluster, Kueue] = WeakKeyDictionary()
 """For each ``Cluster``, the Kueue of a fork that has tried every pending Workload again."""
+_LAST_RELEASE: WeakKeyDictionary[Cluster, int] = WeakKeyDictionary()
+"""For each ``Cluster``, when a Workload has last finished or been evicted."""
 _EXPLAINING = {
     ("DeactivationTarget", "True"),
     ("QuotaReserved", "False"),
@@ -43,6 +45,7 @@ _EXPLAINING = {
 """The (type, status) of the conditions that say why a Workload waits."""
 _BLOCKED = "waiting for all admitted workloads to be in PodsReady condition"
 """What Kueue's scheduler writes under blockAdmission."""
+_NO_FREE_QUOTA = "insufficient unused quota"
 _PREEMPTING = "Pending the preemption of"
 """What Kueue's scheduler writes once it has evicted other Workloads for this one."""
 
@@ -168,6 +171,29 @@ class Queued:
     def needs_no_change(self) -> bool:
         """Whether the job waits in a dump although Kueue's next cycles admit it, perhaps by preempting other jobs."""
         return bool(self._retried and self._retried[1].admitted_by)
+
+    def fits_since(self) -> int | None:
+        """Return since when the dumped Workload has fitted the free quota, as far as the input shows.
+
+        None if it does not fit, or if Kueue may have a reason to hold it that the model lacks.
+        """
+        waiting = condition_of(self.workload, "QuotaReserved", "False")
+        if (message := text_at(waiting, "message")) and (_NO_FREE_QUOTA not in message or _PREEMPTING in message):
+            return None
+        if self._retried is None or not self.needs_no_change or self.not_modelled():
+            return None
+        if self._retried[0].preempted:  # the quota is not free yet
+            return None
+        if self._cluster not in _LAST_RELEASE:
+            of_others = (conditions(each, "True") for each in self._cluster.facts.manifests("Workload"))
+            ends = (dig(each, name, "lastTransitionTime") for each in of_others for name in ("Finished", "Evicted"))
+            _LAST_RELEASE[self._cluster] = max(filter(None, map(parsed, ends)), default=0)
+        own = (
+            dig(waiting, "lastTransitionTime"),
+            dig(self.workload, "metadata", "creationTimestamp"),
+            self.view.backoff_end,
+        )
+        return max((_LAST_RELEASE[self._cluster], *filter(None, map(parsed, own)))) or None
 
     @property
     def unplaced(self) -> Unplaced | None:

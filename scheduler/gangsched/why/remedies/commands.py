@@ -247,19 +247,22 @@ def _list_operations(given: Cluster, obj: object, spec: Mapping[str, Any]) -> li
 def _quota_operations(old: KueueObject | None, groups: object) -> list[Mapping[str, Any]]:
     """A JSON patch of the quotas that differ in ``groups``.
 
-    Kueue's webhook rewrites the quantities of a ClusterQueue: 8 becomes "8", and 1000 becomes "1k". So the test of a
-    manifest's value is for the rewritten text, and is left out if that text is not obvious.
+    A dump shows each value as the server stores it. A manifest may not: Kueue's webhook rewrites 8 to "8" and "1000" to
+    "1k" in a new ClusterQueue, but a later ``kubectl apply`` stores them as written. So a manifest's value is tested
+    only if both forms are the same.
     """
     operations = guarded(old, [*json_patch(dig(old, "spec", "resourceGroups"), groups, "/spec/resourceGroups")])
     if not isinstance(old, ClusterQueue) or is_from_server(old):
         return operations
-    rewritten: list[Mapping[str, Any]] = []
-    for each in operations:
-        if each["op"] != "test" or each["path"].endswith("/name") or each["value"] is None:
-            rewritten.append(each)
-        elif _KEPT_AS_WRITTEN.fullmatch(str(each["value"])):
-            rewritten.append({**each, "value": str(each["value"])})
-    return rewritten
+
+    def is_certain(value: object) -> bool:
+        return value is None or (isinstance(value, str) and bool(_KEPT_AS_WRITTEN.fullmatch(value)))
+
+    return [
+        each
+        for each in operations
+        if each["op"] != "test" or each["path"].endswith("/name") or is_certain(each["value"])
+    ]
 
 
 def _policy_operations(old: object, new: Mapping[str, Any], path: str) -> list[Mapping[str, Any]]:

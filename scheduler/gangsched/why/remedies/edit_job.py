@@ -20,10 +20,10 @@ from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.remedies.edits import json_patch
 from gangsched.why.remedies.proof import Prover
+from gangsched.why.remedies.remove_rules import PLATFORM, relax_node_affinity
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.nodes import Exclusion
 from gangsched.why.state.queues import overstated
-from gangsched.why.state.reasons import RULES
 from gangsched.why.state.taints import may_be_tolerated
 from gangsched.why.wording import amount, counted, listed, per_unit
 from gangsched_framework.objects import (
@@ -44,11 +44,9 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 SpecEdit = tuple[PodSpec, dict[str, Any]]
 """A new spec, and the patch of ``spec`` that leads to it."""
-_NOT_REQUIRED = {"requiredDuringSchedulingIgnoredDuringExecution": None}
 _OWN_GATES = ("", "example.com")
 """The domains of gates that no controller owns. A controller prefixes its gate with its own domain."""
 _ONE_PER_JOB = ("master", "chief", "launcher", "leader", "driver", "headgroup")
-_PLATFORM = ("kubernetes.io/os", "kubernetes.io/arch")
 _HIGHEST_USER_PRIORITY = 1_000_000_000
 
 
@@ -270,6 +268,7 @@ def _with_specs(prover: Prover, kind: str, text: str, edit: Callable[[PodSpec], 
 
 
 def relax_node_rules(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    affinity = next((rule for rule in finding.exclusions if rule.kind == "affinity"), None)
     for rule in finding.exclusions[:4]:
         if rule.kind == "selector" and labels_of_kueue(cluster, prover.goal.pending[0]).intersection(rule.labels):
             continue  # Kueue would add it again
@@ -277,8 +276,10 @@ def relax_node_rules(cluster: Cluster, finding: Finding, prover: Prover) -> Iter
             if all(may_be_tolerated(taint, prover.goal.pending[0]) for taint in rule.taints):
                 text = f"add a toleration for {rule.text}"
                 yield _with_specs(prover, "add-toleration", text, partial(_without_rule, rule))
-        elif rule.kind != "cordon" and _may_be_removed(rule, prover.goal.pending):
-            yield _with_specs(prover, f"remove-{rule.kind}", f"remove the {rule.text}", partial(_without_rule, rule))
+        elif rule is affinity and not any(map(belongs_to_node, prover.goal.pending)):
+            yield from relax_node_affinity(cluster, prover)
+        elif rule.kind == "selector" and _may_be_removed(rule, prover.goal.pending):
+            yield _with_specs(prover, "remove-selector", f"remove the {rule.text}", partial(_without_rule, rule))
 
 
 def _may_be_removed(rule: Exclusion, pods: list[Pod]) -> bool:
@@ -287,7 +288,7 @@ def _may_be_removed(rule: Exclusion, pods: list[Pod]) -> bool:
     A rule on the OS or architecture must stay, since an image runs only on its own platform. So must the rules of a pod
     that belongs to its node, such as a DaemonSet's.
     """
-    return not any(map(belongs_to_node, pods)) and not any(label.endswith(_PLATFORM) for label in rule.labels)
+    return not any(map(belongs_to_node, pods)) and not any(label.endswith(PLATFORM) for label in rule.labels)
 
 
 def _without_rule(rule: Exclusion, spec: PodSpec) -> SpecEdit:
@@ -298,28 +299,4 @@ def _without_rule(rule: Exclusion, spec: PodSpec) -> SpecEdit:
     if rule.kind == "selector" and spec.node_selector:
         kept = {label: value for label, value in spec.node_selector.items() if label not in rule.labels}
         return evolve(spec, node_selector=kept), {"nodeSelector": dict.fromkeys(rule.labels)}
-    if rule.kind == "affinity" and spec.node_affinity:
-        affinity = evolve(spec.node_affinity, required=None)
-        return evolve(spec, node_affinity=affinity), {"affinity": {"nodeAffinity": _NOT_REQUIRED}}
     return spec, {}
-
-
-def relax_pod_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    spreads = (each for pod in prover.goal.pending for each in pod.spec.topology_spread_constraints)
-    # The edit removes the whole list of constraints.
-    has_preferred_spread = any(each.when_unsatisfiable == "ScheduleAnyway" for each in spreads)
-    for rule in ("pod anti-affinity", "pod affinity", "topology spread"):
-        if rule in map(RULES.get, finding.attempt.reasons):
-            kind = "remove-spread" if rule == "topology spread" else "remove-affinity"
-            which = "required and preferred" if kind == "remove-spread" and has_preferred_spread else "required"
-            yield _with_specs(prover, kind, f"remove the {which} {rule}", partial(_without_pod_rule, rule))
-
-
-def _without_pod_rule(rule: str, spec: PodSpec) -> SpecEdit:
-    if rule == "topology spread":
-        return evolve(spec, topology_spread_constraints=()), {"topologySpreadConstraints": None}
-    if rule == "pod affinity":
-        new = evolve(spec, pod_affinity=evolve(spec.pod_affinity, required=()))
-        return new, {"affinity": {"podAffinity": _NOT_REQUIRED}}
-    new = evolve(spec, pod_anti_affinity=evolve(spec.pod_anti_affinity, required=()))
-    return new, {"affinity": {"podAntiAffinity": _NOT_REQUIRED}}

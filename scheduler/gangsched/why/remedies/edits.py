@@ -9,7 +9,8 @@ from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.workloads.editing import Manifest, put, templates_in
 from gangsched.manifests.workloads.kind import WorkloadKind
-from gangsched.why.documents import LOWER_REQUESTS
+from gangsched.why.documents import LOWER_REQUESTS, REMOVE_RULES
+from gangsched.why.remedies.placement_rules import remove_from_template
 from gangsched_framework.objects import Pod
 from gangsched_framework.quantity import parse_quantity
 
@@ -32,8 +33,11 @@ def edit_templates(kind: WorkloadKind, manifest: Manifest, patch: Mapping[str, A
     patch.pop("tolerations", None)
     resources = patch.pop(CONTAINER_RESOURCES, {})
     lowered = patch.pop(LOWER_REQUESTS, {})
+    rules, labels, _ = patch.pop(REMOVE_RULES, ((), {}, ()))
     for holder, field in list(kind.pod_specs(manifest)):
         spec = holder[field] = apply_merge_patch(holder[field], _effective(patch, holder[field]))
+        if rules:
+            remove_from_template(spec, rules, labels)
         for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
             if more := resources.get(container.get("name")):
                 container["resources"] = apply_merge_patch(container.get("resources") or {}, more)

@@ -16,7 +16,7 @@ from attrs import evolve, fields
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.editing import Manifest
-from gangsched.why.documents import LOWER_REQUESTS
+from gangsched.why.documents import LOWER_REQUESTS, REMOVE_RULES
 from gangsched.why.model import Change, WorkloadEdit
 from gangsched.why.remedies.edits import (
     CONTAINER_RESOURCES,
@@ -80,9 +80,9 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
 
 
 def _merge_patches(patches: Sequence[tuple[ClusterObject, Mapping[str, Any]]]) -> dict[type, Mapping[str, Any]]:
-    """The patch of each kind. Those of containers are left out, since only the workload's edit can express them."""
-    of_containers = {CONTAINER_RESOURCES, LOWER_REQUESTS}
-    return {type(obj): patch for obj, patch in patches if of_containers.isdisjoint(patch.get("spec", ()))}
+    """The patch of each kind. Those of list entries are left out, since only the workload's edit can express them."""
+    of_entries = {CONTAINER_RESOURCES, LOWER_REQUESTS, REMOVE_RULES}
+    return {type(obj): patch for obj, patch in patches if of_entries.isdisjoint(patch.get("spec", ()))}
 
 
 def _returning(given: Cluster, key: str, expanded: Sequence[ClusterObject]) -> list[Pod]:

@@ -14,7 +14,7 @@ from gangsched.manifests.dumps.facts import dig, key_of_manifest, keys_of, workl
 from gangsched.manifests.objects.workload_api import KnownWorkloads
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
-from gangsched.why.documents import request_operations
+from gangsched.why.documents import pod_operations
 from gangsched.why.evidence.kueue import gates_of_kueue
 from gangsched.why.model import Change, WorkloadEdit
 from gangsched.why.remedies.edits import added_tolerations, pointer_step, steps_of_pointer
@@ -233,7 +233,7 @@ def _steps_of(given: Cluster, obj: Pod | Group, patch: Mapping[str, Any]) -> lis
     if isinstance(obj, Pod) and (added := added_tolerations(given.pods[obj.key], patch.get("spec", {}))):
         operations = [{"op": "add", "path": "/spec/tolerations/-", "value": each} for each in added]
     elif isinstance(obj, Pod):
-        operations = request_operations(obj, patch) or operations
+        operations = pod_operations(obj, patch) or operations
     name = str(name_of_key(edited_key(obj) or keys_of(obj)[0]))
     where = f" of its {'pods' if isinstance(obj, Pod) else 'group'}" if obj.workload else ""
     return [(name, _in_words(operation, where)) for operation in operations]
