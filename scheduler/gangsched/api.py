@@ -397,6 +397,8 @@ class Engine:
         _require_same_profiles(self.config, config)
         state, old, changed = self._export("reconfigure"), self.host, config is not self.config
         settings = self._settings if idle is None else evolve(self._settings, idle=idle)
+        if config.group_scheduling != self.config.group_scheduling:
+            settings = evolve(settings, groups=config.group_scheduling)
         callbacks = self.on_report, self.on_skipped
         parts = dict(vars(self))
         try:

@@ -19,7 +19,7 @@ from gangsched.why.answers.case import Case, Question
 from gangsched.why.answers.completion import completed, with_prevention
 from gangsched.why.answers.walked import open_steps, with_steps
 from gangsched.why.causes.kueue import owners_of_workload
-from gangsched.why.causes.members import shortfall
+from gangsched.why.causes.members import lost_minimum, shortfall
 from gangsched.why.causes.not_started import stuck_pods
 from gangsched.why.evidence.labelled_gangs import fellows
 from gangsched.why.happened.recent import failed_keys, is_recent
@@ -256,6 +256,8 @@ def _stuck_jobs(question: Question) -> Iterator[Case]:
 
 def _has_lost_member(given: Cluster, job: Job) -> bool:
     """True for only one pod of a group of plain pods, so that the list has one line for the group."""
+    if job.pods and lost_minimum(given, job):
+        return True
     if not given.ended_members or not job.pods or (fellows(given, job) or job.pods)[0] not in job.pods[:1]:
         return False
     return (short := shortfall(given, job)) is not None and bool(short.failed)

@@ -164,7 +164,8 @@ def _unheeded_by_sessions(objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Yield warnings about the groups with Kubernetes' own gang fields whose pods go to Volcano."""
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     groups = [obj for obj in objects if isinstance(obj, PodGroup) and obj.key in served]
-    for field, what in (("parent_name", "parent group"), ("topology_key", "topology constraint")):
+    of_parent = ("parent_name", "parent group, with the minimum and the queue of its tree,")
+    for field, what in (of_parent, ("topology_key", "topology constraint")):
         if names := [group.name for group in groups if getattr(group, field)]:
             more = f" ({len(names) - 1} more)" if len(names) > 1 else ""
             yield f"PodGroup/{names[0]}: its {what} is not honoured by Volcano sessions{more}"

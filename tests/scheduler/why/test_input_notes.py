@@ -90,6 +90,7 @@ def test_a_field_of_a_queue_draws_a_warning_if_the_profile_of_a_waiting_pod_igno
     assert warnings(unheeded_queues, *manifests, config=config) == expected
 
 
+PARENT = "parent group, with the minimum and the queue of its tree,"
 CHILDREN = [each for name in "gh" for each in (pod_group(name, 1, "root"), *members(name, 1, schedulerName="volcano"))]
 IN_RACK = volcano_group("g", 2, networkTopology={"highestTierAllowed": 1})
 
@@ -100,8 +101,8 @@ IN_RACK = volcano_group("g", 2, networkTopology={"highestTierAllowed": 1})
         ([pod("p")], conf(), ["the Volcano configuration has no effect, because no pod has schedulerName volcano"]),
         ([pod("p")], None, []),
         ([pod("p", schedulerName="volcano")], conf(), []),
-        (CHILDREN[:2], None, ["PodGroup/g: its parent group is not honoured by Volcano sessions"]),
-        (CHILDREN, None, ["PodGroup/g: its parent group is not honoured by Volcano sessions (1 more)"]),
+        (CHILDREN[:2], None, [f"PodGroup/g: its {PARENT} is not honoured by Volcano sessions"]),
+        (CHILDREN, None, [f"PodGroup/g: its {PARENT} is not honoured by Volcano sessions (1 more)"]),
         (CHILDREN, AS_VOLCANO, []),
         ([pod_group("g", 1, "root"), *members("g", 1)], None, []),
         ([IN_RACK, *volcano_pods("g", 1), pod("p")], None, []),

@@ -365,7 +365,7 @@ def test_a_tree_needs_its_smallest_children_that_have_their_pods():
     children = *gang(8, 8, 8, name="large", parent="root"), *gang(8, 8, name="small", parent="root")
     answer = only_answer(node("a"), composite("root", 1), *children, pod_group("empty", 1, "root"))
     assert answer.summary == "needs 2 pods of 8 GPUs; 1 fits. The cluster has 8 of 8 GPUs free, 8 too few."
-    assert (answer.details, answer.rolled_back) == (("Child large failed after placing 1 pod.",), ())
+    assert (answer.details, answer.rolled_back) == (("Child small failed after placing 1 pod.",), ())
 
 
 def test_a_child_with_its_minimum_has_not_failed():

@@ -23,7 +23,12 @@ from gangsched.engine.volcano.node_list import is_scheduler
 from gangsched.engine.volcano.outcome import Outcome
 from gangsched.engine.volcano.plugins import SessionPlugins
 from gangsched.engine.volcano.search import OnChoice, Search
-from gangsched.engine.volcano.surprises import deadlock_of_shares, warn_of_evictions, warn_of_idle_constraints
+from gangsched.engine.volcano.surprises import (
+    deadlock_of_shares,
+    warn_of_evictions,
+    warn_of_idle_constraints,
+    warn_of_tree,
+)
 from gangsched_framework.objects import (
     POD,
     ClusterObject,
@@ -195,6 +200,8 @@ class VolcanoScheduler:
         for job in changed:
             if (job.sub_jobs or job.queue.queue.affinity) and (job.counts.pending or explaining):
                 warn_of_idle_constraints(session, job)
+            if job.group.parent_name and job.counts.pending and handle.forest.root(job.key) not in (None, job.key):
+                warn_of_tree(session, job, handle.forest.chain(job.key)[-1])
         return session
 
     def plugin_named(self, name: str) -> object:

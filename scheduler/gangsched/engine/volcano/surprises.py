@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.hypernodes import NetworkTopology
-from gangsched_framework.objects import PodDisruptionBudget
+from gangsched_framework.job_rules import queue_of
+from gangsched_framework.objects import DEFAULT_QUEUE, Group, PodDisruptionBudget
 from gangsched_framework.volcano import JobInfo, Session, SubJobInfo, TaskInfo
 from gangsched_framework.volcano.budgets import over_budget
 from gangsched_framework.volcano.infos import HOLDING, PIPELINED
@@ -27,6 +29,20 @@ def warn_of_idle_constraints(session: Session, job: JobInfo) -> None:
             session.warn(
                 job, cause, f"the job's {'hard' if wanted.hard else 'soft'} networkTopology does nothing, as {cause}"
             )
+
+
+def warn_of_tree(session: Session, job: JobInfo, root: Group) -> None:
+    """Say what a gang loses, because Volcano schedules it without the tree above it."""
+    losses = [f"each gang of {root.name} starts and is evicted alone, whatever the tree's minimum and topology"]
+    if changes_queue := queue_of(root) not in (job.queue.name, DEFAULT_QUEUE):
+        losses.append(f"this gang goes to queue {job.queue.name}, so the limits of queue {queue_of(root)} do not apply")
+    if DURATION in root.annotations:
+        losses.append("the root's duration still passes only while the tree has its minimum")
+    session.warn(
+        job,
+        "queue of a root" if changes_queue else "parent group",
+        f"Volcano knows no CompositePodGroup: {'; '.join(losses)}",
+    )
 
 
 def deadlock_of_shares(session: Session) -> Iterator[str]:

@@ -426,6 +426,7 @@ class Kueue(Gate):
         self.queues.dequeue(workload)
         workload.pod_sets = [pod_set for pod_set in workload.pod_sets if pod_set.count]
         self.members.allow_partial_admission(workload)
+        self.members.warn_of_tree(workload)
         workload.is_dumped = workload.is_dumped or self._adoption.is_suspended_in_dump(workload)
         self._enqueue(workload, was_judged=workload.is_dumped)
 

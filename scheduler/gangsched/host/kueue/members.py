@@ -23,6 +23,7 @@ from gangsched.host.kueue.pod_sets import (
     workload_key_of,
 )
 from gangsched.host.kueue.topology.pins import with_leaf
+from gangsched.host.kueue.trees import loss_of_tree
 from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload, placement_of
 from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
@@ -197,6 +198,13 @@ class Members:
         if workload.count > 1 and is_group(workload):
             if elastic.set_minimum(workload, self._pod_of, self._jobs.core.world.forest.group) > 1:
                 self._context.tell(elastic.ONE_POD_SET)
+
+    def warn_of_tree(self, workload: Workload) -> None:
+        """Warn if the pending Workload's pods belong to a tree whose rules Kueue ignores."""
+        pod = next(self.each_pod(workload.pod_sets[0].pods), None) if workload.pod_sets else None
+        if pod is not None and pod.group_key is not None:
+            if loss := loss_of_tree(workload, pod.group_key, self._jobs.core.world.forest):
+                self._context.tell(loss)
 
     # --- which jobs Kueue manages -------------------------------------------------------------------------------------
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from gangsched.host.jobs import state_of
+from gangsched.host.jobs import PARTLY_RUNNING, state_of
+from gangsched.why.causes.members import lost_minimum
 from gangsched.why.causes.preemption import why_no_preemption
 from gangsched.why.model import Answer, Forecast, Remedy
 from gangsched.why.state.cluster import Cluster, Finding
@@ -46,6 +47,8 @@ def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterabl
         summary = "Its pods have ended or are being deleted."
     elif all(pod.deleting for pod in pods):
         summary = "All its pods are being deleted, and none has a replacement."
+    elif broken := lost_minimum(cluster, cluster.jobs.of_pod(pods[0])):
+        return Answer(name, PARTLY_RUNNING, bound, len(pods), "quorum", f"{broken}.", tuple(details))
     else:
         nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
         summary = f"Nothing waits: it is on {listed(nodes)}."

@@ -9,6 +9,7 @@ from attrs import evolve
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.findings import answer_of, nothing_waits
 from gangsched.why.causes.binding import permit_lines
+from gangsched.why.causes.members import lost_minimum
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.landing import landing_lines
@@ -25,7 +26,10 @@ from gangsched_framework.objects import Pod
 
 def cause_alone(case: Case) -> Answer | None:
     """A line of the list. A job that the model has started gets none."""
-    return case.question.waiting_in_model.get(case.name)
+    answer = case.question.waiting_in_model.get(case.name)
+    if answer is None and lost_minimum(case.after_run, case.jobs[0]):
+        return nothing_waits(case.after_run, case.name, _remaining_pods(case), ())
+    return answer
 
 
 def evicted(case: Case) -> Answer | None:

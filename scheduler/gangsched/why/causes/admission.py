@@ -153,8 +153,9 @@ def gated(cluster: Cluster, goal: Goal) -> Finding | None:
         return Finding("gated", summary, left=pods)
     if state is None or not held:
         return None
-    if state.gated_by == "DynamicResources":
+    category = cluster.view.refusal_category(goal.job.pods[0].scheduler_name, state.gated_by)
+    if category == "constraint":
         return Finding("constraint", f"{state.reason}.")
-    if state.gated_by == "GangScheduling":  # the quorum is met, so the plugin rejects the group tree itself
+    if category == "fit":  # the quorum is met, so the plugin rejects the group tree itself
         return Finding("invalid", f"{state.reason}.")
     return Finding("gated", f"plugin {state.gated_by} holds it: {state.reason}.")

@@ -39,7 +39,6 @@ def _held(cluster: Cluster, goal: Goal) -> Finding | None:
     obstacle = holding(cluster, goal)
     if obstacle is None or obstacle.kind == "enqueue":
         return None
-    jobs = cluster.jobs
     held = [pod for pod in goal.pending if pod.key in cluster.held]
     if obstacle.kind == "refused":
         return blame_controller(cluster, goal)
@@ -51,7 +50,7 @@ def _held(cluster: Cluster, goal: Goal) -> Finding | None:
     if obstacle.quota is None:
         summary = f"the API server refuses {counted(len(held), 'pod')}: {obstacle.text}."
         return Finding("invalid", summary, left=held)
-    needed = (jobs.needed(goal.group) if goal.group else []) or goal.pending
+    needed = cluster.needed(goal.group) or goal.pending
     return _over_quota(cluster, goal, needed, obstacle.quota, obstacle.resource)
 
 

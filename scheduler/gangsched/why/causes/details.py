@@ -17,6 +17,12 @@ from gangsched.why.wording import amount, counted, listed
 
 def tree(shortage: Shortage) -> Iterator[str]:
     yield _failed_child(shortage)
+    if not shortage.attempt.veto and any(pod.group_key != shortage.attempt.group for pod in shortage.crowding()):
+        order = shortage.cluster.engine.config.group_scheduling.child_order
+        yield (
+            f"The scheduler tries the children in one order (groupScheduling.childOrder: {order}), and takes no choice "
+            "back. Let the children that the job needs come first."
+        )
 
 
 def rules(shortage: Shortage) -> Iterator[str]:
@@ -24,6 +30,7 @@ def rules(shortage: Shortage) -> Iterator[str]:
     yield shortage.exclusions_text()
     yield flavor_text(shortage.cluster, shortage.pod, shortage.exclusions)
     yield shortage.filtered_text()
+    yield shortage.attempt.veto and f"{shortage.attempt.veto}."
     yield shortage.domain_text
     yield topology_limit(shortage.cluster, shortage.goal)
 

@@ -1,4 +1,4 @@
-"""Finds a gang in a real cluster whose pods all have nodes, but that has fewer pods than it asks for."""
+"""Finds a gang or tree whose pods all have nodes, but that has fewer pods than it asks for."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from gangsched.why.evidence.labelled_gangs import pod_group_of_kueue
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import counted, listed
-from gangsched_framework.objects import POD_GROUP, Pod
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import POD_GROUP, Group, Pod
 
 
 class Shortfall(NamedTuple):
@@ -42,9 +43,23 @@ def shortfall(given: Cluster, job: Job) -> Shortfall | None:
     Also return None if a pod of the group still waits for scheduling, or if the job's controller may have stopped
     creating pods on purpose.
     """
-    if not job.pods or (counted_group := _counted_group(given, job)) is None:
+    if not job.pods:
         return None
-    name, size, pods = counted_group
+    if (gang := pod_group_of_kueue(given, job)) is not None:
+        return _of_group(given, job, gang.name, gang.minimum, gang.pods)
+    if (root := _enforced_root(given, job)) is None:
+        return None
+
+    def of_tree(group: Group) -> Shortfall | None:
+        if group.kind == POD_GROUP:
+            return _of_group(given, job, group.name, group.required, given.jobs.members.get(group.key, []))
+        children = list(map(of_tree, given.jobs.forest.child_groups(group)))
+        return None if children.count(None) >= group.required else next(filter(None, children), None)
+
+    return of_tree(root)
+
+
+def _of_group(given: Cluster, job: Job, name: str, size: int, pods: list[Pod]) -> Shortfall | None:
     ended = given.ended_members.get((job.pods[0].namespace, name), {})
     failed = [pod for pod, phase in ended.items() if phase == "Failed"]
     queued = Queued.of(given, job)
@@ -52,15 +67,36 @@ def shortfall(given: Cluster, job: Job) -> Shortfall | None:
     found = Shortfall(name, size, pods, failed, max(len(ended) - len(failed), *reported))
     if len(pods) + found.succeeded >= size or given.jobs.pending(pods):
         return None
-    if not any(pod.workload for pod in pods) or queued.awaits_replacements:
+    if not any(pod.workload for pod in pods or job.pods) or queued.awaits_replacements:
         return found
     # The model creates the pods that a workload of the input lacks. So one without pending pods wants no more.
-    return found if failed and not any(map(given.facts.has_manifest, owner_keys(pods[0]))) else None
+    return found if failed and not any(map(given.facts.has_manifest, owner_keys((pods or job.pods)[0]))) else None
 
 
-def _counted_group(given: Cluster, job: Job) -> tuple[str, int, list[Pod]] | None:
-    if (gang := pod_group_of_kueue(given, job)) is not None:
-        return gang.name, gang.minimum, gang.pods
-    if job.root is None or job.root.kind != POD_GROUP or not job.groups or given.jobs.ignores_minimum(job.root):
+def _enforced_root(cluster: Cluster, job: Job) -> Group | None:
+    """Return the job's root group, if the job has one whose minimum its scheduler enforces."""
+    jobs, key = cluster.jobs, job.root
+    if key is None or (key.kind != POD_GROUP and jobs.forest.root(key) is None) or jobs.ignores_minimum(key):
         return None
-    return job.root.name, job.groups[0].required, job.pods
+    return jobs.forest.group(key)
+
+
+def lost_minimum(cluster: Cluster, job: Job) -> str:
+    """Say that the simulation has evicted pods which the job needs and which nobody replaces, or return ''."""
+    lost, jobs = cluster.lost_members, cluster.jobs
+    if not lost or (root := _enforced_root(cluster, job)) is None or not root.gang:
+        return ""
+    record = cluster.engine.api_server.lifecycle.records.member(root.key)
+    if record is not None and record.has_minimum:  # with the pods that have succeeded
+        return ""
+
+    def left(leaf: Group) -> int:
+        return len(jobs.members.get(leaf.key, ())) + len(cluster.view.succeeded(leaf.key))
+
+    def before(leaf: Group) -> int:
+        return left(leaf) + len(lost.get(leaf.key, ()))
+
+    if has_minimum(root, jobs.forest.child_groups, left) or not has_minimum(root, jobs.forest.child_groups, before):
+        return ""
+    names = sorted(name for leaf in jobs.forest.leaves_below(root.key) for name in lost.get(leaf, ()))
+    return f"it stays below its minimum, because no controller replaces {listed(names)}"

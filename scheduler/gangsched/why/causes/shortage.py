@@ -6,15 +6,16 @@ hide that the cluster is too small.
 
 from __future__ import annotations
 
-from gangsched.engine.kube.min_resources import COSCHEDULING
+from collections import Counter
+
 from gangsched.why.causes.hypernodes import with_sub_groups
 from gangsched.why.causes.requests import handled_elsewhere
 from gangsched.why.evidence.new_nodes import unlisted_devices
 from gangsched.why.model import Cause
 from gangsched.why.state.attempt import Attempt
 from gangsched.why.state.cluster import Cluster, Finding
-from gangsched.why.state.jobs import Goal, size_of
-from gangsched.why.state.nodes import Exclusion, requests_of, shapes_of, total_of
+from gangsched.why.state.jobs import Goal
+from gangsched.why.state.nodes import Exclusion, requests_of, total_of
 from gangsched.why.state.queues import (
     admitted_ahead,
     borrowers,
@@ -26,11 +27,22 @@ from gangsched.why.state.reasons import RULES, is_counted
 from gangsched.why.state.taints import is_reserved
 from gangsched.why.wording import amount, counted, listed, number, per_unit
 from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
+from gangsched_framework.minimums import Way
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm
+from gangsched_framework.refusals import Category
 from gangsched_framework.resources import PODS
 
 Verdict = tuple[Cause, str]
+
+_OF_CATEGORY: dict[Category, Cause] = {
+    "capacity": "capacity",
+    "fragmentation": "fragmentation",
+    "share": "queue",
+    "quota": "queue",
+    "order": "queue",
+}
+"""The cause that a plugin's refusal stands for. Any other refusal is a ``constraint``."""
 
 
 class Shortage:
@@ -38,25 +50,23 @@ class Shortage:
 
     def __init__(self, cluster: Cluster, goal: Goal, attempt: Attempt) -> None:
         self.cluster, self.nodes, self.goal, self.attempt = cluster, cluster.nodes, goal, attempt
-        self.needed = (cluster.jobs.needed(goal.group) if goal.group else []) or goal.pending
+        self.needed = attempt.needed or cluster.needed(goal.group) or goal.pending
         self.needed = with_sub_groups(cluster, goal, self.needed)
-        self.shapes = self._hardest_first(self.needed)
+        self.shapes = self.nodes.hardest_first(self.needed)
         self.total = total_of(self.needed)
         self.left = self.nodes.pack(self.shapes, rules=True)
+        self._needed_fit = not self.left
         self.pod = self.left[0] if self.left else attempt.pod or self.shapes[0][0]
         self.short = [name for name, value in self.total.items() if value > self.nodes.free(name).sum()]
         self.short.sort(key=lambda name: self.nodes.free(name).sum() / self.total[name])
         self.resource = self.short[0] if self.short else self._scarcest()
         self.filtered = {text: n for text, n in attempt.reasons.items() if not is_counted(text)}
         self.ahead = [] if self.left else admitted_ahead(cluster, goal, attempt)
+        self.of_refusal = _OF_CATEGORY.get(attempt.category, "constraint")
         self.domain: list[int] | None = None
         self.outside_domain: list[Pod] = []
         self.domain_text = ""
         self.summary = ""
-
-    def _hardest_first(self, pods: list[Pod]) -> list[list[Pod]]:
-        shapes = sorted(shapes_of(pods), key=lambda shape: size_of(shape[:1]), reverse=True)
-        return sorted(shapes, key=lambda shape: int(self.nodes.allowed(shape[0]).sum()))
 
     def _scarcest(self) -> str:
         requests = requests_of(self.pod.spec)
@@ -108,7 +118,7 @@ class Shortage:
         if self.attempt.refusal and self.attempt.pod is not None:
             pod, refusal = self.attempt.pod, self.attempt.refusal
             claims = _rule_behind(refusal, pod)
-            return "constraint", f"pod {pod.name}: {refusal}{claims}."
+            return self.of_refusal, f"pod {pod.name}: {refusal}{claims}."
         if (refused := self.attempt.pod) is not None and "pod affinity" in map(RULES.get, self.filtered):
             for label in (term.topology_key for term in refused.spec.pod_affinity.required):
                 if not nodes.domains(label):
@@ -213,7 +223,7 @@ class Shortage:
         for group in groups:
             if text := self._best_domain(group):
                 return "topology", text
-        if groups and not self.filtered and not self.left and not self.attempt.queue:
+        if groups and not (self.filtered or self.left or self.attempt.queue or self.attempt.veto or self.crowding()):
             name, label = groups[-1].name, groups[-1].topology_key
             return "topology", f"group {name} needs one {label} domain, and none holds it beside the job's other pods."
         return None
@@ -222,13 +232,14 @@ class Shortage:
         """Record the domain that fits most of the group's pods, and describe it. Returns '' if it fits them all."""
         jobs, label = self.cluster.jobs, group.topology_key
         members, domains = jobs.below(group.key), self.nodes.domains(label)
-        pods = jobs.needed(group.key) or jobs.pending(members)
+        leaves = set(jobs.forest.leaves_below(group.key))
+        pods = [pod for pod in self.needed if pod.group_key in leaves] or jobs.pending(members)
         who = "" if group.key == self.goal.job.root else f"group {group.name} "
         needs = f"{who}{self._needs(pods)} in one {label} domain"
         if not domains:
             return f"{needs}, and no node has that label."
         used = {node.labels.get(label) for pod in members if (node := self.cluster.core.node(pod.node_name))}
-        candidates, shapes = [name for name in domains if name in used] or domains, self._hardest_first(pods)
+        candidates, shapes = [name for name in domains if name in used] or domains, self.nodes.hardest_first(pods)
         left = {name: self.nodes.pack(shapes, rules=True, rows=domains[name]) for name in candidates}
         best = min(left, key=lambda name: len(left[name]))
         self.domain, self.outside_domain = domains[best], left[best]
@@ -239,15 +250,32 @@ class Shortage:
         """The verdict when the resources suffice: a plugin refuses, or the scheduler's own placements leave no room."""
         placed = self.attempt.placed + sum(self.attempt.rolled_back.values())
         self.left = [self.pod] * max(1, len(self.needed) - placed)
+        if self.attempt.veto:
+            return self.of_refusal, f"{self.attempt.veto}."
         if self.filtered:
             return "constraint", f"{self._fit()} {self.filtered_text()}"
         if self.attempt.refusal:
-            return "capacity" if self.attempt.plugin == COSCHEDULING else "constraint", f"{self.attempt.refusal}."
+            return self.of_refusal, f"{self.attempt.refusal}."
         if self.attempt.pipelined and (action := self.cluster.evicts_first) and not self.cluster.terminating:
             return "no-scheduler", f"{action} runs before allocate and pipelines it in each session, so none binds it."
+        if crowding := self.crowding():
+            first = listed(pod.name for pod in crowding)
+            but = f"the scheduler first places {first}, which it can do without, and leaves no node for {self.pod.name}"
+            return "fragmentation", f"{self._needs()}, which would fit, but {but}."
         if not placed:
             return "capacity", f"{self._fit()} The free capacity is kept for nominated pods, or for jobs ahead of it."
         return "fragmentation", f"{self._fit()} The pods that are placed first leave no node for {self.pod.name}."
+
+    def crowding(self) -> list[Pod]:
+        """The optional pods that the scheduler placed, if the needed pods would have fitted without them."""
+        if not self._needed_fit:
+            return []
+        needed, spare = Counter(Way.of([pod]) for pod in self.needed), []
+        for pod in self.attempt.found_nodes:  # a pod may stand in for a needed one of its kind
+            needed[kind := Way.of([pod])] -= 1
+            if needed[kind] < 0:
+                spare.append(pod)
+        return spare
 
     # --- sentences --------------------------------------------------------------------------------------------------
 

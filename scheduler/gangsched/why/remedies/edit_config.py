@@ -8,6 +8,7 @@ from itertools import product
 from attrs import evolve
 
 from gangsched.config import default_config
+from gangsched.config.group_scheduling import chosen
 from gangsched.why.model import Change, ConfigEdit, Remedy
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
@@ -25,6 +26,7 @@ _MAY_BE_SWITCHED_OFF = ("gang", "drf")
 def change_config(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     pod, config = prover.goal.pending[0], cluster.view.volcano_config
     if config is None or not cluster.jobs.in_sessions(pod):
+        yield from _reorder_tree(cluster, finding, pod, prover)
         yield from _enable_preemption(cluster, pod, prover)
         return
     for action in config.actions:
@@ -112,6 +114,19 @@ def _with_whole_bundles(cluster: Cluster, config: VolcanoConfig, action: str) ->
     }
     text = f"in Volcano's configuration, set {_WHOLE}: true for {action}"
     return Remedy("change-config", text, Change(configs=(ConfigEdit(new, document),)))
+
+
+def _reorder_tree(cluster: Cluster, finding: Finding, pod: Pod, prover: Prover) -> Iterator[Remedy | None]:
+    """Try other orders for a tree whose needed pods would fit, but whose first children take their room."""
+    nodes, config = cluster.nodes, cluster.engine.config
+    if not finding.attempt.rolled_back or nodes.pack(nodes.hardest_first(finding.needed), rules=True):
+        return
+    for name, value in (("childOrder", "smallest"), ("childOrder", "hardest"), ("evaluation", "doubleRun")):
+        if (choices := chosen({name: value}, config.group_scheduling)) != config.group_scheduling:
+            document = {"scheduler": pod.scheduler_name, "enablePlugins": [], "groupScheduling": {name: value}}
+            edit = ConfigEdit(evolve(config, group_scheduling=choices), document)
+            text = f"set groupScheduling.{name}: {value}, which gangsched has and kube-scheduler does not"
+            yield prover.proved(Remedy("change-config", text, Change(configs=(edit,))))
 
 
 def _enable_preemption(cluster: Cluster, pod: Pod, prover: Prover) -> Iterator[Remedy | None]:

@@ -14,10 +14,11 @@ from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.submitting import edited_key
 from gangsched.why.state.cluster import Cluster, Finding
-from gangsched.why.state.jobs import Job, size_of
+from gangsched.why.state.jobs import Job
 from gangsched.why.state.nodes import requests_of
 from gangsched.why.state.queues import admitted_ahead
 from gangsched.why.wording import listed
+from gangsched_framework.minimums import size_of
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.resource_quota import covers
 

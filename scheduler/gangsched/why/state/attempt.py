@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container
+from collections.abc import Callable, Container
 
 from attrs import define, field
 
 from gangsched.engine.kube.evaluate import Evaluation
+from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.kube.reconcile import TreeError
 from gangsched.engine.model.results import GroupResult, PodOutcome
 from gangsched.why.state.jobs import Goal
 from gangsched_framework.objects import EntityKey, Pod
-from gangsched_framework.status import Code, GroupedRefusals
+from gangsched_framework.refusals import Category
+from gangsched_framework.status import Code, GroupedRefusals, Status
 from gangsched_framework.volcano import Diagnosis, Limit
 from gangsched_framework.volcano.infos import PIPELINED
 
-_QUEUE_PLUGINS = ("Proportion", "Capacity")
+CategoryOf = Callable[[str], Category]
+"""Returns the category of a refusal, given the name of its plugin."""
 
 
 @define(eq=False)
@@ -42,53 +45,100 @@ class Attempt:
     queue: str = ""
     limit: Limit | None = None
     plugin: str = ""
-    """The plugin behind ``queue`` or ``refusal``."""
+    """The plugin behind ``queue``, ``refusal`` or ``veto``."""
+    category: Category = "other"
+    """The category of that plugin's refusals."""
+    veto: str = ""
+    """A clause that says which plugin refuses a whole group for a reason of its own, and why."""
+    needed: list[Pod] = field(factory=list)
+    """The way to the job's minimum that the other fields are about. Empty if the attempt has chosen none."""
+    found_nodes: list[Pod] = field(factory=list)
+    """The pods that had a node when ``group`` failed."""
     enqueued: bool = True
     """False if Volcano's enqueue has refused the job."""
     rolled_back: dict[EntityKey, int] = field(factory=dict)
 
 
-def of_cycle(evaluation: Evaluation, goal: Goal) -> Attempt:
+def of_cycle(
+    evaluation: Evaluation, goal: Goal, category: CategoryOf, needed_without: Callable[[set[EntityKey]], list[Pod]]
+) -> Attempt:
+    """``needed_without`` returns the pods that the job needs if it does without some of its groups."""
     if evaluation is None or isinstance(evaluation, TreeError):
         return Attempt(error=str(evaluation or ""))
     if isinstance(evaluation, PodOutcome):
-        return Attempt(fits=True) if evaluation.placed else _refused(evaluation)
+        return Attempt(fits=True) if evaluation.placed else _refused(evaluation, category)
     if evaluation.status.code is Code.ERROR:
         return Attempt(error=evaluation.status.message)
     wanted = {pod.key for pod in goal.pending}
     if any(outcome.info.pod.key in wanted for outcome in evaluation.placed()):
         return Attempt(fits=True)
     results = evaluation.by_key()
-    failed = _failed(results.get(goal.group or evaluation.info.key, evaluation), {p.group_key for p in goal.pending})
-    outcome = next((each for each in failed.pods if not each.placed), None)
-    attempt = _refused(outcome) if outcome else Attempt(refusal=failed.status.message, plugin=failed.status.plugin)
+    needed = needed_without({key for key, result in results.items() if _is_barred(result, category)})
+    top = results.get(goal.group or evaluation.info.key, evaluation)
+    path = _path_to_failed(top, {pod.group_key for pod in needed or goal.pending})
+    failed, needed_keys = path[-1], {pod.key for pod in needed}
+    unplaced = (each for each in failed.pods if not each.placed)
+    if outcome := min(unplaced, key=lambda each: each.info.pod.key not in needed_keys, default=None):
+        attempt = _refused(outcome, category)
+    else:
+        attempt = _with_refusal(None, failed.status, category)
+    _note_veto(attempt, [evaluation, *path], category)
+    attempt.needed = needed
+    attempt.found_nodes = [
+        *(each.info.pod for group in path for child in group.children for each in child.placed()),
+        *(each.info.pod for each in failed.pods if each.placed and not failed.ok),
+    ]
     placed = {key: sum(each.placed for each in result.pods) for key, result in results.items()}
     attempt.group, attempt.placed = failed.info.key, placed.pop(failed.info.key)
     attempt.rolled_back = {key: count for key, count in placed.items() if count and results[key].ok}
     return attempt
 
 
-def _failed(result: GroupResult, leaves: Container[EntityKey | None]) -> GroupResult:
+def _is_barred(result: GroupResult, category: CategoryOf) -> bool:
+    """Whether a group has failed because PreFilter refuses a pod whatever is free, as for a missing claim."""
+    statuses = (each.fit_error.pre_filter for each in result.pods if each.fit_error is not None)
+    return not result.ok and any(each and category(each.plugin) in ("constraint", "other") for each in statuses)
+
+
+def _path_to_failed(result: GroupResult, leaves: Container[EntityKey | None]) -> list[GroupResult]:
     """Descend to the group to blame: a child that failed on a pod comes before one that was never tried."""
     children = [child for child in result.children if any(leaf.key in leaves for leaf in child.info.leaves())]
     if not children:
-        return result
-    return _failed(min(children, key=lambda child: (child.ok, not (child.pods or child.children))), leaves)
+        return [result]
+    blamed = min(children, key=lambda child: (child.ok, not (child.pods or child.children)))
+    if blamed.ok and not result.ok and all(each.placed for each in blamed.pods) and not blamed.children:
+        return [result]  # a plugin has refused the parent of children that fit
+    return [result, *_path_to_failed(blamed, leaves)]
 
 
-def _refused(outcome: PodOutcome) -> Attempt:
+def _note_veto(attempt: Attempt, path: list[GroupResult], category: CategoryOf) -> None:
+    """Note the innermost of these groups that a plugin has refused for another reason than the fit of its pods."""
+    for result in reversed(path):
+        status = result.refusal or result.status
+        if status.rejected and status.plugin and category(status.plugin) != "fit":
+            reasons = ", ".join(reason for reason in status.reasons if reason != GROUP_UNSCHEDULABLE)
+            attempt.veto = f"plugin {status.plugin} refuses group {result.info.key.name}: {reasons}".removesuffix(": ")
+            attempt.plugin, attempt.category = status.plugin, category(status.plugin)
+            return
+
+
+def _with_refusal(pod: Pod | None, status: Status, category: CategoryOf) -> Attempt:
+    return Attempt(pod=pod, refusal=status.message, plugin=status.plugin, category=category(status.plugin))
+
+
+def _refused(outcome: PodOutcome, category: CategoryOf) -> Attempt:
     assert outcome.status is not None
     pod, error = outcome.info.pod, outcome.fit_error
     if outcome.status.code is Code.ERROR:
         return Attempt(error=outcome.status.message)
     if error is not None and outcome.clear_nomination:  # Reserve has rejected it on one node
         (status,) = error.node_statuses.values()
-        return Attempt(pod=pod, refusal=status.message, plugin=status.plugin)
+        return _with_refusal(pod, status, category)
     if error is None or error.pre_filter is not None:
         status = (error.pre_filter if error else None) or outcome.status
-        if status.plugin in _QUEUE_PLUGINS:
+        if category(status.plugin) in ("share", "order"):
             return Attempt(pod=pod, queue=status.message)
-        return Attempt(pod=pod, refusal=status.message, plugin=status.plugin)
+        return _with_refusal(pod, status, category)
     statuses = error.node_statuses
     if isinstance(statuses, GroupedRefusals):
         reasons = statuses.reason_counts()

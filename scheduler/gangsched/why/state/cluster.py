@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from functools import cached_property
+from collections.abc import Container
+from functools import cached_property, partial
 from typing import Any
 
 from attrs import define, field
@@ -23,6 +24,7 @@ from gangsched.why.state.pools import Pools
 from gangsched_framework.accounting.shares import QueueShare
 from gangsched_framework.durations import SECOND
 from gangsched_framework.job_rules import queue_of
+from gangsched_framework.minimums import Way
 from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.values import UNSET
@@ -30,7 +32,6 @@ from gangsched_framework.volcano import Diagnosis, Topology
 from gangsched_framework.volcano.infos import INQUEUE
 from gangsched_framework.volcano.tiers import VOLCANO
 
-_LIMIT_QUEUES = {"Proportion", "Capacity", "proportion", "capacity"}
 _NEW = 15 * 60 * SECOND
 """For so long, cluster-autoscaler too counts a node without its GPUs as not started."""
 _LATE = 60 * SECOND
@@ -156,6 +157,16 @@ class Cluster:
         return self.facts.ended_members()
 
     @cached_property
+    def lost_members(self) -> dict[str, list[str]]:
+        """The names of the pods without a controller that the simulation has evicted, by the key of their group."""
+        lost: dict[str, list[str]] = {}
+        for holder, removals in self.engine.api_server.eviction_effects.removals.items():
+            for key, removal in removals.items():
+                if removal.group and holder == f"Pod/{key}" and key not in self.pods:
+                    lost.setdefault(removal.group, []).append(key.partition("/")[2])
+        return lost
+
+    @cached_property
     def new_nodes(self) -> list[Node]:
         """The nodes that have joined a real cluster so shortly before its dump that they may not be complete."""
         if (now := self.dump_time) is None:
@@ -196,7 +207,7 @@ class Cluster:
     @cached_property
     def shares(self) -> dict[str, QueueShare]:
         """Each queue's share, by queue name. Empty if no plugin limits queues."""
-        if all(_LIMIT_QUEUES.isdisjoint(self.view.plugins_of(name)) for name in (*self.view.profiles, VOLCANO)):
+        if not any(map(self.view.limits_shares, (*self.view.profiles, VOLCANO))):
             return {}
         return {queue.name: queue for queue in self.engine.shares().queues}
 
@@ -248,7 +259,7 @@ class Cluster:
 
     def has_queue_limits(self, pod: Pod) -> bool:
         """Whether the pod's own scheduler limits queues. The other scheduler's limits do not concern it."""
-        return not _LIMIT_QUEUES.isdisjoint(self.view.plugins_of(pod.scheduler_name))
+        return self.view.limits_shares(pod.scheduler_name)
 
     @cached_property
     def admitted(self) -> list[Job]:
@@ -281,12 +292,28 @@ class Cluster:
         """The entity that the scheduler tries: the root group, or else the job's first pending pod."""
         return goal.job.root or goal.pending[0].entity_key
 
+    def needed(self, group: EntityKey | None, barred: Container[EntityKey] = ()) -> list[Pod]:
+        """The smallest pending pods that would give the group its minimum.
+
+        If the group has a choice, this passes over the pods that can never fit, and over the ``barred`` groups.
+        """
+
+        def is_possible(part: Group, way: Way) -> bool:
+            return part.key not in barred and self.nodes.could_hold(way.pods, part.topology_key)
+
+        if group is None:
+            return []
+        smallest = self.jobs.needed(group)
+        has_choice = len(smallest) < len(self.jobs.pending(self.jobs.below(group)))
+        return self.jobs.needed(group, is_possible) if has_choice else smallest
+
     def attempt(self, goal: Goal) -> Attempt:
         key = self.entity_of(goal)
         if self.jobs.in_sessions(goal.pending[0]):
             return of_session(self.session.get(key) or Diagnosis(), goal)
         state = self.state_of(key)
-        attempt = of_cycle(self.core.evaluate(key), goal)
+        category = partial(self.view.refusal_category, goal.pending[0].scheduler_name)
+        attempt = of_cycle(self.core.evaluate(key), goal, category, partial(self.needed, goal.group))
         if state is not None and state.reason:
             attempt.queue = attempt.queue or state.reason
         return attempt

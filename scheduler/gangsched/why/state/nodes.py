@@ -16,6 +16,7 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
 from gangsched_framework.columns import Mask
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any
+from gangsched_framework.minimums import size_of
 from gangsched_framework.objects import Node, Pod, PodSpec, Taint
 from gangsched_framework.pod_spec import NodeSelectorTerm
 from gangsched_framework.resources import PODS
@@ -109,17 +110,34 @@ class Nodes:
         slots: Amounts = np.min([have(name) // value for name, value in requests_of(pod.spec).items()], axis=0)
         return slots
 
-    def pack(self, shapes: Sequence[list[Pod]], *, rules: bool, rows: list[int] | None = None) -> list[Pod]:
+    def hardest_first(self, pods: Iterable[Pod]) -> list[list[Pod]]:
+        """The shapes of the pods: those with the fewest allowed nodes first, and then the largest."""
+        shapes = sorted(shapes_of(pods), key=lambda shape: size_of(shape[:1]), reverse=True)
+        return sorted(shapes, key=lambda shape: int(self.allowed(shape[0]).sum()))
+
+    def could_hold(self, pods: Sequence[Pod], label: str) -> bool:
+        """Whether the pods would fit if every other job ended, within one domain of the ``label`` if there is one."""
+        if not pods:
+            return True
+        shapes, profile = self.hardest_first(pods), self._view.profiles.get(pods[0].scheduler_name)
+        if not label or profile is None or not profile.generates_placements:
+            return not self.pack(shapes, rules=True, empty=True)
+        return any(not self.pack(shapes, rules=True, rows=rows, empty=True) for rows in self.domains(label).values())
+
+    def pack(
+        self, shapes: Sequence[list[Pod]], *, rules: bool, rows: list[int] | None = None, empty: bool = False
+    ) -> list[Pod]:
         """Pack the pods first-fit in the order of ``shapes``, and return those that do not fit.
 
-        With ``rules``, a pod is kept off the nodes that its rules exclude.
+        With ``rules``, a pod is kept off the nodes that its rules exclude. With ``empty``, no other job runs.
         """
+        have = self.usable if empty else self.free
         within = slice(None) if rows is None else rows
         free: dict[str, Amounts] = {}
         left: list[Pod] = []
         for pods in shapes:
             requests = requests_of(pods[0].spec)
-            free = {name: self.free(name)[within] for name in requests} | free
+            free = {name: have(name)[within] for name in requests} | free
             slots = np.min([free[name] // value for name, value in requests.items()], axis=0)
             if rules:
                 slots *= self.allowed(pods[0])[within]
