@@ -285,7 +285,7 @@ WITH_CAUSES = run("a", *QUEUES, causes=split(capacity=1))
     [
         (charts.over_time, (LONG_NAMES, 0, 300)),
         (charts.gpu_time, (LONG_NAMES[:2],)),
-        (charts.timeline, ([run("a", *ROWS)], ROWS)),
+        (charts.timeline, ([run("a", *ROWS)], run("a", *ROWS).whole_rows)),
         (causes_over_time, ([WITH_CAUSES], ["a"], 0, 300)),
     ],
 )
