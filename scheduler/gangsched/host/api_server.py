@@ -46,7 +46,7 @@ from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.pools import check_pool
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, note_kueue
-from gangsched.manifests.workloads.idle_fields import idle_at_deletion
+from gangsched.manifests.workloads.idle_fields import idle_at_creation, idle_at_deletion
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, Pool, PriorityClass, ResourceQuota
 from gangsched_framework.resources import NOTHING
@@ -404,6 +404,9 @@ class ApiServer:
                 self._put(obj, replace=replace)
             elif (wanted := plan.kept[identity_of(obj)]) and (pod := self.admission.pod(wanted.key)):
                 self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
+        for key, record in plan.records.items():
+            if idle := idle_at_creation(record.manifest, key.split("/")[1], self.jobs.pods()):
+                self.warn(f"{key}: {idle}")
         for warning in plan.warnings:
             self._decoder.tell(warning)
         self._end_request()
@@ -568,7 +571,7 @@ class ApiServer:
             elif isinstance(obj, Group):
                 self.lifecycle.delete(obj)
         if isinstance(found, Expansion):
-            self.workloads.finished(found.key)
+            self.job_ends.finish(found.key)
         self._end_request()
 
     def end_due_work(self) -> None:

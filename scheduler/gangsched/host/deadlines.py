@@ -25,7 +25,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.deadlines import deadline_of, deadlines_of_children
 from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
-from gangsched_framework.durations import SECOND
+from gangsched_framework.durations import LATEST, SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.saved_state import State
@@ -49,14 +49,14 @@ class Deadlines(Controller):
         self._children: dict[str, tuple[str, ...]] = {}  # of each applied workload: its Jobs that have a deadline
         self._expiries: dict[str, dict[str, int]] = {}  # of each workload: how often each timer has fired
         self._watches_pods = False
-        self._is_paused = False
+        self.is_paused = False
 
     def pause(self) -> None:
         """Let no deadline pass until ``resume``."""
-        self._is_paused = True
+        self.is_paused = True
 
     def resume(self) -> None:
-        self._is_paused = False
+        self.is_paused = False
         while self._overdue:
             self._timers.set(*self._overdue.popitem())
 
@@ -64,7 +64,7 @@ class Deadlines(Controller):
         return self._timers.next_due() if self._timers.times and self._is_on() else None
 
     def _is_on(self) -> bool:
-        return not self._is_paused and self._ends.may_stop_pods()
+        return not self.is_paused and self._ends.may_stop_pods()
 
     def covers(self, pod: Pod) -> bool:
         """Whether a deadline is running for the pod or for one of its owners."""
@@ -144,7 +144,7 @@ class Deadlines(Controller):
             self._children[key] = tuple(deadlines)
         for child, seconds in deadlines.items():
             own_start = self._starts.times[child] = max(start, self._starts.times.get(child) or start)
-            self._timers.set(child, own_start + seconds * SECOND)
+            self._set(child, own_start + seconds * SECOND, is_dumped=False)
 
     def _start_of_applied(self, key: str) -> int | None:
         gates = self._lifecycle.admission.gates
@@ -176,7 +176,7 @@ class Deadlines(Controller):
         self._cancel(key)
         if is_dumped and time <= self._core.now and not self._lifecycle.clock.enabled:
             self._overdue[key] = time
-        else:
+        elif time <= LATEST:
             self._timers.set(key, time)
 
     def _cancel(self, key: str) -> None:
@@ -257,7 +257,7 @@ class Deadlines(Controller):
             "children": self._children.copy(),
             "expiries": {key: counts.copy() for key, counts in self._expiries.items()},
             "watches_pods": self._watches_pods,
-            "is_paused": self._is_paused,
+            "is_paused": self.is_paused,
         }
 
     def restore_state(self, state: State | None) -> None:
@@ -266,7 +266,7 @@ class Deadlines(Controller):
             return
         self._timers, self._overdue = Timers(state["timers"]), state["overdue"]
         self._starts.times, self._starts.changed = state["starts"], state["changed"]
-        self._children, self._expiries, self._is_paused = state["children"], state["expiries"], state["is_paused"]
+        self._children, self._expiries, self.is_paused = state["children"], state["expiries"], state["is_paused"]
         if state["watches_pods"]:
             self._watch_pods()
 

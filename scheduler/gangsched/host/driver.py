@@ -21,6 +21,7 @@ from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.playback import Playback, PlayedEngine
 from gangsched.host.tried import Tried, wait_of
+from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import QueueState
 
@@ -29,6 +30,8 @@ EVICTIONS_AT_ONE_INSTANT = 100
 
 ``Loops`` notices most loops sooner. It misses those in which the user's own code creates the victim again.
 """
+_LONGEST_WAIT_FOR_FLUSH = 330 * SECOND
+"""The queue retries a job that has been unschedulable for five minutes, and looks for such jobs every 30 seconds."""
 
 
 class _Engine(PlayedEngine, Protocol):
@@ -119,7 +122,7 @@ class Driver:
         """
         core, lifecycle = self._engine.core, self._engine.lifecycle
         due, awaited = core.next_due(), lifecycle.next_timer(awaited_only=True)
-        if due is None or (awaited is not None and awaited <= due):
+        if due is None or (awaited is not None and awaited <= due) or self._flush_may_pass_a_deadline(tried):
             return False
         timer = lifecycle.next_timer()
         of_gates = [gate.next_due() for gate in lifecycle.admission.gates]
@@ -130,6 +133,14 @@ class Driver:
         if lifecycle.next_due() is not None:
             self._engine.api_server.end_due_work()
         return True
+
+    def _flush_may_pass_a_deadline(self, tried: Tried) -> bool:
+        """Whether only the periodic retry of unschedulable jobs is left, and a deadline or a TTL may come before it."""
+        engine, deadlines = self._engine, self._engine.api_server.deadlines
+        times = () if deadlines.is_paused else (deadlines.next_due(), engine.lifecycle.next_cleanup())
+        if not any(time is not None and time - engine.core.now <= _LONGEST_WAIT_FOR_FLUSH for time in times):
+            return False
+        return not engine.has_untried({*tried, *(entity.key for entity in engine.queue_state().parked)})
 
     # --- cycles -------------------------------------------------------------------------------------------------------
 

@@ -18,6 +18,7 @@ from gangsched.manifests.workloads.job.failure import INDEXES_FAILED
 from gangsched.manifests.workloads.job.status import (
     COMPLETED,
     DEADLINE_EXCEEDED,
+    FAILED_INDEXES,
     Ending,
     JobStatus,
     count_within,
@@ -173,6 +174,15 @@ class JobEnds(Controller):
         workloads.removed_by[key] = ending.rule or "completions"
         self._lifecycle.end_workload(key, ending)
 
+    def finish(self, key: str) -> None:
+        """End a workload whose remaining pods have all succeeded. A Job with a failed index still fails."""
+        if key not in self._workloads.ends and self._workloads.done(key).abandoned and self._has_lost_an_index(key):
+            self._lifecycle.end_workload(key, FAILED_INDEXES)
+        self._workloads.finished(key)
+
+    def _has_lost_an_index(self, key: str) -> bool:
+        return any(name.endswith(INDEXES_FAILED) for name in self._victims.used_by(key))
+
     # --- ttlSecondsAfterFinished --------------------------------------------------------------------------------------
 
     def next_cleanup(self) -> int | None:
@@ -207,8 +217,7 @@ class JobEnds(Controller):
         # A checkpoint of 0.6.0 or earlier does not say when a workload has ended, so a TTL counts from now.
         workloads, effects = self._workloads, self._victims.effects
         for key in effects.failed:
-            has_only_lost_an_index = any(name.endswith(INDEXES_FAILED) for name in self._victims.used_by(key))
-            if workloads.is_finished(key) or not has_only_lost_an_index:
+            if workloads.is_finished(key) or not self._has_lost_an_index(key):
                 workloads.note_end(key, Ending("failed", text=effects.explanations.get(key, "")))
         for key in workloads.applied:
             if workloads.is_finished(key):

@@ -34,7 +34,9 @@ from gangsched.host.submitted_job import COMPLETED
 from gangsched.host.victims import Outcome, Victims, has_controller
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.own_annotations import time_to_stop_of
+from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
 from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import PluginError
@@ -238,6 +240,8 @@ class Lifecycle:
         outcome = self.victims.outcome_of_end(key, ending)
         if ending.state == "failed":
             self._carry_out(outcome)
+            for observer in () if outcome.lost or outcome.had_failed else self.observers:
+                observer.workload_failed(key)
             return
         self.records.end(outcome.lost, "succeeded", "SuccessPolicy" if ending.rule else COMPLETED)
         for pod in sorted(outcome.lost, key=lambda pod: bool(pod.node_name)):
@@ -310,6 +314,9 @@ class Lifecycle:
             elif isinstance(decision, SetGroupPhase):
                 self.has_work = True
                 self.admission.wake(decision.group)
+            elif isinstance(decision, Evict) and (victim := self._core.pod(decision.pod)) is not None:
+                if victim.deleting and (idle := idle_at_termination(self.workloads.manifest(workload_key(victim)))):
+                    self._decoder.tell(idle)
 
     def _note_pod_left(self, key: str) -> None:
         self.has_work = True

@@ -69,6 +69,9 @@ class Observer:
     def failed(self, pods: Sequence[Pod]) -> None:
         """A job has failed. ``lost`` was called for each of these, its last pods."""
 
+    def workload_failed(self, key: str) -> None:
+        """The workload ``Kind/namespace/name`` has failed without losing a pod."""
+
     def unneeded(self, pod: Pod) -> None:
         """The pod was still waiting when its job ended."""
 

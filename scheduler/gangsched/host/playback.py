@@ -31,7 +31,7 @@ Gangs that block each other's nodes time out, and may find all their nodes in a 
 """
 
 LONGEST_REFUSAL_PLAYED = 24 * 3600 * SECOND
-"""If only the expiry of a refusal is ahead, and it is further away than this, time skips the retries before it."""
+"""If only the expiry of a refusal or a deadline is ahead, further away than this, time skips the retries."""
 
 
 class PlayedEngine(Protocol):
@@ -63,6 +63,7 @@ class Playback(Observer):
         self._tried_since = engine.core.now
         self._expiry: int | None = None  # when a refusal expires; looked up only once every job has been tried
         self._loop_evictions = 0
+        self._skips_to_deadline = False
         self._has_just_looped = False
         self._is_only_retrying = False  # whether `try_again` was called since the last change
         engine.api_server.watch(self)
@@ -94,7 +95,14 @@ class Playback(Observer):
 
     def next_instant(self, arrival: int | None = None) -> int | None:
         """The time of the next arrival, end or retry. None if nothing more can change."""
-        coming = [time for time in (arrival, self._lifecycle.clock.next_due()) if time is not None]
+        deadline = self._engine.api_server.deadlines.next_due()
+        time = self._next_change(arrival, None if deadline is None else max(deadline, self._core.now))
+        # A TTL runs out on the way, but keeps no simulation going.
+        cleanup = self._lifecycle.next_cleanup()
+        return time if time is None or cleanup is None else min(time, max(cleanup, self._core.now))
+
+    def _next_change(self, arrival: int | None, deadline: int | None) -> int | None:
+        coming = [time for time in (arrival, self._lifecycle.clock.next_due(), deadline) if time is not None]
         if self._is_stuck_in_loop():
             self.skipped_loops = True
             return min(coming, default=None)
@@ -106,12 +114,17 @@ class Playback(Observer):
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
         # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.
-        goes_on = bool(coming) or self._needs_retries()
+        goes_on = (bool(coming) and not self._is_only_a_far_deadline(coming, deadline)) or self._needs_retries()
+        self._skips_to_deadline = bool(coming) and not goes_on
         if goes_on and not self._skips_to_expiry() and (due := self._core.next_due()) is not None:
             coming.append(due)
         if self._expiry is not None and self._expiry > self._core.now:
             coming.append(self._expiry)
         return min(coming, default=None)
+
+    def _is_only_a_far_deadline(self, coming: list[int], deadline: int | None) -> bool:
+        """Whether the retries until then may be left out. A job that never fits may have a deadline of decades."""
+        return deadline is not None and set(coming) == {deadline} and deadline - self._core.now > LONGEST_REFUSAL_PLAYED
 
     def _needs_retries(self) -> bool:
         """Whether a retry may still start a job: one is untried, or was refused for a reason that expires."""
@@ -140,7 +153,7 @@ class Playback(Observer):
 
     def pass_time(self, time: int) -> None:
         """Call this before the instant at ``time``. If time skips over retries, the timers in between fire."""
-        if self._is_stuck_in_loop() or self._skips_to_expiry():
+        if self._is_stuck_in_loop() or self._skips_to_expiry() or self._skips_to_deadline:
             self._core.advance(time - self._core.now)
         self._has_just_looped = False
 

@@ -195,7 +195,7 @@ class Victims:
             effects.restarted.pop(key, None)
         if keeps_pods:
             workloads.note_end(key, ending)
-            return Outcome()
+            return Outcome(had_failed=had_failed)
         if caveat := caveat_on_deadline(manifest):
             effects.caveats[key] = caveat
         # A pod that somebody else has deleted leaves in its own time.

@@ -1,7 +1,7 @@
 """Decides whether a trace removes a workload's pods itself, from the lines that follow a change of that workload.
 
-Until 0.3.0 no controller removed a workload's pods, so a trace of those releases names them on later lines. Two kinds
-of line are no such sign: one that fails a pod, and one that names a pod which its controller has created again.
+Until 0.3.0 no controller removed a workload's pods, so a trace of those releases names them on later lines. A line
+is no such sign if it fails a pod, finishes one that the change leaves running, or names one that was created again.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ class LineIndex:
 
     def __init__(self, read_ahead: Callable[[], None] = lambda: None) -> None:
         self._read_ahead = read_ahead
-        self._mentions: dict[object, list[tuple[int, bool]]] = {}
+        self._mentions: dict[object, list[tuple[int, str]]] = {}
         self._manifests: dict[object, list[tuple[int, Raw]]] = {}
 
-    def note_mention(self, identity: object, line: int, *, fails: bool) -> None:
-        self._mentions.setdefault(identity, []).append((line, fails))
+    def note_mention(self, identity: object, line: int, phase: str) -> None:
+        self._mentions.setdefault(identity, []).append((line, phase))
 
     def note_workload(self, identity: object, line: int, manifest: Raw) -> None:
         self._manifests.setdefault(identity, []).append((line, manifest))
 
-    def next_mention(self, identity: object, after: int) -> tuple[int, bool] | None:
-        """Return the next line that updates or deletes the pod or group, and whether it fails the pod."""
+    def next_mention(self, identity: object, after: int) -> tuple[int, str] | None:
+        """Return the next line that updates or deletes the pod or group, and the phase that an update sets."""
         self._read_ahead()
         mentions = self._mentions.get(identity, [])
         index = bisect_right(mentions, after, key=_line_of)
@@ -55,19 +55,24 @@ class LaterLines:
     workload: object
     line: int
 
-    def names_after_update(self, identity: object, creates_again: Callable[[Iterator[Raw]], bool]) -> bool:
+    def names_after_update(
+        self, identity: object, creates_again: Callable[[Iterator[Raw]], bool], *, stays: bool
+    ) -> bool:
         """Whether a later line manages this very pod or group, and not a later one of its name.
 
         ``creates_again`` says whether the workload's manifests up to that line would create the object again.
+        ``stays`` is True if the update itself leaves the object alone.
         """
         if (mention := self.index.next_mention(identity, self.line)) is None:
             return False
-        line, fails = mention
-        return not fails and not creates_again(self.index.manifests_between(self.workload, self.line, line))
+        line, phase = mention
+        if phase == "Failed" or (phase == "Succeeded" and stays):
+            return False
+        return not creates_again(self.index.manifests_between(self.workload, self.line, line))
 
     def names_after_deletion(self, identity: object) -> bool:
         """Whether a later line manages this pod or group. A failure in a later run of the workload does not."""
         if (mention := self.index.next_mention(identity, self.line)) is None:
             return False
-        line, fails = mention
-        return not (fails and any(self.index.manifests_between(self.workload, self.line, line)))
+        line, phase = mention
+        return not (phase == "Failed" and any(self.index.manifests_between(self.workload, self.line, line)))

@@ -199,9 +199,9 @@ class NativeTrace:
             if verb != "delete" and isinstance(item, Mapping) and self._decoder.context.kinds.expands(item):
                 self._index.note_workload(identity_in(item), line, item)
             elif verb != "add":
-                fails = verb == "update" and text_at(item, "status", "phase") == "Failed"
+                phase = text_at(item, "status", "phase") if verb == "update" else ""
                 for identity in _pods_and_groups_meant(verb, item):
-                    self._index.note_mention(identity, line, fails=fails)
+                    self._index.note_mention(identity, line, phase)
 
     def _whole_lines(self, lines: Iterator[tuple[int, str]]) -> Iterator[tuple[int, str]]:
         """The lines of a recording. The last one is dropped if it is incomplete, as after the recorder was killed."""

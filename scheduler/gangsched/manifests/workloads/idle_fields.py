@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from gangsched.documents.errors import Step, describe
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.objects.selectors import label_selector
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.lost_pods import number_at
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import path_text
+from gangsched_framework.objects import Pod
 
 _INDEXES = re.compile(r"([0-9]+(-[0-9]+)?(,|$))*")
 _RETENTION = "persistentVolumeClaimRetentionPolicy"
@@ -68,7 +71,17 @@ def idle_at_deletion(manifest: Raw | None) -> str:
 def idle_at_termination(manifest: Raw | None) -> str:
     """Return a warning for a workload whose pod has begun to terminate, or ''."""
     is_idle = dig(manifest, "spec", "podReplacementPolicy") == "TerminatingOrFailed"
-    return "spec.podReplacementPolicy is not modelled, so no pod is replaced while it terminates" if is_idle else ""
+    return "a Job's podReplacementPolicy is not modelled, so no terminating pod is replaced" if is_idle else ""
+
+
+def idle_at_creation(manifest: Raw | None, namespace: str, pods: Iterable[Pod]) -> str:
+    """Return a warning for a Job that would adopt one of the cluster's ``pods``, or ''."""
+    if not dig(manifest, "spec", "manualSelector"):
+        return ""
+    selector = label_selector(dig(manifest, "spec", "selector") or {})
+    orphans = (pod for pod in pods if pod.owner is None and pod.namespace == namespace)
+    match = next((pod for pod in orphans if selector.matches(pod.labels)), None)
+    return "" if match is None else f"spec.manualSelector is not modelled, so it does not adopt pod/{match.name}"
 
 
 def _deletes_claims(manifest: Raw | None, when: str) -> bool:

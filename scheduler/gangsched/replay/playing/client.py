@@ -11,9 +11,11 @@ from attrs import evolve
 from gangsched.api import Engine
 from gangsched.documents.errors import invalid
 from gangsched.host.batches import Batch
+from gangsched.host.eviction_effects import holder_of
+from gangsched.host.job_ends import TTL
 from gangsched.host.observer import Observer
 from gangsched.host.targets import Deletion
-from gangsched.manifests.dumps.facts import has_server_uid, key_of_manifest
+from gangsched.manifests.dumps.facts import has_server_uid, key_of_manifest, workload_key
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.fields import Raw
 from gangsched.traces.annotations import at, check_group, duration_of
@@ -44,6 +46,9 @@ class Client(Observer):
 
     def send(self, event: TraceEvent) -> int:
         """Returns the number of objects that the event has changed."""
+        if self._api.workloads.removed_by and event.verb != "add" and (remover := self._remover_of(event)):
+            self._skip_removed(event, remover)
+            return 0
         if event.manifest is not None:
             return self._send_manifest(event, event.manifest)
         if event.verb == "add":
@@ -52,6 +57,25 @@ class Client(Observer):
         else:
             self._change(event)
         return 1
+
+    def _remover_of(self, event: TraceEvent) -> str:
+        """Return the workload or pod whose deadline, TTL or rule has removed the object of the event, or ''."""
+        workloads, identity = self._api.workloads, event.identity
+        if event.manifest is not None:
+            key = key_of_manifest(event.manifest.content)
+            return key if workloads.removed_by.get(key) == TTL else ""
+        if identity.kind not in ("Pod", "PodGroup"):
+            return ""
+        if not isinstance(known := self.known.get(identity), Pod | Group):
+            return workloads.remover_of(identity.namespace, identity.name)
+        key = holder_of(known) if isinstance(known, Pod) else workload_key(known)
+        return key if key in workloads.removed_by and self._api.admission.known(known) is None else ""
+
+    def _skip_removed(self, event: TraceEvent, remover: str) -> None:
+        problem = at(event.identity, invalid(self._api.workloads.why_removed(remover)))
+        self._complaints.warn(event.line, problem, "the event is skipped")
+        if event.verb == "delete" and event.identity in self.known:  # the trace may use the name again
+            self._api.remove(self.known[event.identity])
 
     # --- objects ------------------------------------------------------------------------------------------------------
 

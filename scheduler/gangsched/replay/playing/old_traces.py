@@ -296,8 +296,13 @@ class OldTraceClient(Client):
             return any(later.names_after_deletion(Identity.of(obj)) for obj in objects)
         self._wanted.clear()
         dropped = set(map(Identity.of, deleted))
+        suspends = self._api.workloads.kinds.is_suspended(manifest.content)
         return any(
-            later.names_after_update(each, partial(self._creates_again, each, manifest.content, each in dropped))
+            later.names_after_update(
+                each,
+                partial(self._creates_again, each, manifest.content, each in dropped),
+                stays=each not in dropped and not suspends,
+            )
             for each in map(Identity.of, objects)
         )
 

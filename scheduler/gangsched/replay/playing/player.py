@@ -198,7 +198,11 @@ class Player(Observer):
         return None
 
     def _has_work_ahead(self) -> bool:
-        return self._next_event is not None or self.engine.api_server.progress.next_due() is not None
+        return self._next_event is not None or self._has_end_ahead()
+
+    def _has_end_ahead(self) -> bool:
+        api = self.engine.api_server
+        return api.progress.next_due() is not None or api.deadlines.next_due() is not None
 
     def _waits_for_repair(self) -> bool:
         """Whether a node that will come back may let a job start, or is still paid for until its pool removes it."""
@@ -337,7 +341,7 @@ class Player(Observer):
 
     def _result(self) -> ReplayResult:
         end = self._playback.last_change
-        work_left = self.engine.api_server.progress.next_due() is not None
+        work_left = self._has_end_ahead()
         has_timer = self._playback.awaits_timer()
         is_cut = self._next_event is not None or work_left or has_timer or self._waits_past_the_cut()
         if self.failures is not None and self.failures.is_hopeless:

@@ -99,8 +99,9 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
     old, new = Cluster(unchanged).jobs.by_name, Cluster(changed).jobs.by_name
     had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
     autoscalers = Autoscalers(Cluster(unchanged.fork())) if has_autoscaler(Cluster(unchanged).facts) else None
-    unchanged.run()
-    changed.run()
+    for engine in (unchanged, changed):
+        engine.api_server.deadlines.pause()  # the question is about now, although a run may wait for a node to boot
+        engine.run()
     answers = _answers(changed, had_pods, autoscalers)
     victims = {**_new_victims(unchanged, changed), **drained}
     effects = []

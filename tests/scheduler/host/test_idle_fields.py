@@ -1,0 +1,83 @@
+"""A field that is not modelled is named in a warning when it would act, and not before."""
+
+import pytest
+
+from tests.scheduler.host.running import HIGH, URGENT, app, ran, then
+from tests.scheduler.replay.noted import replayed
+from tests.scheduler.why.manifests import loaded, node, obj, pod, template
+from tests.scheduler.why.situations import plain
+
+CLAIMS = [
+    {"metadata": {"name": "d"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 1}}}}
+]
+
+
+def names(engine, field):
+    return any(field in line for line in engine.warnings)
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "field"),
+    [
+        ("Deployment", {"strategy": {"rollingUpdate": {"maxSurge": 1}}}, "maxSurge"),
+        ("Deployment", {"strategy": {"rollingUpdate": {"maxUnavailable": 0}}}, "maxUnavailable"),
+        ("Deployment", {"strategy": {"type": "RollingUpdate"}}, "strategy.type"),
+        ("Deployment", {"minReadySeconds": 5}, "minReadySeconds"),
+        ("Deployment", {"minReadySeconds": 5, "strategy": {"type": "Recreate"}}, ""),
+        ("StatefulSet", {"updateStrategy": {"rollingUpdate": {"maxUnavailable": 2}}}, "maxUnavailable"),
+    ],
+)
+def test_the_pace_of_a_rollout(kind, spec, field):
+    engine = then(ran(node("n"), app(kind, "a", template(1), **spec)), app(kind, "a", template(1), replicas=2, **spec))
+    assert not engine.warnings
+    assert names(then(engine, app(kind, "a", template(2), replicas=2, **spec)), field) == bool(field)
+
+
+@pytest.mark.parametrize(
+    ("policy", "replicas", "warns"), [("OrderedReady", 2, True), ("OrderedReady", 1, False), ("Parallel", 2, False)]
+)
+def test_the_delay_between_ordered_pods(policy, replicas, warns):
+    engine = loaded(app("StatefulSet", "a", replicas=replicas, podManagementPolicy=policy, minReadySeconds=5))
+    assert names(engine, "minReadySeconds") == warns
+
+
+@pytest.mark.parametrize("policy", ["Delete", "Retain"])
+def test_the_retention_of_claims(policy):
+    retention = {"whenScaled": policy, "whenDeleted": policy}
+    spec = {"volumeClaimTemplates": CLAIMS, "persistentVolumeClaimRetentionPolicy": retention}
+    engine = loaded(app("StatefulSet", "a", replicas=2, **spec))
+    assert not names(engine, "RetentionPolicy")
+    engine.apply(app("StatefulSet", "a", replicas=1, **spec))
+    assert (names(engine, "whenScaled"), names(engine, "whenDeleted")) == (policy == "Delete", False)
+    engine.delete("statefulset/a")
+    assert names(engine, "whenDeleted") == (policy == "Delete")
+
+
+@pytest.mark.parametrize(
+    ("policy", "grace", "warns"),
+    [("TerminatingOrFailed", 30, True), ("TerminatingOrFailed", 0, False), ("Failed", 30, False)],
+)
+def test_the_replacement_of_a_terminating_pod(policy, grace, warns, tmp_path):
+    first = ({"t": 0, "add": each} for each in (node("a"), HIGH, plain(podReplacementPolicy=policy)))
+    assert names(replayed(tmp_path, [*first, {"t": 5, "add": URGENT}], grace=grace), "podReplacementPolicy") == warns
+
+
+@pytest.mark.parametrize("label", ["x", "y"])
+def test_a_selector_that_would_adopt_a_pod(label):
+    work = plain(
+        each=template(meta={"labels": {"app": "x"}}), manualSelector=True, selector={"matchLabels": {"app": "x"}}
+    )
+    assert names(loaded(work, pod("p", meta={"labels": {"app": label}})), "manualSelector") == (label == "x")
+
+
+def test_a_success_policy_that_is_unreadable_or_in_a_job_set():
+    work = plain(completionMode="Indexed", successPolicy={"rules": [{"succeededIndexes": "first"}]})
+    assert names(loaded(work), "succeededIndexes")
+    children = [{"name": "w", "template": {"spec": work["spec"]}}]
+    job_set = obj("jobset.x-k8s.io/v1alpha2", "JobSet", "s", spec={"replicatedJobs": children})
+    assert names(loaded(job_set), "successPolicy is not modelled")
+
+
+def test_a_deadline_in_the_template_of_a_service():
+    engine = ran(node("n"), app("Deployment", "a", template(activeDeadlineSeconds=5)), finish_by_duration=True)
+    assert (engine.now, names(engine, "activeDeadlineSeconds")) == (0, True)
