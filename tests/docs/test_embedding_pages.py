@@ -6,6 +6,7 @@ import sys
 from datetime import timedelta
 from importlib.metadata import EntryPoint
 from types import ModuleType, SimpleNamespace
+from typing import Protocol
 
 import pytest
 import yaml
@@ -93,10 +94,14 @@ def test_the_plugin_of_the_reference_works_when_installed(read, monkeypatch, for
     assert engine.bindings == {"default/p": "n2"}
 
 
+def is_protocol(value):
+    return inspect.isclass(value) and Protocol in value.__bases__
+
+
 def test_the_table_of_extension_points_has_the_contracts_signatures():
     table = pages.text_of("docs/reference/plugins.md#extension-points")
     listed = dict(re.findall(r"`(\w+)\(([\w, ]+)\)`", "".join(re.findall(r"^\|.*?\|", table, re.M))))
-    protocols = [each for module in (interface, backfill) for each in vars(module).values() if inspect.isclass(each)]
+    protocols = [each for module in (interface, backfill) for each in vars(module).values() if is_protocol(each)]
     methods = {name: method for each in protocols for name, method in vars(each).items()}
     assert len(listed) > 20
     for name in listed.keys() - {"sort_key", "tenant_key", "job_key"}:  # these take only what they sort
