@@ -198,7 +198,7 @@ def read_run(path: File) -> Run:
     shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
     parts = _parts(groups, pods, summary)
     whole = _whole_jobs(files["whole_jobs"], summary) if "whole_jobs" in files else recount(parts, summary)
-    jobs = _with_time_queued([part.row for part in parts], whole)
+    jobs = _completed([part.row for part in parts], whole)
     bins = _table(folder / "causes.csv", *BIN_COLUMNS, numbers=_NUMBERS_OF_BINS) if "causes" in summary else []
     until = options["until"]
     cut = round(until * SECOND) if until is not None and summary["end_seconds"] >= until else None
@@ -236,16 +236,19 @@ def _whole_jobs(file: Path, summary: Row) -> list[Row]:
     return rows
 
 
-def _with_time_queued(jobs: list[Row], whole: list[Row]) -> list[Row]:
-    """Give each row of ``jobs`` the time queued of its whole job."""
+def _completed(jobs: list[Row], whole: list[Row]) -> list[Row]:
+    """Give each row of ``jobs`` the time queued of its whole job, and a lone pod the CPUs that pods.csv lacks."""
     own = OwnColumns.among(whole[0] if whole else ())
 
     def key_of(row: Row) -> object:
         return root if is_tree(root := row.get(own.root)) else (row["job"], row["created"])
 
-    times = {key_of(job): job[own.queued] for job in whole}
+    by_key = {key_of(job): job for job in whole}
     for row in jobs:
-        row[own.queued] = times.get(key_of(row))
+        if (job := by_key.get(key_of(row))) is not None:
+            row[own.queued] = job[own.queued]
+            if job["job"] == row["job"]:
+                row["cpus"] = job["cpus"]
     return jobs
 
 

@@ -32,6 +32,8 @@ LOST = "lost_gpu_seconds"
 """The column for the GPU time that a job, or one run of a pod, has lost."""
 EVICTION_COLUMNS = ("time", "pod", "node", "job", "id", "queue", "by", "by_id", "by_queue")
 CAPACITY_COLUMNS = ("time", "gpus", "cpus")
+_SECONDS = r"([0-9]{1,20}(?:\.[0-9]+)?(?:e-[0-9]+)?)"
+_SPAN = re.compile(rf"{_SECONDS}\.\.{_SECONDS}")
 
 
 class OwnColumns(NamedTuple):
@@ -165,8 +167,10 @@ def spans_text(spans: Iterable[Span]) -> str:
 
 def spans_in(cell: str | None) -> list[tuple[float, float]]:
     """Read a cell of ``spans_text``, in seconds. Raises ValueError."""
-    pairs = (text.partition("..") for text in (cell or "").split())
-    return [(float(start), float(end)) for start, _, end in pairs]
+    spans = [_SPAN.fullmatch(text) for text in (cell or "").split()]
+    if not all(spans):
+        raise ValueError(f"queued_again: found {cell!r}, but expected spans of seconds such as 100..160")
+    return [(float(span[1]), float(span[2])) for span in spans if span]
 
 
 def _rows(records: Records, jobs: Sequence[JobRecord]) -> Iterator[Row]:
