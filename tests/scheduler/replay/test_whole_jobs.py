@@ -15,6 +15,7 @@ from gangsched.host.observer import Observer
 from gangsched.replay.results import folder
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME, EntityKey
+from tests import kueue_manifests as kueue
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
 
 ROOT = "compositepodgroup/default/t"
@@ -139,7 +140,7 @@ def test_the_summary_counts_the_tree_and_lists_its_optional_gang_apart():
 
 def test_a_sweep_does_not_miss_a_goal_for_an_optional_gang():
     trace = write(Path("t.jsonl"), added(0, HALF))
-    result = sweep(trace, "1xcpu=4", policies=["fifo"], require="queued_max<=1s")
+    result = sweep(trace, "1xcpu=4", policies=["fifo"], require="queued_max<=1s", processes=1)
     assert cells(result.runs, "jobs never_placed queued_max") == [(1, 0, 0)]
     assert "MISSED" not in str(result)
 
@@ -170,6 +171,16 @@ def test_a_gang_that_outlives_its_finished_tree_may_serve_the_next():
     assert cells(run.whole_jobs, "id created finished") == [(ROOT, 0, 5), (f"{ROOT}#2", 30, 37)]
 
 
+@pytest.mark.parametrize("first_replaced, lost", [(0, [0, 0]), (1, [40]), (2, [40])], ids=["tree", "gang", "pod"])
+def test_progress_is_lost_if_the_same_job_starts_again_with_new_pods(first_replaced, lost):
+    objects = tree(1, child("a"))
+    objects[2]["spec"]["containers"][0]["resources"] = {"limits": {kueue.GPU: 4}}
+    replaced = objects[first_replaced:]
+    run = played(*added(0, [kueue.node("g"), *objects]), *deleted(10, replaced), *added(10, replaced))
+    assert [job["lost_gpu_seconds"] for job in run.whole_jobs] == lost
+    assert run.summary["gpu_seconds"]["useful"] == 440 - sum(lost)
+
+
 def test_a_deletion_is_not_called_an_arrival():
     assert "last arrival at 5s" in str(played(*added(5, HALF)))
     assert "last event at 20s" in str(played(*added(5, HALF), *deleted(20, HALF)))
@@ -196,11 +207,24 @@ def test_the_folder_says_who_evicted_whom():
     ]
 
 
-@pytest.mark.parametrize("policy", ["kube", "kueue"])
-def test_a_preemptor_that_is_a_gang_is_named_by_its_job(policy):
+def test_a_preemptor_that_is_a_gang_is_named_by_its_job():
     rows = [dict(submit=at, duration=50, gpus=8, priority=at, queue="lab") for at in (1, 9)]
-    run = replay_trace(rows, "1x8gpu", policy=policy, quiet=True)
+    run = replay_trace(rows, "1x8gpu", quiet=True)
     assert cells(run.evictions, "id by_id by_queue") == [(*(job["id"] for job in run.whole_jobs), "lab")]
+
+
+def test_kueues_preemptor_is_named_too():
+    queues = kueue.queue("lab", 8, preemption={"withinClusterQueue": "LowerPriority"})
+    start = [
+        kueue.node("g"),
+        kueue.flavor(),
+        *queues,
+        kueue.priority_class(9),
+        kueue.job("low", "lab", 1, 8, seconds=50),
+    ]
+    run = played(*added(0, start), add(5, kueue.job("high", "lab", 1, 8, priority=9, seconds=5)), queues=None)
+    low, high = (job["id"] for job in run.whole_jobs)
+    assert cells(run.evictions, "id by by_id by_queue") == [(low, "job/default/high", high, "lab")]
 
 
 def test_the_log_names_the_groups_that_a_binding_cycle_rolled_back():

@@ -10,6 +10,7 @@ from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
 from gangsched.host.clock import Progress, Work
+from gangsched.host.submitted_job import SubmittedJob
 from gangsched.replay.playing.ledger import Integrals, Ledger, PodRecord, milli_gpus_in
 from gangsched.traces.times import seconds
 from gangsched_framework.gpus import WHOLE_GPU
@@ -95,6 +96,7 @@ class GpuMeter:
         self._engine, self._ledger = engine, ledger
         self._accounts: dict[Work, _Account] = {}
         self._untimed_victims: dict[PodRecord, Loss] = {}
+        self._abandoned: dict[SubmittedJob, _Account] = {}  # of the jobs whose pods were all deleted
         self._useful = self._held = 0
         self.lost_by_run: Counter[PodRecord] = Counter()
         """The GPU time that each run of a pod has lost. It is complete after ``close``."""
@@ -147,6 +149,8 @@ class GpuMeter:
             if not work.running:
                 return
             account = self._accounts[work] = _Account()
+            if self._abandoned:
+                self._discard_earlier_work(self._job_of(work))
         if useful := self._count(account, now):
             account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful))
         if account.progresses and not work.rate[0]:
@@ -166,6 +170,19 @@ class GpuMeter:
         account.setup, account.slowdown, account.done = work.setup, work.slowdown, work.done
         if not work.running and not work.setup:
             del self._accounts[work]  # its progress is saved, and it owes no restart cost
+        if not work.members and account.stretches and (job := self._job_of(work)) is not None:
+            self._abandoned[job] = account
+
+    def _job_of(self, work: Work) -> SubmittedJob | None:
+        member = None if work.root is None else self._engine.api_server.lifecycle.records.member(work.root)
+        return None if member is None else member.job
+
+    def _discard_earlier_work(self, job: SubmittedJob | None) -> None:
+        """Count a job's progress as lost if all its pods were deleted, and new pods now begin its work again."""
+        if job is not None and (account := self._abandoned.pop(job, None)) and job.last_success < account.since:
+            wasted = sum(stretch.useful for stretch in account.stretches)
+            self._useful -= wasted
+            self._share_loss(account, wasted)
 
     def _count(self, account: _Account, now: int) -> int:
         """Count the GPU time since the account's last change. Returns the useful part of that time."""
