@@ -121,9 +121,9 @@ class Deadlines(Controller):
             self._starts.times.pop(each, None)
 
     def _time_workload(self, key: str) -> None:
-        if not self._ends.may_stop_pods() or (manifest := self._workloads.manifest(key)) is None:
+        if self._ends.keeps_run_times or (manifest := self._workloads.manifest(key)) is None:
             return
-        for each in (key, *self._children.get(key, ())):
+        for each in (key, *self._children.get(key, ())) if self._timers.times or self._overdue else ():
             self._cancel(each)
         if self._ends.is_over(key):
             return
@@ -134,7 +134,7 @@ class Deadlines(Controller):
         self._starts.times[key] = start
         if start is not None and seconds is not None:
             self._set(key, start + seconds * SECOND, is_dumped=not is_applied)
-        if start is not None and is_applied:
+        if start is not None and is_applied and self._workloads.kinds.of_key(key).child_kind:
             self._time_children(key, manifest, start)
 
     def _time_children(self, key: str, manifest: Raw, start: int) -> None:
@@ -186,7 +186,8 @@ class Deadlines(Controller):
     # --- when a deadline passes ---------------------------------------------------------------------------------------
 
     def reconcile(self) -> None:
-        self._follow_changes()
+        if self._starts.changed:
+            self._follow_changes()
         if self._timers.times and self._is_on():
             due = list(iter(lambda: self._timers.take_due(self._core.now), None))
             # A workload's own deadline comes first, since it leaves nothing of its parts to restart.
@@ -194,10 +195,9 @@ class Deadlines(Controller):
                 self._stop_pod(key) if key.startswith(_POD) else self._stop_workload(key)
 
     def _follow_changes(self) -> None:
-        if self._starts.changed:
-            changed, self._starts.changed = self._starts.changed, {}
-            for key in changed:
-                self._time_workload(key)
+        changed, self._starts.changed = self._starts.changed, {}
+        for key in changed:
+            self._time_workload(key)
 
     def _stop_pod(self, key: str) -> None:
         pod = self._core.pod(key.removeprefix(_POD))

@@ -72,7 +72,7 @@ class JobEnds(Controller):
         workloads = self._workloads
         if key in workloads.ends:
             return True
-        if self._is_job(key) or not workloads.has_succeeded_pods(key) or self._has_pods(key):
+        if not workloads.has_succeeded_pods(key) or self._is_job(key) or self._has_pods(key):
             return False
         if key not in workloads.applied:
             return not workloads.is_finished(key) and self._ended_here(key) > 0
@@ -93,7 +93,7 @@ class JobEnds(Controller):
         namespace = key.split("/")[1]
         return sum(f"{namespace}/{name}" not in self._workloads.finished_pods for name in self._workloads.done(key))
 
-    def _status(self, key: str, manifest: Raw) -> JobStatus:
+    def _status(self, key: str, manifest: Raw, *, is_past_deadline: bool) -> JobStatus:
         """Return the Job's counts: those that a dump reports, and what has happened since."""
         workloads, spec, is_applied = self._workloads, manifest.get("spec"), key in self._workloads.applied
         done, used = workloads.done(key), self._victims.used_by(key)
@@ -110,6 +110,7 @@ class JobEnds(Controller):
             failed=reported.failed + used.get(RETRIES, 0),
             failed_indexes=reported.failed_indexes + failed_indexes,
             succeeded=succeeded,
+            is_past_deadline=is_past_deadline,
             succeeded_indexes=self._succeeded_indexes(key, manifest) if dig(spec, "successPolicy") else (),
             # Looking for a pod takes time, and matters only once enough of them have succeeded.
             has_pods=succeeded < completions or (key not in workloads.suspended and self._has_pods(key)),
@@ -130,8 +131,10 @@ class JobEnds(Controller):
             # This is a new Job of the name, or a cluster says what has really become of the old one.
             workloads.forget_end(key)
             self._victims.forget_workload(key)
-        if key in workloads.applied:
-            workloads.to_judge[key] = None
+        if (applied := workloads.applied.get(key)) is not None:
+            has_history = key in workloads.ends or workloads.has_succeeded_pods(key) or self._victims.used_by(key)
+            if has_history or dig(applied.manifest, "spec", "completions") == 0:  # else no rule can hold yet
+                workloads.to_judge[key] = None
 
     def workload_deleted(self, key: str) -> None:
         self._ttls.cancel(key)
@@ -156,14 +159,16 @@ class JobEnds(Controller):
             elif key in workloads.starts.times and self.is_over(key):
                 workloads.starts.changed[key] = None
         elif not workloads.is_finished(key) and (manifest := workloads.manifest(key)) is not None:
-            status = self._status(key, manifest)._replace(is_past_deadline=is_past_deadline)
+            status = self._status(key, manifest, is_past_deadline=is_past_deadline)
             ending = judge_job(manifest.get("spec"), status)
             if ending is not None and (self.may_stop_pods() or not self._has_pods(key)):
                 self.end(key, ending)
 
     def end(self, key: str, ending: Ending) -> None:
         """End the workload for good, and stop the pods that it has left."""
-        workloads, has_pods = self._workloads, self._has_pods(key)
+        workloads = self._workloads
+        # A Job that has all its completions can only have the pods that a suspension holds.
+        has_pods = (ending is not COMPLETED or key in workloads.suspended) and self._has_pods(key)
         if ending.state == "complete":
             self._victims.effects.failed.pop(key, None)
             if ending.rule:
@@ -186,7 +191,7 @@ class JobEnds(Controller):
     # --- ttlSecondsAfterFinished --------------------------------------------------------------------------------------
 
     def next_cleanup(self) -> int | None:
-        return self._ttls.next_due()
+        return self._ttls.next_due() if self._ttls.times else None
 
     def _start_ttl(self, key: str) -> None:
         applied = self._workloads.applied.get(key)

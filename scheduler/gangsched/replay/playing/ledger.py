@@ -424,12 +424,18 @@ class Ledger:
             return key, submission or self._workloads[key]
         return record if gang is None else self.job_of(gang) or gang
 
+    def workload_failed(self, key: str) -> None:
+        self._count_failure((key, self._workloads.get(key)))
+
+    def _count_failure(self, job: Hashable) -> None:
+        if job not in self._failed:
+            self._failed.add(job)
+            self.failed_jobs += 1
+
     def job_failed(self, keys: Iterable[str]) -> None:
         """Record that a job has failed. ``keys`` are its last pods. It counts once, even if it loses more pods."""
         records = [self.pods[key] for key in keys]
-        if (job := self._job_of(records[0])) not in self._failed:
-            self._failed.add(job)
-            self.failed_jobs += 1
+        self._count_failure(self._job_of(records[0]))
         for record in records:
             record.failed = True
             if record.gang is not None:

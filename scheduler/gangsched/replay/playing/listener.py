@@ -110,6 +110,9 @@ class Listener(Observer):
     def workload_applied(self, key: str) -> None:
         self._ledger.workload_applied(key)
 
+    def workload_failed(self, key: str) -> None:
+        self._ledger.workload_failed(key)
+
     def workload_deleted(self, key: str) -> None:
         self._ledger.workload_deleted(key)
 
