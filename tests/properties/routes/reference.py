@@ -13,6 +13,8 @@ from tests.properties.routes.story import Outage, Work
 
 SETTLE = 15
 """Seconds in which the scheduler has dealt with a change: the longest backoff, and a few sessions."""
+SETTLE_AFTER_TIMEOUT = 700
+"""The same if a pod may time out at Permit, and then needs the periodic flush, perhaps twice."""
 
 
 def work_of(key):
@@ -40,7 +42,7 @@ class Reference:
         With ``joins``, no cycle runs between the changes of one instant, as in a trace.
         """
         self._joins = joins
-        self.story, self.engine = story, Engine(finish_by_duration=story.timed)
+        self.story, self.engine = story, Engine(finish_by_duration=story.timed, plugins=story.plugins)
         self.things = {thing.name: thing for thing in things or story.cluster}
         self.submitted = {}
         self._lives = {}
@@ -64,12 +66,18 @@ class Reference:
             self._run_to(until)
         return self
 
+    def continue_with(self, engine):
+        """Go on with a copy of the engine."""
+        self.engine = engine
+        engine.on_report.append(lambda report: self._look())
+
     def play_to_end(self, changes):
         """Make the changes. Then go on until no pod that runs will end."""
-        self.play(changes, changes[-1].time + SETTLE)
+        settle = SETTLE_AFTER_TIMEOUT if self.story.plugins else SETTLE
+        self.play(changes, changes[-1].time + settle)
         while (end := self.engine.lifecycle.next_due()) is not None:
             self._run_to(end // SECOND)
-            while self.now < (settled := SETTLE + max(life.left or 0 for life in self.lives())):
+            while self.now < (settled := settle + max(life.left or 0 for life in self.lives())):
                 self._run_to(settled)
         return self
 

@@ -5,10 +5,13 @@ All pods have one size, so without a Topology no answer depends on which of two 
 
 import random
 from collections.abc import Callable
+from datetime import timedelta
 
 from attrs import evolve, frozen
 
 from gangsched.kinds import Reaction, WorkloadKind
+from gangsched_framework.api import wait
+from gangsched_framework.durations import SECOND
 from tests import kueue_manifests
 from tests.kueue_manifests import GPU, HOST, RACK
 from tests.pool_manifests import pool
@@ -91,6 +94,8 @@ class Work:
     suspended: bool = False
     rack: str = ""
     """``required`` or ``preferred``, if it asks Kueue for one rack."""
+    deadline: int | None = None
+    pod_deadline: int | None = None
 
     def template(self, story):
         seconds = self.seconds * story.speed if story.timed and KINDS[self.kind].ends else None
@@ -100,6 +105,8 @@ class Work:
         template["spec"]["priorityClassName"] = f"p{self.priority}"
         template["spec"]["restartPolicy"] = "Never" if KINDS[self.kind].ends else "Always"
         template["spec"]["schedulerName"] = "volcano" if story.scheduler == "volcano" else "default-scheduler"
+        if self.pod_deadline:
+            template["spec"]["activeDeadlineSeconds"] = self.pod_deadline
         if self.rack:
             kueue_manifests.asking(template, **{f"{self.rack}_topology": RACK})
         return template
@@ -116,6 +123,7 @@ class Work:
 
 def job(work, template):
     spec = {"parallelism": work.pods, "completions": work.completions, "backoffLimit": work.retries}
+    spec |= {"activeDeadlineSeconds": work.deadline} if work.deadline else {}
     return manifest("batch/v1", "Job", work.name, spec={**spec, "suspend": work.suspended, "template": template})
 
 
@@ -128,6 +136,7 @@ def volcano_job(work, template):
     spec = {"schedulerName": "volcano", "queue": work.queue, "priorityClassName": f"p{work.priority}"}
     spec |= {"minAvailable": work.pods, "tasks": [{"name": "main", "replicas": work.pods, "template": template}]}
     spec["policies"] = [{"event": "PodEvicted", "action": "RestartJob" if work.retries else "TerminateJob"}]
+    spec["policies"] += [{"event": "PodFailed", "action": "TerminateJob"}] if work.pod_deadline else []
     return manifest("batch.volcano.sh/v1alpha1", "Job", work.name, spec={**spec, "maxRetry": 100})
 
 
@@ -214,6 +223,7 @@ class Story:
     """Whether Kueue places the jobs, in racks of two nodes."""
     speed: int = 1
     """The speed of every node. The manifests have durations that are longer by this factor."""
+    plugins: tuple = ()
 
     def things(self, count=None):
         """What exists after the first ``count`` changes, by name."""
@@ -288,6 +298,36 @@ def with_shared_instants(story):
         flipped = evolve(work, suspended=not work.suspended)
         changes[count:count] = Change(time, "update", flipped), Change(time, "update", work)
     return evolve(story, changes=tuple(changes))
+
+
+class Curfew:
+    """At the time of every second change, a pod waits at Permit until it times out."""
+
+    def __init__(self, args, handle):
+        self.clock = handle.clock
+
+    def permit(self, state, pod, node_name):
+        return None if self.clock.time % (2 * STEP * SECOND) else wait(timedelta(seconds=7))
+
+
+def with_timers(story, *, waits):
+    """The story with deadlines on Jobs and pods, a suspension that ends, and optionally waits at Permit."""
+    rng = random.Random(str(story))
+
+    def limited(thing):
+        if not (isinstance(thing, Work) and KINDS[thing.kind].ends):
+            return thing
+        own = random.Random(f"{thing.name} {thing.seconds}")
+        field = own.choice(("deadline", "deadline", "pod_deadline")) if thing.kind == "job" else "pod_deadline"
+        return evolve(thing, retries=min(thing.retries, 2), **{field: own.randint(2, 9) * STEP + 61})
+
+    story = evolve(story, changes=tuple(evolve(change, thing=limited(change.thing)) for change in story.changes))
+    jobs = [thing for thing in story.things(FIRST_JOBS).values() if isinstance(thing, Work) and thing.kind == "job"]
+    pause = []
+    if jobs and story.scheduler == "kube":
+        work, start = rng.choice(jobs), (FIRST_JOBS - 1) * STEP + 10
+        pause = [Change(start, "update", evolve(work, suspended=True)), Change(start + 70, "update", work)]
+    return evolve(story, changes=in_order(*story.changes, *pause), plugins=(Curfew,) if waits else ())
 
 
 def in_order(*changes):

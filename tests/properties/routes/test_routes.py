@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from gangsched import replay_trace
+from gangsched import Engine, replay_trace
 from tests.budget import seeds
 from tests.kueue_manifests import RACK
 from tests.properties.routes.cluster import dump, record
@@ -30,6 +30,7 @@ from tests.properties.routes.story import (
     with_change_during,
     with_pool,
     with_shared_instants,
+    with_timers,
     with_users_kind,
 )
 from tests.scheduler.cli.command import gangsched
@@ -80,7 +81,7 @@ def history(lives):
 def assert_same_replay(reference, trace, **options):
     story = reference.story
     policy = {"policy": "kueue"} if story.scheduler == "kueue" else {}
-    replay = replay_trace(trace, quiet=True, **policy, **options)
+    replay = replay_trace(trace, quiet=True, plugins=story.plugins, **policy, **options)
     works = {row["job"]: work_of(row["name"]) for row in replay.jobs}
     lives = [
         Life(works[row["job"]], "", bound=row["bound"], left=row["finished"], succeeded=row["finished"] is not None)
@@ -176,6 +177,38 @@ def test_recording(story):
     reference = arrivals(story)
     queues = queues_option(reference.story) if story.scheduler == "kueue" else {}
     assert_same_replay(reference, record(reference, Path("recording.jsonl")), **queues)
+
+
+# --- deadlines, suspensions and waits at Permit -----------------------------------------------------------------------
+
+
+@pytest.fixture(params=["deadlines", "permit"])
+def timed_story(request, story):
+    if request.param == "permit" and story.scheduler == "volcano":
+        pytest.skip("Volcano's sessions call no Permit plugin")
+    return with_timers(story, waits=request.param == "permit")
+
+
+def test_native_trace_with_timers(timed_story):
+    assert_same_trace(timed_story)
+
+
+def test_copies_keep_the_timers_and_run_plays_them_to_the_end(timed_story):
+    """Each copy is made shortly after a change, while pods may wait at Permit."""
+    copied = Reference(timed_story)
+    for number, change in enumerate(timed_story.changes):
+        engine = copied.play([change], change.time + 3).engine
+        if number % 4 == 0:
+            engine.save("engine")
+        copied.continue_with(engine.fork() if number % 4 else Engine.load("engine", plugins=timed_story.plugins))
+    copied.engine.run()
+    reference = Reference(timed_story).play_to_end(timed_story.changes)
+
+    def starts(route):
+        return sorted((life.name, life.bound) for life in route.lives() if life.node)
+
+    assert starts(copied) == starts(reference)
+    assert copied.engine.bindings == reference.engine.bindings
 
 
 # --- one moment: whatif, run, why and top -----------------------------------------------------------------------------
