@@ -24,6 +24,7 @@ from gangsched.host.deadlines import Deadlines
 from gangsched.host.default import Host
 from gangsched.host.eviction_effects import holder_of
 from gangsched.host.job_ends import JobEnds
+from gangsched.host.leftovers import Leftovers
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, KueueOptions
@@ -78,6 +79,7 @@ class ApiServer:
         self.eviction_effects = self.lifecycle.victims.effects
         self.targets = Targets(self._core, decoder, self.workloads, self.admission)
         self._core.world.gpu_times.follow_host(self._applied_workload_of, self.admission.held)
+        self._leftovers = Leftovers(self.lifecycle, decoder.context)
         self.outages = Outages()
         self._is_history = False
         self._completions: Completions | None = None
@@ -528,6 +530,7 @@ class ApiServer:
         """Delete the objects with their dependents."""
         if len(sources) == 1 and isinstance(sources[0], ClusterObject):  # there is nothing to decode
             self._delete(*self._read("delete", sources))
+            self._leftovers.forget([sources[0]])
             self._end_request()
             return
         self.carry_out(self.targets.deletion_of(sources))
@@ -546,6 +549,7 @@ class ApiServer:
             self._forget_workload(key)
             self._decoder.context.forget_object(key)
         self._announce_kueue_objects(deletion.of_kueue)
+        self._leftovers.forget(objects, keys)
         self._end_request()
 
     def _forget_workload(self, key: str) -> None:

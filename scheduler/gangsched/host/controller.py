@@ -34,6 +34,9 @@ class Controller(Observer):
         ``has_end`` is True while something else bounds the run, such as an arrival that is ahead.
         """
 
+    def sweep(self, most: int) -> None:
+        """Drop the notes on deleted objects from each table that has more than ``most`` entries."""
+
     def surprises(self) -> Iterable[str]:
         """Warnings about its rules that affected the result."""
         return ()

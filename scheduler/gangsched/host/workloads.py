@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -107,6 +107,11 @@ class Workloads:
         group = self._core.world.forest.group
         dumped = {pod.name: pod for pod in pods if pod.group_key and has_server_uid(group(pod.group_key) or pod)}
         return Earlier(workload, [pod.name for pod in pods], self.done(workload.key), dumped, running=running)
+
+    @property
+    def with_progress(self) -> Collection[str]:
+        """The keys of the workloads whose ended pods are counted."""
+        return self._succeeded.keys()
 
     def done(self, key: str) -> Succeeded:
         """The names of the workload's pods that have succeeded."""

@@ -96,6 +96,12 @@ class Kueue(Gate):
             elif (workload := self.members.dumped(key)) is not None:
                 self._delete_dumped(workload)
 
+    def sweep(self, most: int) -> None:
+        self.members.sweep(most)
+        queues = self.catalog.cluster_queues
+        if len(self.elsewhere) > most + len(queues):
+            self.elsewhere = {name: usage for name, usage in self.elsewhere.items() if name in queues}
+
     def _add_dumped(self, key: str, manifest: Raw) -> None:
         if (workload := self.members.add_dumped(key, manifest)) is None:
             self._follow_dumped(key, manifest)

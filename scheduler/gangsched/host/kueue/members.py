@@ -295,6 +295,21 @@ class Members:
         self.changed.pop(workload, None)
         self._own_keys.pop(workload.key, None)
 
+    def sweep(self, most: int) -> None:
+        """Drop the notes on deleted jobs and queues from each table that has more than ``most`` entries."""
+        if len(self._marks) > most:
+            self._marks.clear()
+        if max(len(self.submitted), len(self._with_flavors)) > most:
+            in_use = {pod.spec for pod in self._jobs.pods()}
+            self.submitted = {spec: original for spec, original in self.submitted.items() if spec in in_use}
+            self._with_flavors = {key: spec for key, spec in self._with_flavors.items() if spec in self.submitted}
+        if len(self._dumped) > most + 4 * len(self._own_keys):
+            self._dumped = {key: own_key for key, own_key in self._dumped.items() if own_key in self._own_keys}
+        if len(self.users_of) > most + len(self.catalog.local_queues):
+            named = {workload.local_queue for workload in self.workloads.values()}
+            named.update(name for _, name in self.catalog.local_queues)
+            self.users_of = {name: users for name, users in self.users_of.items() if name in named}
+
     # --- flavors in a pod's spec --------------------------------------------------------------------------------------
 
     def as_submitted(self, pod: Pod) -> Pod:

@@ -19,6 +19,8 @@ OF_DUMPED = "-of-dumped"
 """Ends the uid of a dumped pod's replacement."""
 
 _OF_ONE_OBJECT = ("caveats", "conditions", "signs", "refused", "failures", "stopped pods", "owners", "initializing")
+_BY_NAME = {"Pod": ("owners of ended", "ended members", "routed"), "PodGroup": ("succeeded members",)}
+"""For each kind, the tables whose keys are ``namespace/name``."""
 _VERSION = re.compile(r"v?1\.([0-9]{1,3})\b")
 _MAPPINGS = (dict, Mapping)
 """``dict`` comes first, because the check for an abstract class costs several times more."""
@@ -88,6 +90,29 @@ class Facts:
         """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
         for table in (*_OF_ONE_OBJECT, key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
+
+    def forget_deleted(self, key: str) -> None:
+        """Drop the facts of a deleted object, including those on how it has ended."""
+        if not self._tables:
+            return
+        self.forget(key)
+        self._tables.get("ended", {}).pop(key, None)
+        kind, _, name = key.partition("/")
+        for table in _BY_NAME.get(kind, ()):
+            self._tables.get(table, {}).pop(name, None)
+
+    def forget_event(self, noted: Tables) -> None:
+        """Drop the facts of a deleted Event, unless a newer one has replaced them. ``noted`` has only those facts."""
+        for name, entries in noted.items():
+            table = self._tables.get(name, {}) if name != "input" else {}
+            for key in entries.keys() & table.keys():
+                if table[key] == entries[key]:
+                    del table[key]
+                elif name == "victims":
+                    table[key] = " ".join(each for each in table[key].split() if each != entries[key])
+                elif name == "warnings":
+                    gone = json.loads(entries[key]).items()
+                    table[key] = json.dumps(dict(each for each in json.loads(table[key]).items() if each not in gone))
 
     # --- manifests, in one table for each kind ----------------------------------------------------------------------
 

@@ -247,6 +247,15 @@ def _condition(facts: Facts, key: str, manifest: Raw) -> None:
         facts.note_condition(key, f"{text_at(of_spark, 'state')}: {message}")
 
 
+def forget_event(context: Context, manifest: Raw) -> None:
+    """Undo ``observe`` if the manifest is an Event."""
+    if manifest.get("kind") == "Event" and text_at(manifest, "apiVersion") in _EVENT_APIS:
+        scratch = context.scratch(strict=False)
+        scratch.facts = {}
+        _event(scratch, manifest)
+        Facts(context.facts).forget_event(scratch.facts)
+
+
 def _event(context: Context, event: Raw) -> None:
     """Record an event. Core v1 has ``involvedObject`` and ``message``; events.k8s.io has ``regarding`` and ``note``."""
     seen = last_seen(event)

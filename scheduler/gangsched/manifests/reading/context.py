@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Iterator, Mapping, MutableMapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
+from string import digits
 from typing import Literal
 
 from attrs import Factory, define, frozen
@@ -53,6 +54,8 @@ OperatorGangs = Literal["auto", "always", "never"]
 MAX_PODS = 100_000
 """The most pods that one object may expand to, so that a mistyped count cannot fill the memory."""
 
+_ANY_OTHER = ""
+"""Among the counters of uids, the key of the count from which every other one starts."""
 _MOST_NAMED = 10
 _NO_RULES = ("Meta", "Status", "State", "Condition")
 """Endings of the types in a workload whose fields ask nothing of its controller or its scheduler."""
@@ -296,9 +299,9 @@ class Context:
         return [text if count == 1 else f"{text} ({count - 1} more)" for text, count in self._warned.values()]
 
     def new_uid(self, kind: str, key: str) -> str:
-        """A new uid of the form ``Kind|namespace/name#n``, where n counts the objects of this kind and key."""
+        """A new uid of the form ``Kind|namespace/name#n``, where n rises with each object of this kind and key."""
         identity = f"{kind}|{key}"
-        count = self._created.get(identity, 0) + 1
+        count = (self._created.get(identity) or self._created.get(_ANY_OTHER, 0)) + 1
         self._created[identity] = count
         return f"{identity}#{count}"
 
@@ -308,6 +311,21 @@ class Context:
         number = self._numbered.get(identity, 0)
         self._numbered[identity] = number + 1
         return f"{prefix}{number:05d}"
+
+    def sweep_counters(self, most: int, pod_names: Callable[[], Iterable[str]]) -> None:
+        """Drop the counters of uids, and those of pod names, if there are more than ``most``.
+
+        No uid is ever given twice. Generated names start from 0 again, unless one of ``pod_names`` has their prefix.
+        """
+        if len(self._created) > most:
+            self._created = {_ANY_OTHER: max(self._created.values())}
+        if len(self._numbered) > most:
+            in_use = {f"Pod|{name}".rstrip(digits) for name in pod_names()}
+            self._numbered = {
+                prefix: number
+                for prefix, number in self._numbered.items()
+                if prefix.rstrip(digits) in in_use or not prefix.startswith("Pod|")
+            }
 
     @contextmanager
     def reverting_counters(self) -> Iterator[None]:

@@ -9,7 +9,7 @@ from typing import Any
 
 from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.dumps.facts import Facts, dig, key_of_manifest
-from gangsched.manifests.dumps.observations import observe, warn_of_edit
+from gangsched.manifests.dumps.observations import forget_event, observe, warn_of_edit
 from gangsched.manifests.dumps.odd_objects import read_odd, summable
 from gangsched.manifests.dumps.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.kueue import store as kueue
@@ -245,6 +245,7 @@ class Decoder:
             if manifest["kind"] not in kind_names(context.kinds):  # a dump may hold the pods of a CronJob, say
                 self.expansions.add(Expansion(key))
             context.forget_object(key)
+            forget_event(context, manifest)
             return kind
         context.forget_object(key)
         context.manifest = manifest
