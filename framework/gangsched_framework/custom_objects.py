@@ -9,6 +9,7 @@ from attrs import field, frozen
 
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.errors import ConfigurationError
+from gangsched_framework.values import UNSET
 
 
 class ReadOnlyDict(dict[str, Any]):
@@ -45,6 +46,8 @@ class CustomObject(Stored):
     api_version: str
     kind: str
     manifest: Mapping[str, Any] = field(converter=read_only, hash=False)
+    creation_timestamp: int = field(default=UNSET, eq=False)
+    """Engine time in nanoseconds: the manifest's ``creationTimestamp``, or else when the object was first applied."""
 
     @property
     def spec(self) -> Mapping[str, Any]:

@@ -263,3 +263,9 @@ def test_the_accelerated_engine_a_fork_and_a_checkpoint_equal_the_oracle(seed, t
             play(engine, [] if isinstance(step, float) else step, seconds=12)
         assert all(told(engine) == told(engines[0]) for engine in engines), at
     assert engines[0].evicted
+
+
+def test_a_custom_object_keeps_the_time_at_which_it_was_first_applied(tmp_path):
+    engine_of(CAPACITY, quota("a", 1), quota("b", 1), [quota("a", 2), quota("b", 2)]).save(tmp_path / "engine")
+    plugin = Engine.load(tmp_path / "engine").core.frameworks["default-scheduler"].plugins["CapacityScheduling"]
+    assert {name: each.source.creation_timestamp for name, each in plugin.quotas.items()} == {"a": 0, "b": 30 * 10**9}

@@ -78,7 +78,7 @@ def with_creation_time(current: ClusterObject | None, new: ClusterObject, now: i
     The time is cut to whole seconds, as the API server does.
     """
     if (
-        not isinstance(new, (Pod, PodGroup, CompositePodGroup, Node, Queue))
+        not isinstance(new, (Pod, PodGroup, CompositePodGroup, Node, Queue, CustomObject))
         or type(new.creation_timestamp) is not Unset
     ):
         return new
@@ -151,7 +151,7 @@ def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
     if isinstance(current, Queue) and isinstance(new, Queue):
         return _updated_queue(current, new)
     if isinstance(current, CustomObject) and isinstance(new, CustomObject):
-        return evolve(new, uid=current.uid)
+        return evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp)
     if isinstance(current, ResourceClaim) and isinstance(new, ResourceClaim):
         status = current if current.allocation else new
         return evolve(new, uid=current.uid, allocation=status.allocation, reserved_for=status.reserved_for)

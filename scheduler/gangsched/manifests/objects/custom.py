@@ -33,6 +33,7 @@ def read_custom_object(kind: CustomKind, _context: Context, manifest: Raw, meta:
         name=meta.name,
         namespace=meta.namespace,
         uid=meta.uid,
+        creation_timestamp=meta.creation_timestamp,
         api_version=kind.api_version,
         kind=kind.kind,
         manifest={**manifest, "metadata": metadata},
