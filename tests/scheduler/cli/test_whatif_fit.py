@@ -101,7 +101,8 @@ def test_the_last_copy_of_an_elastic_job_hears_what_the_others_leave(tmp_path):
     fit = document(tmp_path, [node("a", 9)], "--fit", [mine])["fit"]
     assert (fit["copies"], fit["summary"]) == (
         2,
-        "needs 3 more pods of 1 GPU; 0 fit. The cluster has 0 of 9 GPUs free, 3 too few.",
+        "needs 3 more pods of 1 GPU; 0 fit. The cluster has 0 of 9 GPUs free, 3 too few. "
+        "That copy would still start, with 1 of its 4 pods.",
     )
 
 

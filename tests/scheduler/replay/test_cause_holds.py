@@ -329,6 +329,18 @@ def test_a_tree_lacks_only_as_many_of_its_easiest_groups_as_it_needs(causes, chi
     assert causes(*TWO_NODES, composite("top", 1), *groups) == {cause: END}
 
 
+def test_a_tree_lacks_its_next_group_once_the_smallest_is_deleted(causes):
+    groups = [*gang(1, 5, name="g", parent="top"), *gang(1, 9, name="h", parent="top")]
+    gone = [delete(40, "Pod", "g-0"), delete(40, "PodGroup", "g")]
+    assert causes(*TWO_NODES, composite("top", 1), *groups, *gone) == {"fragmentation": 40, "capacity": 60}
+
+
+def test_a_gated_group_is_the_last_choice_of_a_tree(causes):
+    small, member = gang(1, 1, name="g", parent="top")
+    groups = [small, changed(member, schedulingGates=[{"name": "wait"}]), *gang(1, 9, name="h", parent="top")]
+    assert causes(*TWO_NODES, composite("top", 1), *groups) == {"capacity": END}
+
+
 def test_a_tree_that_falls_below_its_minimum_lacks_its_smallest_waiting_group(causes):
     groups = [each for name, cpu in dict(f=9, g=1, h=1).items() for each in gang(1, cpu, name=name, parent="top")]
     lost = [delete(40, "Pod", "h-0"), add(40, pod("h-1", "5", "h"))]

@@ -5,7 +5,18 @@ import pytest
 from gangsched.manifests.dumps.snapshots import Unread
 from gangsched.why.ask import why
 from tests.kueue_manifests import API
-from tests.scheduler.why.manifests import dumped, job, loaded, node, obj, owned_by, pod, template, vcjob, with_meta
+from tests.scheduler.why.manifests import (
+    dumped,
+    job,
+    loaded,
+    node,
+    obj,
+    owned_by,
+    pod,
+    template,
+    vcjob,
+    with_meta,
+)
 from tests.scheduler.why.readings import (
     at,
     composite,
@@ -252,6 +263,16 @@ def test_a_group_of_a_workload_lacks_members_only_if_one_has_failed_and_the_work
     alive, ended = members("g", 1, 1, meta=OF_TRAIN, nodeName="n")
     group = dumped(pod_group("g", 3)), dumped(alive, phase="Running"), dumped(ended, phase=phase)
     assert loaded(node("n"), *workload, *group).why("podgroup/g").cause == cause
+
+
+@pytest.mark.parametrize(
+    "minimum, phase, cause", [(2, "Failed", "quorum"), (1, "Failed", None), (2, "Succeeded", None)]
+)
+def test_a_dumped_tree_lacks_a_failed_child_only_if_it_needs_it(minimum, phase, cause):
+    groups = composite("t", minimum), pod_group("a", 1, "t"), pod_group("b", 1, "t")
+    (alive,), (ended,) = members("a", 1, nodeName="n"), members("b", 1, nodeName="n")
+    pods = dumped(alive, phase="Running"), dumped(ended, phase=phase)
+    assert loaded(node("n"), *map(dumped, groups), *pods).why("t").cause == cause
 
 
 def test_a_group_is_listed_for_failed_members_but_not_for_absent_ones():

@@ -7,6 +7,7 @@ from gangsched import Engine
 from gangsched_framework.api import unresolvable
 from gangsched_framework.objects import QUEUE_NAME, Pod, Queue
 from gangsched_framework.testing import make_pod
+from tests import kueue_manifests
 from tests.tree_builders import gang, node, pod, tree, with_pods
 
 BUSY = pod("busy", 8).node("n").obj()
@@ -74,10 +75,12 @@ def test_no_order_is_blamed_if_the_needed_children_do_not_fit():
 )
 def test_a_job_that_an_eviction_leaves_below_its_minimum_for_good_has_failed(job, is_broken):
     engine = engine_with(node("n1"), node("n2"), node("n3"), job)
+    assert bool(engine.whatif(drain=["n1"], fail_on=["failed"]).document()["failOn"]["failed"]) == is_broken
     engine.evict(min(engine.bindings))
     engine.run()
     answer = engine.fork().why("t")
     assert (answer.state, answer.cause) == (("partly running", "quorum") if is_broken else ("running", None))
+    assert [each.cause for each in engine.why()] == ["quorum"] * is_broken
 
 
 @pytest.mark.parametrize("minimum", [1, 2])
@@ -100,3 +103,10 @@ def test_volcano_warns_that_the_gangs_of_a_tree_leave_its_queue():
 def test_kueue_warns_that_it_asks_quota_for_optional_children(minimum):
     engine = engine_with(node("n"), tree("t", minimum, gang("a", 8), gang("b", 8)), policy="kueue")
     assert any("including the optional ones" in each for each in engine.warnings) == (minimum == 1)
+
+
+@pytest.mark.parametrize("minimum", [1, 2])
+def test_kueue_warns_that_it_admits_the_needed_parts_of_a_tree_apart(minimum):
+    job = with_pods(bare(tree("t", minimum, gang("a", 8), gang("b", 8))), labels={"kueue.x-k8s.io/queue-name": "q"})
+    engine = kueue_manifests.cluster(kueue_manifests.queue("q", {"a": 8}), job)
+    assert any("as a Workload of its own" in each for each in engine.warnings) == (minimum == 2)

@@ -74,6 +74,12 @@ def of_cycle(
         return Attempt(fits=True)
     results = evaluation.by_key()
     needed = needed_without({key for key, result in results.items() if _is_barred(result, category)})
+    return _of_failed_tree(evaluation, goal, needed, category)
+
+
+def _of_failed_tree(evaluation: GroupResult, goal: Goal, needed: list[Pod], category: CategoryOf) -> Attempt:
+    """Describe where the ``needed`` pods have failed. What the other children met does not keep the job waiting."""
+    results = evaluation.by_key()
     top = results.get(goal.group or evaluation.info.key, evaluation)
     path = _path_to_failed(top, {pod.group_key for pod in needed or goal.pending})
     failed, needed_keys = path[-1], {pod.key for pod in needed}
@@ -83,15 +89,18 @@ def of_cycle(
     else:
         attempt = _with_refusal(None, failed.status, category)
     _note_veto(attempt, [evaluation, *path], category)
-    attempt.needed = needed
-    attempt.found_nodes = [
-        *(each.info.pod for group in path for child in group.children for each in child.placed()),
-        *(each.info.pod for each in failed.pods if each.placed and not failed.ok),
-    ]
+    attempt.needed, attempt.found_nodes = needed, _on_nodes(path)
     placed = {key: sum(each.placed for each in result.pods) for key, result in results.items()}
     attempt.group, attempt.placed = failed.info.key, placed.pop(failed.info.key)
     attempt.rolled_back = {key: count for key, count in placed.items() if count and results[key].ok}
     return attempt
+
+
+def _on_nodes(path: list[GroupResult]) -> list[Pod]:
+    """Return the pods that found a node in the last group of the path, and in the successful groups beside the path."""
+    beside = (each for group in path for child in group.children for each in child.placed())
+    own = (each for each in path[-1].pods if each.placed)
+    return [each.info.pod for each in dict.fromkeys((*beside, *own))]
 
 
 def _is_barred(result: GroupResult, category: CategoryOf) -> bool:

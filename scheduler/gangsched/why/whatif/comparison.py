@@ -12,6 +12,7 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
+from gangsched.why.causes.members import lost_minimum
 from gangsched.why.evidence.autoscaler import Autoscalers
 from gangsched.why.evidence.pools import pool_verdict
 from gangsched.why.model import Answer, Simulator
@@ -102,7 +103,8 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
     for engine in (unchanged, changed):
         engine.api_server.deadlines.pause()  # the question is about now, although a run may wait for a node to boot
         engine.run()
-    answers = _answers(changed, had_pods, autoscalers)
+    after_run = Cluster(changed)
+    answers = _answers(after_run, had_pods, autoscalers)
     victims = {**_new_victims(unchanged, changed), **drained}
     effects = []
     for name in sorted(old | new):
@@ -111,7 +113,7 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
         evicted = {key: victims[key] for key in keys if key in victims}
         if not evicted and name not in answers and name in new and any(map(belongs_to_node, new[name].pods)):
             continue  # such pods come and go with their nodes
-        failure, restart = _aftermath(unchanged, changed, old.get(name) or new[name], is_victim=bool(evicted))
+        failure, restart = _aftermath(unchanged, after_run, old.get(name) or new[name], is_victim=bool(evicted))
         is_gone = name not in new or bool(keys and not new[name].pods)
         was_victim = not unchanged.evicted.keys().isdisjoint(keys)
         if evicted or failure or restart:
@@ -124,10 +126,10 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
 
 
 def _answers(
-    changed: Simulator, had_pods: Container[EntityKey | None], autoscalers: Autoscalers | None
+    cluster: Cluster, had_pods: Container[EntityKey | None], autoscalers: Autoscalers | None
 ) -> dict[str, Answer]:
     """Why each job waits. The autoscaler's evidence holds for a job that still waits with pods that it has seen."""
-    cluster, answers = Cluster(changed), {}
+    answers = {}
     for job, answer in waiting_jobs(cluster, had_pods).items():
         answers[job.name] = evolve(answer, autoscaler=pool_verdict(cluster.view.nodes, cluster, job.pods))
         if autoscalers and cluster.pools is None and (as_read := autoscalers.given.jobs.by_name.get(job.name)):
@@ -152,13 +154,16 @@ def _kind(more_pods: int, *, waits: bool, is_gone: bool, was_victim: bool) -> st
     return ""
 
 
-def _aftermath(unchanged: Simulator, changed: Simulator, job: Job, *, is_victim: bool) -> tuple[str, str]:
+def _aftermath(unchanged: Simulator, after_run: Cluster, job: Job, *, is_victim: bool) -> tuple[str, str]:
     """Why the job's workload fails after an eviction, and why it restarts. Each may be ''.
 
     A job that is no victim gets only what does not happen without the change.
     """
+    changed = after_run.engine
     before, after = unchanged.api_server.eviction_effects, changed.api_server.eviction_effects
     failure = _sentence(changed, job, after.failed, unless=() if is_victim else before.failed)
+    if is_victim and not failure:
+        failure = lost_minimum(after_run, job)
     # A workload may restart one of its groups, and leave the others alone.
     has_stopped = any(pod.node_name and getattr(changed.core.pod(pod.key), "uid", "") != pod.uid for pod in job.pods)
     restart = _sentence(changed, job, after.restarted, unless=() if is_victim else before.restarted)
