@@ -76,6 +76,7 @@ class ApiServer:
             self.lifecycle.jobs,
         )
         self.progress: Progress = self.lifecycle.clock
+        self.job_records = self.lifecycle.records
         self.eviction_effects = self.lifecycle.victims.effects
         self.targets = Targets(self._core, decoder, self.workloads, self.admission)
         self._core.world.gpu_times.follow_host(self._applied_workload_of, self.admission.held)

@@ -86,7 +86,7 @@ def lost_minimum(cluster: Cluster, job: Job) -> str:
     lost, jobs = cluster.lost_members, cluster.jobs
     if not lost or (root := _enforced_root(cluster, job)) is None or not root.gang:
         return ""
-    record = cluster.engine.api_server.lifecycle.records.member(root.key)
+    record = cluster.engine.api_server.job_records.member(root.key)
     if record is not None and record.has_minimum:  # with the pods that have succeeded
         return ""
 

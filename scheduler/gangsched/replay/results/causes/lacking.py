@@ -59,7 +59,7 @@ class Lacking:
 
     def __init__(self, engine: Engine) -> None:
         self._api, self._admission = engine.api_server, engine.api_server.admission
-        self._records, self._profiles = engine.lifecycle.records, engine.core.frameworks
+        self._records, self._profiles = self._api.job_records, engine.core.frameworks
 
     def root_of(self, key: EntityKey) -> EntityKey:
         member = self._records.member(key)
