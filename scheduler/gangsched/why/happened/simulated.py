@@ -24,13 +24,12 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
         return _without_a_loss(cluster, end, losses)
     if not removals:
         return None
-    # When one victim restarts or ends its job, the rules are not asked about the others.
-    latest = [each for _, each in removals if each.time == removals[-1][1].time]
-    ruled = next((each for each in latest[::-1] if each.reaction), latest[-1])
+    ruled = _deciding([each for _, each in removals])
     cause, _, gist = _worded(cluster, "", ruled)
+    failed_at = losses[-1].time
     if end is not None and end.how.reason:  # the Job has failed only later, as by a lower limit
         ruled = ruled._replace(rule=end.how.rule, reaction=end.how.text, is_suspended=False)
-    failed_at = written(of_engine(cluster, end.time)) if end is not None and end.how.reason else losses[-1].time
+        failed_at = written(of_engine(cluster, end.time))
     return Happened(
         outcome="failed" if has_failed else "",
         time=failed_at if has_failed else None,
@@ -40,6 +39,12 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
         rule=ruled.rule,
         reaction=SUSPENDS if ruled.is_suspended else ruled.reaction,
     )
+
+
+def _deciding(removals: list[Removal]) -> Removal:
+    """Return the latest removal that a rule acted on. Once a victim ends its job, no rule sees the others."""
+    latest = [each for each in removals if each.time == removals[-1].time]
+    return next((each for each in latest[::-1] if each.reaction), latest[-1])
 
 
 def _without_a_loss(cluster: Cluster, end: End, earlier_losses: tuple[Loss, ...]) -> Happened:
