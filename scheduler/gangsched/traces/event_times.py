@@ -11,7 +11,7 @@ from gangsched.traces.times import LATEST, SECOND, parse_seconds, parse_span
 from gangsched_framework.errors import InputError
 
 _EXPECTED = "a number of seconds, a duration such as 90s, or a date"
-_DATE = re.compile(r"(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:[\d.,]+)? ?([Zz]|[+-]\d\d:\d\d)?)?")
+_DATE = re.compile(r"(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:[\d.,]+)? ?([Zz]|[+-]\d\d:?\d\d)?)?")
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d")
 _WRITTEN_TIMEDELTAS = (
     re.compile(r"(?:(\d+) days?,? )?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)"),  # by str()
@@ -38,6 +38,15 @@ def event_time(value: object, start: str) -> int:
         raise found(describe(value), f"{expected} ({problem})", "t") from None
 
 
+def in_rfc_3339(text: str) -> str:
+    """Return a date as Kubernetes writes it. One without a zone is in UTC. Any other text stays as it is."""
+    if (date := _DATE.fullmatch(text)) is None:
+        return text
+    day, minute, second, zone = date.groups("")
+    offset = f"{zone[:3]}:{zone[-2:]}" if zone.startswith(("+", "-")) else "Z"
+    return f"{day}T{minute or '00:00'}{second or ':00'}{offset}"
+
+
 def _duration(text: str, start: str) -> int:
     if _TIME_OF_DAY.match(text) and start and "T00:00:00" not in start:
         raise ValueError("this may be a time of day, or the time since the header's start")
@@ -48,12 +57,12 @@ def _duration(text: str, start: str) -> int:
 
 
 def _time_of_date(date: re.Match[str], start: str) -> int:
-    written, (day, minute, second, zone) = describe(date[0]), date.groups()
+    written, zone = describe(date[0]), date[4]
     if not start:
         raise found(written, 'seconds; to use dates, give the header a "start", such as "2026-01-01T00:00:00Z"')
-    if not zone and not start.endswith(("Z", "z", "+00:00")):
+    if not zone and not start.endswith(("Z", "+00:00")):
         raise found(written, "a date with its time zone, because the header's start is not in UTC")
-    time = epoch_nanoseconds(f"{day}T{minute or '00:00'}{second or ':00'}{zone or 'Z'}") - epoch_nanoseconds(start)
+    time = epoch_nanoseconds(in_rfc_3339(date[0])) - epoch_nanoseconds(start)
     if not 0 <= time <= LATEST:
         raise found(written, f"a date from the header's start, {start}, up to {LATEST // SECOND} s later")
     return time

@@ -47,7 +47,7 @@ class ListText:
         self._heartbeats: dict[int, int] = {}
         self._nodes: defaultdict[int, set[str]] = defaultdict(set)
         self._with_jobs: set[int] = set()
-        self._is_json = text.beginning.startswith("{")
+        self._is_json = text.beginning.startswith(("{", "["))
         # A list of all lines would take three times the memory of their text.
         lines, parts = self._lines(text), []
         while part := list(islice(lines, _LINES_AT_ONCE)):
@@ -172,7 +172,8 @@ def _starts_of_joined_lists(content: str) -> Iterator[int]:
 
 def _in_piece(piece: Piece) -> Iterator[tuple[int, Raw]]:
     if piece.item is None:
-        return _objects([(piece.document, piece.content)])
+        documents = piece.content if isinstance(piece.content, list) else [piece.content]  # `jq -s` makes an array
+        return _objects((piece.document, each) for each in documents)
     return _objects([(piece.document, list_item(piece.header, piece.item, piece.content))], in_list=True)
 
 

@@ -24,7 +24,7 @@ from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.deletions import deleted_identity, spelt_identities
 from gangsched.traces.event_forms import EVENT_FIELDS, HEADER_FIELDS, VERBS, json_texts
-from gangsched.traces.event_times import event_time
+from gangsched.traces.event_times import event_time, in_rfc_3339
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
 from gangsched.traces.held_jobs import HeldJobs
 from gangsched.traces.history import as_submitted
@@ -282,7 +282,7 @@ def _header(value: Mapping[str, Any]) -> TraceHeader:
     return TraceHeader(
         "native",
         _typed(value, "name", str, "text", ""),
-        _typed(value, "start", str, "a time such as 2026-01-01T00:00:00Z", ""),
+        in_rfc_3339(_typed(value, "start", str, "a time such as 2026-01-01T00:00:00Z", "")),
         _typed(value, "config", dict, "a KubeSchedulerConfiguration", None),
         gates,
         _typed(value, "recorded", bool, "true or false", False),

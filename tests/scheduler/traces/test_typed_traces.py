@@ -106,6 +106,11 @@ def test_a_time_may_be_a_duration_or_a_date(time):
     assert waits([HEADER, *EVENTS[:3], delete(time, "Pod", "a")]) == WAITS
 
 
+@pytest.mark.parametrize("start", ["2026-01-01", "2026-01-01 00:00:00+00:00", "2026-01-01T02:00+0200"])
+def test_the_start_may_be_written_like_the_date_of_an_event(start):
+    assert waits([HEADER | {"start": start}, *EVENTS[:3], delete("2026-01-01T00:01:30Z", "Pod", "a")]) == WAITS
+
+
 @pytest.mark.parametrize(
     ("start", "time", "message"),
     [

@@ -52,9 +52,10 @@ def replayed(trace):
     [
         lambda documents: "\n".join(map(json.dumps, documents)),
         lambda documents: "\n".join(json.dumps(each, indent=4, sort_keys=True) for each in documents),
+        json.dumps,
         yaml.safe_dump_all,
     ],
-    ids=["lines", "indented", "YAML"],
+    ids=["lines", "indented", "array", "YAML"],
 )
 def test_each_object_counts_once_in_its_last_state(tmp_path, documents, form):
     (file := tmp_path / "watch").write_text(form(documents))
