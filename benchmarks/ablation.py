@@ -68,6 +68,7 @@ def gains() -> Iterator[Gain]:
     yield Gain("slot counts", "`kube`, 300 jobs with different CPU requests", replay(different, 8))
     wide = backlog(25, range(400, 1600, 8), 13_000)
     yield Gain("gangs below their minimum", "`kube`, 25 gangs of 50 to 200 pods", replay(wide, 256))
+    yield Gain("trees without space", "`kube`, 60 trees of two or three gangs", cases.waiting_trees)
     scored = replay(backlog(100, WIDE_JOBS, 400), 16, plugins=[job_tables.StatelessPack])
     yield Gain("ignored scores", "`kube`, 100 jobs of up to 8 nodes, a Score with `stateless`", scored)
     for_hours = [{**job, "duration": 30 * job["duration"]} for job in few[:30]]

@@ -11,6 +11,7 @@ from typing import Any
 from attrs import evolve, frozen
 
 from benchmarks.job_tables import Job
+from benchmarks.trace_shapes import tree_trace
 from benchmarks.volcano_sessions import gang, node, template
 from gangsched import Engine, Host, Scheduler, replay_trace
 from gangsched.bench.sizes import Sizes
@@ -93,6 +94,12 @@ def replay(jobs: Sequence[Job], nodes: int, **options: Any) -> Case:
         return _timed(lambda: replay_trace(rows, f"{nodes}x8gpu", quiet=True, **options).summary["decisions_hash"])
 
     return run
+
+
+def waiting_trees(scale: float) -> Measured:
+    """A replay of a backlog of trees of many shapes."""
+    events = list(tree_trace(max(2, int(60 * scale)), 16, widths=(2, 3)))
+    return _timed(lambda: replay_trace(events, quiet=True).summary["decisions_hash"])
 
 
 def gated_gang(scale: float) -> Measured:

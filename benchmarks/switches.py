@@ -19,6 +19,7 @@ from gangsched.engine.accel.retries.gang_failure import GangFailure
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
+from gangsched.engine.accel.retries.without_space import SpaceCheck
 from gangsched.engine.accel.scan.pod_reads import PodReads
 from gangsched.engine.accel.sessions import fast_search
 from gangsched.engine.accel.sessions.backlog import Backlog
@@ -89,6 +90,7 @@ OFF: dict[str, Switch] = {
     "skipped retries": _setting(idle=False),
     "slot counts": _setting(slot_counts=False),
     "gangs below their minimum": _replacing((GangFailure, "of", _always(None))),
+    "trees without space": _replacing((SpaceCheck, "switch_on", _always(None))),
     "repeated failures": _replacing((RepeatedFailures, "_all_repeat", _always(False))),
     "equal pods": _replacing((EqualPods, "attempted", _always(None))),
     "jobs without space": _replacing((NoSpace, "__call__", _always(False))),

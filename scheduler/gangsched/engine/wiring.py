@@ -18,6 +18,7 @@ from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.accel.retries.skipping import SkippingRetries
+from gangsched.engine.accel.retries.without_space import SpaceCheck
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.binding_cycle import BindingCycle
@@ -96,7 +97,7 @@ def wire(
     _build_frameworks(profiles, registry, handle)
     queue = _queue(handle, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
-    accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
+    accelerators = None if settings.oracle else _accelerators(handle, registry, algorithm, settings, queue, outbox)
     committer = Committer(world, clock, outbox, handle.at_permit)
     events = EventHandlers(world, queue, handle.frameworks, handle.at_permit)
     context = CycleContext(
@@ -192,6 +193,7 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
 
 def _accelerators(
     handle: EngineHandle,
+    registry: Registry,
     algorithm: PodAlgorithm,
     settings: Settings,
     queue: SchedulingQueue,
@@ -203,7 +205,8 @@ def _accelerators(
     boards = PlacementBoards(snapshot, search) if settings.boards else None
     answers = None if search.scanner is None else search.scanner.answers
     memo = Memo(world, world.nominator, search.cache, algorithm, answers) if settings.memo else None
-    skipper = _retry_skipper(handle, settings, queue, memo, outbox) if settings.idle and not settings.tracing else None
+    may_skip = settings.idle and not settings.tracing
+    skipper = _retry_skipper(handle, registry, settings, queue, memo, outbox) if may_skip else None
     return Accelerators(handle.tracer, search, boards, memo, skipper)
 
 
@@ -222,7 +225,12 @@ def _retries(context: CycleContext, registry: Registry, accelerators: Accelerato
 
 
 def _retry_skipper(
-    handle: EngineHandle, settings: Settings, queue: SchedulingQueue, memo: Memo | None, outbox: Outbox
+    handle: EngineHandle,
+    registry: Registry,
+    settings: Settings,
+    queue: SchedulingQueue,
+    memo: Memo | None,
+    outbox: Outbox,
 ) -> RetrySkipper | None:
     """None if the result of a retry cannot be predicted under these settings."""
     if memo is None or settings.groups.child_order not in ("name", "creation"):
@@ -233,4 +241,5 @@ def _retry_skipper(
     order = RetryOrder(next(iter(handle.frameworks.values())))  # one QueueSort serves all profiles
     # Under sampling, even a failed attempt may move the start of the next node search.
     all_nodes = all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
-    return RetrySkipper(handle.world, queue, memo, order, outbox, count_slots=settings.slot_counts and all_nodes)
+    space = SpaceCheck(handle, registry, memo)
+    return RetrySkipper(handle.world, queue, memo, order, outbox, space, count_slots=settings.slot_counts and all_nodes)

@@ -350,6 +350,8 @@ def _play_events(
         engine.core.skip_below_minimum()
         if log is not None:
             engine.core.report_new_outcomes(log.add_skipped)
+        elif options.on_instant is None:  # only the summary reads why a job waits
+            engine.core.retries.skip_without_space(player.goes_on, exact_at=player.until)
     notes.watch_retries(complaints.tell)
     engine.api_server.watch(notes)
     causes = _cause_watch(engine, player) if options.causes else None

@@ -80,6 +80,12 @@ class Retries:
         Those retries all fail, but perhaps at different pods. Only the outcome of the last one is reported.
         """
 
+    def skip_without_space(self, when: Callable[[], bool], exact_at: int | None) -> None:
+        """While ``when()`` holds, do not retry a tree that lacks space. It keeps the messages of its last attempt.
+
+        The retries run again early enough for every message to be up to date at the time ``exact_at``.
+        """
+
     def report_new_outcomes(self, listener: Callable[[NewOutcome], None], cycles_begun: Callable[[], int]) -> None:
         """Call ``listener`` for each skipped retry that fails at another pod than the attempt before it."""
 

@@ -118,6 +118,11 @@ class Failures:
         return self._in_vain > MOST_IN_VAIN + 20 * len(self._draws) or self.has_only_timeouts
 
     @property
+    def may_become_hopeless(self) -> bool:
+        """Whether half of the outages that would end the replay have passed."""
+        return self._in_vain > MOST_IN_VAIN // 2
+
+    @property
     def has_only_timeouts(self) -> bool:
         return self._timeouts_in_vain >= MOST_TIMEOUTS_IN_VAIN
 

@@ -1,16 +1,20 @@
-"""Under ``retry: on-release``, tells the queue which retries cannot succeed, by counting free resources."""
+"""Tells which retries cannot succeed, by counting free resources."""
 
 from __future__ import annotations
 
+from gangsched.engine.accel.retries.space_for_priority import SpaceForPriority
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape
+
+_MAX_PRIORITIES = 256
 
 
 class NoSpace:
     """True for a shape if its jobs are sure to be rejected, without preempting anything, until the next release."""
 
     def __init__(self, handle: EngineHandle) -> None:
-        self._world = handle.world
+        self._handle, self._world = handle, handle.world
+        self._by_priority: dict[tuple[str, int], SpaceForPriority] = {}
         self._spaces = {
             name: plugin.free_space(name)
             for name, framework in handle.frameworks.items()
@@ -26,6 +30,26 @@ class NoSpace:
             for name, framework in handle.frameworks.items()
         }
 
+    def space_for(self, profile: str, priority: int) -> SpaceForPriority | None:
+        """Return the space that a tree of this priority could get by preemption, or None if it cannot be counted.
+
+        It cannot while a cycle is open, because its assumed pods may yet be reverted.
+        """
+        if profile not in self._spaces or self._world.held is not None or self._may_end_in_error():
+            return None
+        if (space := self._by_priority.get((profile, priority))) is None:
+            if len(self._by_priority) >= _MAX_PRIORITIES:
+                self._by_priority.popitem()
+            space = SpaceForPriority(self._handle, self._spaces[profile], priority)
+            self._by_priority[profile, priority] = space
+        space.refresh()
+        return space
+
+    def _may_end_in_error(self) -> bool:
+        """Whether there is no node, or a pod is on an unknown one. An Error has another backoff than a rejection."""
+        self._world.table.settle()
+        return not self._world.nodes or bool(self._world.table.on_unknown_nodes.pods)
+
     def __call__(self, shape: JobShape) -> bool:
         if self._world.held is not None:  # an open cycle's assumed pods may yet be reverted
             return False
@@ -33,7 +57,7 @@ class NoSpace:
         if space is None:
             return False
         space.refresh()
-        if space.fits_now(shape):
+        if space.fits_now(shape) or self._may_end_in_error():
             return False
         checks = self._powerless[shape.scheduler_name]
         return all(powerless is not None and powerless(shape.priority) for powerless in checks)

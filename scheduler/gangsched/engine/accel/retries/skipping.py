@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from gangsched.engine.accel.retries.batches import NEVER
 from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
@@ -89,6 +90,9 @@ class SkippingRetries(Retries):
 
     def skip_below_minimum(self) -> None:
         self._skipper.below_minimum = True
+
+    def skip_without_space(self, when: Callable[[], bool], exact_at: int | None) -> None:
+        self._skipper.space.switch_on(when, NEVER if exact_at is None else exact_at)
 
     def report_new_outcomes(self, listener: Callable[[NewOutcome], None], cycles_begun: Callable[[], int]) -> None:
         self._skipper.report_new_outcomes(listener, cycles_begun)

@@ -1,0 +1,184 @@
+"""CPU time of event traces with gangs and trees, and of an embedded engine under bursts.
+
+    python -m benchmarks.trace_shapes [SHAPE...]
+
+Each shape runs at a tenth of its size and at its full size. The last column says how many times the CPU time grew.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from datetime import timedelta
+from pathlib import Path
+from random import Random
+from time import process_time
+from typing import Any
+
+from gangsched import Engine, replay_trace
+from gangsched.gc_tuning import calm_collector
+from gangsched_framework.api import GPU, wait
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod_group, make_pods
+
+Manifest = dict[str, Any]
+
+_POST_FILTER = {"enabled": [{"name": "PreemptionToleration"}], "disabled": [{"name": "DefaultPreemption"}]}
+TOLERATION = {
+    "apiVersion": "kubescheduler.config.k8s.io/v1",
+    "kind": "KubeSchedulerConfiguration",
+    "profiles": [{"plugins": {"postFilter": _POST_FILTER}}],
+}
+_SAFE_FOR_A_MINUTE = {
+    "preemption-toleration.scheduling.x-k8s.io/minimum-preemptable-priority": "9",
+    "preemption-toleration.scheduling.x-k8s.io/toleration-seconds": "60",
+}
+
+
+def tree_trace(
+    jobs: int,
+    nodes: int,
+    *,
+    widths: Sequence[int] = (1, 2, 3),
+    sizes: Sequence[int] = (1, 2, 4, 8),
+    milli_cpus: Sequence[int] = (4000,),
+    priorities: int = 1,
+    gap: int = 10,
+    longest: int = 3600,
+    seed: int = 1,
+) -> Iterator[Manifest]:
+    """Yield a trace on nodes of 8 GPUs. Every ``gap`` seconds, a job of one of ``widths`` gangs arrives."""
+    draw = Random(seed)
+    yield {"gangsched_trace": 1}
+    for number in range(nodes):
+        status = {"allocatable": {"cpu": 96, GPU: 8, "pods": 110}}
+        yield {"t": 0, "add": _manifest("v1", "Node", f"n{number}", {}, status=status)}
+    for value in range(priorities):
+        yield {
+            "t": 0,
+            "add": _manifest("scheduling.k8s.io/v1", "PriorityClass", f"p{value}", _SAFE_FOR_A_MINUTE, value=value),
+        }
+    for number in range(jobs):
+        gangs = [
+            (draw.choice(sizes), {GPU: draw.choice((1, 2, 4, 8)), "cpu": f"{draw.choice(milli_cpus)}m"})
+            for _ in range(draw.choice(widths))
+        ]
+        for manifest in _job(f"job-{number}", gangs, f"p{draw.randrange(priorities)}", draw.randrange(20, longest)):
+            yield {"t": gap * number, "add": manifest}
+
+
+def _job(name: str, gangs: Sequence[tuple[int, Manifest]], priority: str, seconds: int) -> Iterator[Manifest]:
+    """Yield a job that needs all its gangs. A gang is its number of pods and the limits of each."""
+
+    def group(version: str, kind: str, own_name: str, gang: Manifest, **spec: Any) -> Manifest:
+        spec |= {"schedulingPolicy": {"gang": gang}, "priorityClassName": priority, "disruptionMode": {"all": {}}}
+        spec["workloadRef"] = {"workloadName": name, "templateName": own_name}
+        return _manifest(f"scheduling.k8s.io/{version}", kind, own_name, {}, spec=spec)
+
+    parent = {"parentCompositePodGroupName": name} if len(gangs) > 1 else {}
+    if parent:
+        yield group("v1alpha3", "CompositePodGroup", name, {"minGroupCount": len(gangs)})
+    for number, (pods, limits) in enumerate(gangs):
+        leaf = f"{name}-{number}"
+        yield group("v1beta1", "PodGroup", leaf, {"minCount": pods}, **parent)
+        containers = [{"name": "main", "image": "app", "resources": {"limits": limits}}]
+        spec = {"containers": containers, "schedulingGroup": {"podGroupName": leaf}, "priorityClassName": priority}
+        for index in range(pods):
+            yield _manifest("v1", "Pod", f"{leaf}-{index}", {"gangsched.dev/duration": f"{seconds}s"}, spec=spec)
+
+
+def _manifest(version: str, kind: str, name: str, annotations: Manifest, **parts: Any) -> Manifest:
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "annotations": annotations}, **parts}
+
+
+def _replayed(lines: Iterator[Manifest], **options: Any) -> float:
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "trace.jsonl")
+        path.write_text("".join(json.dumps(line) + "\n" for line in lines))
+        start = process_time()
+        replay_trace(path, quiet=True, **options)
+        return process_time() - start
+
+
+def _engine(**options: Any) -> Engine:
+    engine = Engine(**options)
+    engine.apply(make_node(f"n{number}").capacity(gpu=8, pods=110).obj() for number in range(1000))
+    return engine
+
+
+def _gang(name: str, pods: int) -> list[Any]:
+    return [make_pod_group(name).min_count(pods).obj(), *make_pods(pods, name).requests(gpu=1).in_group(name).obj()]
+
+
+def one_by_one(pods: int) -> float:
+    """A gang arrives pod by pod, with ``run`` after each."""
+    engine, objects = _engine(), _gang("train", pods)
+    start = process_time()
+    for obj in objects:
+        engine.apply(obj)
+        engine.run()
+    return process_time() - start
+
+
+def permits(gangs: int) -> float:
+    """Gangs wait at Permit, and are then allowed."""
+    handles = []
+
+    class Approval:
+        def __init__(self, args: Any, handle: Any) -> None:
+            handles.append(handle)
+
+        def permit(self, state: Any, pod: Any, node_name: str) -> Any:
+            return wait(timedelta(minutes=5))
+
+    engine = _engine(plugins=[Approval])
+    engine.apply(*(_gang(f"job-{number}", 4) for number in range(gangs)))
+    start = process_time()
+    engine.run_ready()
+    for waiting in handles[-1].waiting_pods:
+        waiting.allow("Approval")
+    engine.run_ready()
+    return process_time() - start
+
+
+def wide_tree(leaves: int) -> float:
+    """A tree fails, because none of its pods fits a node."""
+    engine = _engine()
+    engine.apply(make_composite_pod_group("root").min_group_count(leaves).obj())
+    for name in (f"leaf-{number}" for number in range(leaves)):
+        engine.apply(make_pod_group(name).parent("root").min_count(1).obj())
+        engine.apply(make_pods(1, name).requests(gpu=9).in_group(name).obj())
+    start = process_time()
+    engine.run()
+    return process_time() - start
+
+
+SHAPES: dict[str, tuple[int, Callable[[int], float]]] = {
+    "waiting_trees": (130, lambda jobs: _replayed(tree_trace(jobs, 32, widths=(2, 3)))),
+    "priorities": (100, lambda jobs: _replayed(tree_trace(jobs, 24, priorities=3))),
+    "toleration": (70, lambda jobs: _replayed(tree_trace(jobs, 12, widths=(1,), priorities=3), config=TOLERATION)),
+    "long_trace": (500, lambda jobs: _replayed(tree_trace(jobs, 512, sizes=(4, 8, 16, 32), gap=100), policy="drf")),
+    "equal_gangs": (1200, lambda jobs: _replayed(tree_trace(jobs, 16, widths=(1,), sizes=(1,), gap=2))),
+    "many_sizes": (
+        400,
+        lambda jobs: _replayed(tree_trace(jobs, 16, widths=(1,), sizes=(1,), milli_cpus=range(1000, 12000), gap=2)),
+    ),
+    "one_by_one": (1500, one_by_one),
+    "permits": (1000, permits),
+    "wide_tree": (2000, wide_tree),
+}
+"""Each shape's full size, and the function that returns its CPU seconds at a size."""
+
+
+def main() -> None:
+    for name in sys.argv[1:] or SHAPES:
+        size, measure = SHAPES[name]
+        with calm_collector(collect=True):
+            measure(2)  # so that no import is timed
+            small, full = measure(size // 10), measure(size)
+        print(f"{name:14} {size // 10:4}: {small:5.2f} s  {size:5}: {full:5.2f} s  {full / small:5.1f}x", flush=True)
+
+
+if __name__ == "__main__":
+    main()

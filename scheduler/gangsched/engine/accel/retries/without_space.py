@@ -1,0 +1,155 @@
+"""Skips the backoff retries of trees that lack space even if they evict every pod of lower priority.
+
+Nobody learns at which pod such a retry would fail, so the tree keeps the messages of its last real attempt. This is
+therefore off until a caller says that it reads no messages for now (``Retries.skip_without_space``).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+
+from attrs import define
+
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.retries.batches import NEVER, Batch, Member
+from gangsched.engine.accel.retries.memo import Memo, MemoKey
+from gangsched.engine.accel.retries.no_space import NoSpace
+from gangsched.engine.accel.retries.tree_classes import Outcome, Tree, TreeClass
+from gangsched.engine.cluster.handle import EngineHandle
+from gangsched_framework.backfill import JobShape, Need, missing_pods, shape_of_job
+from gangsched_framework.framework import Framework
+from gangsched_framework.objects import EntityKey
+from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.stateless import only_ranks_nodes
+from gangsched_queue.settings import SECOND
+from gangsched_queue.stores.backoff import release_time
+
+_KNOWN_PLUGINS = {
+    "placementGenerate": ("TopologyPlacementGenerator",),
+    "placementFeasible": ("GangScheduling",),
+    "podGroupPostFilter": ("DefaultPreemption", "PreemptionToleration", "DynamicResources"),
+}
+"""These evict only lower priorities, and a failed attempt leaves no state in them."""
+
+
+class SpaceCheck:
+    """Decides which trees may wait for space. It is on while ``is_allowed()`` holds, up to the time ``ends_at``."""
+
+    def __init__(self, handle: EngineHandle, registry: Registry, memo: Memo) -> None:
+        self.is_allowed: Callable[[], bool] = lambda: False
+        self.ends_at = self._exact_at = NEVER
+        self._handle, self._registry, self._memo = handle, registry, memo
+        self._profiles: list[str] = []
+        self.no_space: NoSpace | None = None
+
+    def switch_on(self, is_allowed: Callable[[], bool], exact_at: int) -> None:
+        if not self._registry.controller_plugins:  # a user's controller may read the messages
+            self.is_allowed, self._exact_at, self.no_space = is_allowed, exact_at, NoSpace(self._handle)
+            self._profiles = [name for name, each in self._handle.frameworks.items() if self._has_known_plugins(each)]
+
+    def leave_time_for(self, backoff: int) -> None:
+        """End early enough for a tree with this backoff to be retried before its messages must be exact."""
+        if self._exact_at != NEVER:
+            self.ends_at = min(self.ends_at, self._exact_at - release_time(backoff) - SECOND)
+
+    def is_on(self) -> bool:
+        return self._handle.clock.time < self.ends_at and self.is_allowed()
+
+    def covers(self, key: MemoKey) -> bool:
+        """Return whether a tree with this key need not be tried while it lacks space."""
+        if key.profile not in self._profiles or key.undeclared or key.judged or not self.is_on():
+            return False
+        if set(key.pod_priorities) != {key.priority}:  # a nomination would take space from only some of the pods
+            return False
+        return all(_needs_only_space(self._memo.columns.numbered(number)) for number in set(key.columns))
+
+    def _has_known_plugins(self, framework: Framework) -> bool:
+        points = framework.profile.points
+        enforces_minimums = bool(points.get("placementFeasible"))
+        return enforces_minimums and all(
+            ref.name in known and not self._registry.is_third_party(ref.name)
+            for point, known in _KNOWN_PLUGINS.items()
+            for ref in points.get(point, ())
+        )
+
+
+def _needs_only_space(column: SignatureColumn | None) -> bool:
+    """Return whether only resources and the Node objects can reject these pods.
+
+    Otherwise a skipped retry might have been rejected by another plugin, and so have given the wait another cause.
+    """
+    if column is None or column.guarded or not all(map(only_ranks_nodes, column.per_node)):
+        return False
+    return column.local and all(each.resources is not None or each.test is None for each in column.filters)
+
+
+@define(eq=False)
+class _Alike:
+    """The suspended trees of one key. They are checked together, or each change would cost the whole backlog."""
+
+    key: MemoKey
+    shape: JobShape
+    trees: int = 0
+
+
+class TreesWithoutSpace(TreeClass):
+    """Trees of any shape. Each is filed under one need that the nodes do not meet, and is not tried until they do.
+
+    A tree that has space, and has failed all the same, is left to the memo.
+    """
+
+    def __init__(self, identity: Hashable, memo: Memo, framework: Framework, first: Tree, check: SpaceCheck) -> None:
+        super().__init__(identity, memo, framework, first)
+        self.outcome = None
+        self._check = check
+        self._by_need: dict[Need | None, list[_Alike]] = {}  # None: the nodes meet all their needs
+        self._by_key: dict[MemoKey, _Alike] = {}
+        self._of_tree: dict[EntityKey, _Alike] = {}
+        self._with_space: list[_Alike] = []
+        self._to_try: set[_Alike] | None = None
+
+    def refresh(self, tree: Tree) -> bool:
+        no_space = self._check.no_space if self._check.is_on() else None
+        space = None if no_space is None else no_space.space_for(self.key.profile, self.key.priority)
+        if space is None or self.key.versions != self._memo.columns.versions(self.framework):
+            return False
+        met = [need for need in self._by_need if need is None or space.meets(need)]
+        for alike in [alike for need in met for alike in self._by_need.pop(need) if alike.trees]:
+            unmet = next((need for need in alike.shape.needs if not space.meets(need)), None)
+            self._by_need.setdefault(unmet, []).append(alike)
+        self._with_space = [alike for alike in self._by_need.get(None, ()) if space.has_a_way(alike.shape)]
+        self._to_try = None
+        return True
+
+    def _may_succeed(self) -> set[_Alike]:
+        if self._to_try is None:
+            self._to_try = {alike for alike in self._with_space if self._memo.get(alike.key) is None}
+        return self._to_try
+
+    def next_run(self) -> int:
+        batches = self.timers.batches if self._may_succeed() else ()
+        due = next((each.due for each in batches if self.first_to_run(each)), NEVER)
+        return min(due, self._check.ends_at)
+
+    def first_to_run(self, batch: Batch[Outcome]) -> Member | None:
+        to_try, of_tree = self._may_succeed(), self._of_tree
+        return next((member for member in batch.members if of_tree[member[1]] in to_try), None)
+
+    def add(self, tree: Tree, delays: tuple[int, ...]) -> None:
+        root, forest = tree.entity.key, self._memo.world.forest
+        if (alike := self._by_key.get(tree.key)) is None:
+            shape = shape_of_job(root, tree.pods, missing_pods(forest.tree(root), forest), tree.key.priority, forest)
+            alike = self._by_key[tree.key] = _Alike(tree.key, shape)
+            self._by_need.setdefault(None, []).append(alike)
+            self.version = None  # so that ``refresh`` files it
+        alike.trees += 1
+        self._check.leave_time_for(delays[-1])
+        self._of_tree[root], self._to_try = alike, None
+        super().add(tree, delays)
+
+    def remove(self, tree: Tree) -> tuple[Batch[Outcome], int]:
+        alike = self._of_tree.pop(tree.entity.key)
+        alike.trees -= 1
+        if not alike.trees:
+            del self._by_key[alike.key]
+        return super().remove(tree)
