@@ -222,7 +222,9 @@ def test_kueues_preemptor_is_named_too():
         kueue.priority_class(9),
         kueue.job("low", "lab", 1, 8, seconds=50),
     ]
-    run = played(*added(0, start), add(5, kueue.job("high", "lab", 1, 8, priority=9, seconds=5)), queues=None)
+    run = played(
+        *added(0, start), add(5, kueue.job("high", "lab", 1, 8, priority=9, seconds=5)), queues=None, policy="kueue"
+    )
     low, high = (job["id"] for job in run.whole_jobs)
     assert cells(run.evictions, "id by by_id by_queue") == [(low, "job/default/high", high, "lab")]
 

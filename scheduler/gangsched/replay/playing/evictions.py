@@ -90,7 +90,7 @@ class Evictions(Observer):
         api = self.engine.api_server
         if by.kind == POD:
             return self.ledger.pods.get(by.full_name)
-        if (member := api.lifecycle.records.member(by)) is not None:
+        if (member := api.job_records.member(by)) is not None:
             pod = member.any_pod()
         else:
             pod = next(iter(api.jobs.by_workload().pods(by)), None) if api.kueue is not None else None

@@ -174,7 +174,7 @@ class GpuMeter:
             self._abandoned[job] = account
 
     def _job_of(self, work: Work) -> SubmittedJob | None:
-        member = None if work.root is None else self._engine.api_server.lifecycle.records.member(work.root)
+        member = None if work.root is None else self._engine.api_server.job_records.member(work.root)
         return None if member is None else member.job
 
     def _discard_earlier_work(self, job: SubmittedJob | None) -> None:

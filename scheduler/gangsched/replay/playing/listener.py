@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
-from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.api_server import ApiServer
 from gangsched.host.observer import Observer
 from gangsched.host.submitted_job import Member
 from gangsched.replay.playing.check import check_bindings, members_bind_alone
@@ -22,9 +22,9 @@ class Listener(Observer):
     With ``check``, it raises CheckFailed for a wrong binding.
     """
 
-    def __init__(self, ledger: Ledger, host: Lifecycle, digest: DecisionHash, log: OutcomeLog | None, check: bool):
-        self._ledger, self._jobs, self._hash, self._log, self._check = ledger, host.jobs, digest, log, check
-        self._core, self._records = host.jobs.core, host.records
+    def __init__(self, ledger: Ledger, api: ApiServer, digest: DecisionHash, log: OutcomeLog | None, check: bool):
+        self._ledger, self._jobs, self._hash, self._log, self._check = ledger, api.jobs, digest, log, check
+        self._core, self._records = api.jobs.core, api.job_records
         self._records.switch_on()
         self._composites: dict[EntityKey, Member] = {}  # until the trace deletes them
 

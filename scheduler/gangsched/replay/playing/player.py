@@ -143,7 +143,7 @@ class Player(Observer):
     def _connect(self, present: Sequence[ClusterObject]) -> None:
         """Start the observers, tell them what the engine has already, and give the host its options."""
         engine, api = self.engine, self.engine.api_server
-        self._listener = Listener(self.ledger, api.lifecycle, self._hash, self.log, self.check)
+        self._listener = Listener(self.ledger, api, self._hash, self.log, self.check)
         self._client = OldTraceClient(engine, self.complaints, self._known)
         self._client.declares_queues = self.declare_queues
         self._evictions = Evictions(engine, self.ledger, self.evicted, self.grace, restart_cost=self.restart_cost)
