@@ -144,6 +144,8 @@ def test_the_transcripts_on_the_philly_trace(page, codes):
 def test_the_tables_of_a_result_have_the_listed_columns(jobs_of_the_guide):
     page = "docs/reference/outputs.md"
     run = run_python(page)["run"]
+    added = [column for column in run.whole_jobs[0] if column not in run.jobs[0]]
+    assert f"then `{'`, `'.join(added)}` |" in text_of(page)
     for rows in (run.jobs, run.pods, run.queues):
         assert f"| {', '.join(f'`{column}`' for column in rows[0])}" in text_of(page)
 
