@@ -96,11 +96,15 @@ class FreeSpace:
 
     def fits(self, shape: JobShape, space: Space) -> bool:
         """False only if the job is sure not to fit."""
+        return self.has_a_way(shape, lambda need: bool(self.slots(need, space).sum() >= need.count))
+
+    def has_a_way(self, shape: JobShape, is_met: Callable[[Need], bool]) -> bool:
+        """Return whether the job may have a way to its minimum whose needs are all met."""
         if shape.choice is not None:
             shapes, are_all = self._shapes_of(shape.choice)
             if are_all:
-                return any(self.fits(each, space) for each in shapes)
-        return all(self.slots(need, space).sum() >= need.count for need in shape.needs)
+                return any(all(map(is_met, each.needs)) for each in shapes)
+        return all(map(is_met, shape.needs))
 
     def fits_now(self, shape: JobShape) -> bool:
         fits = self._fits_now.get(shape)

@@ -61,7 +61,7 @@ class SpaceForPriority:
 
     def has_a_way(self, shape: JobShape) -> bool:
         """Return whether a job whose needs are met also has space for one whole way to its minimum."""
-        return shape.choice is None or bool(self._free_space.fits(shape, self._amounts_of))
+        return shape.choice is None or bool(self._free_space.has_a_way(shape, self.meets))
 
     def _amounts_of(self, resource: str) -> NDArray[np.int64]:
         if resource not in self._available:

@@ -62,6 +62,7 @@ NO_MINIMUMS = {**TOLERATION, "profiles": [{"plugins": {"multiPoint": {"disabled"
     [{"plugins": [OwnVictims]}, {"on_instant": lambda _: None}, {"config": NO_MINIMUMS}],
     ids=["victims", "hook", "no minimums"],
 )
+@pytest.mark.filterwarnings("ignore:.*protects no pod")
 def test_it_is_off_where_a_retry_may_matter(monkeypatch, options):
     fast, plain = with_and_without(monkeypatch, backlog(priorities=2), **options)
     assert fast == plain
