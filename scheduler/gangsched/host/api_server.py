@@ -485,10 +485,7 @@ class ApiServer:
             # A new pod must not inherit the eviction of an earlier pod with its name.
             self.eviction_effects.removals.pop(holder_of(obj), None)
         if isinstance(obj, _POD_OR_GROUP):
-            if obj.annotations:
-                warn_of_unread_durations(self._decoder.context, obj)
-            if known is None and not (isinstance(obj, Pod) and obj.key in self.admission.held):
-                core.world.gpu_times.forget_job(obj)  # that of an earlier job with this name
+            self._note_pod_or_group(obj, is_in_core=known is not None)
         elif isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell(
                 "a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)"
@@ -502,6 +499,13 @@ class ApiServer:
             self._put_failed_pod(obj, is_own_object=is_own_object)
         else:
             self.lifecycle.put(obj)
+
+    def _note_pod_or_group(self, obj: Pod | Group, *, is_in_core: bool) -> None:
+        """Warn of the object's durations. If it is new, drop the GPU time of an earlier job with its name."""
+        if obj.annotations:
+            warn_of_unread_durations(self._decoder.context, obj)
+        if not is_in_core and not (isinstance(obj, Pod) and obj.key in self.admission.held):
+            self._core.world.gpu_times.forget_job(obj)
 
     def _put_failed_pod(self, pod: Pod, *, is_own_object: bool) -> None:
         """Let the pod's workload react, unless the pod's real controller does so, or the pod was deleted before."""
