@@ -125,3 +125,23 @@ def test_nodes_are_deleted_under_backfill(seed):
     draw = Random(f"options {seed}")
     nodes, policy = draw.choice((1, 2, 3)), draw.choice(("easy", "conservative", "fifo"))
     assert history(seed, nodes, policy=policy) == history(seed, nodes, policy=policy, accelerators=False)
+
+
+@pytest.mark.parametrize("policy", ["easy", "conservative"])
+@pytest.mark.parametrize("has_running_member", [False, True])
+def test_a_retry_that_ends_in_an_error_for_a_deleted_node_is_not_skipped(has_running_member, policy):
+    def start(accelerators):
+        engine, pods = Engine(policy=policy, accelerators=accelerators), make_pods(2, "p").requests(gpu=16)
+        if has_running_member:
+            engine.apply(node(2), make_pod_group("g").topology("rack").obj())
+            engine.apply(make_pods(1, "running").in_group("g").node("n0").obj())
+            pods = pods.in_group("g")
+        engine.apply(node(0), pods.obj())
+        engine.run_until(SECOND)
+        engine.delete(node(0))
+        engine.run_until(20 * SECOND)
+        engine.apply(make_node("n0").capacity(gpu=32, pods=110).label("rack", "0").obj())
+        engine.run()
+        return engine.cluster.pods["default/p-0"].status.start_time
+
+    assert start(accelerators=True) == start(accelerators=False) > 20 * SECOND
