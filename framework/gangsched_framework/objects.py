@@ -113,10 +113,10 @@ class Pod(_PodFields):
     def __repr__(self) -> str:
         parts = (
             f"on {self.node_name}" if self.node_name else "no node",
-            self.terminal and self.status.phase,
-            self.deleting and "terminating",
+            self.status.phase if self.terminal else "",
+            "terminating" if self.deleting else "",
             self.group_name and f"group {self.group_name}",
-            self.priority != 0 and f"priority {self.priority}",
+            f"priority {self.priority}" if self.priority else "",
             amounts_text(self.incoming.requested),
         )
         return f"<Pod {self.key}: {', '.join(filter(None, parts))}>"

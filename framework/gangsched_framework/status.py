@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from enum import Enum
+from typing import cast
 
 import numpy as np
 from attrs import Factory, field, frozen
@@ -159,7 +160,8 @@ def wait(timeout: timedelta | None = None, *, reason: str = "") -> Status:
     if timeout is None:
         return Status(Code.WAIT, reasons)
     if not is_timedelta(timeout):
-        hint = "; give a text as reason=…" if isinstance(timeout, str) else ""
+        given = cast(object, timeout)
+        hint = "; give a text as reason=…" if isinstance(given, str) else ""
         raise GangschedError(f"wait: found {timeout!r}, but expected a timedelta, such as timedelta(seconds=60){hint}")
     zero = timeout * 0  # of the timeout's own type, which may be numpy's
     return WaitStatus(Code.WAIT, reasons, timeouts={"": whole("wait", max(timeout, zero), "nanoseconds")})

@@ -147,10 +147,10 @@ class Engine:
         self._driver = Driver(self)
         bindings = self.host.bindings = Bindings()
         self.core.world.on_pod_left.append(bindings.drop)
-        self.decoder = Decoder(kinds=workload_kinds(registry.kind_plugins, self.core.custom_kinds))
+        self.decoder: Decoder = Decoder(kinds=workload_kinds(registry.kind_plugins, self.core.custom_kinds))
         self.decoder.heed_gates(self.gates)
         self.decoder.context.profiles = tuple(self.core.frameworks)
-        self.api_server = ApiServer(self.host, self.decoder, self._driver.settle, idle=settings.idle)
+        self.api_server: ApiServer = ApiServer(self.host, self.decoder, self._driver.settle, idle=settings.idle)
         self.api_server.kueue_config = config.kueue
         if config.queues_in_kueue:
             self.api_server.kueue_options = KueueOptions.of_policy(places=config.kueue_places)
