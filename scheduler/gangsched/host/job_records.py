@@ -258,13 +258,15 @@ class JobRecords(Observer):
                 observer.job_ended(job)
 
     def _read_queue_and_priority(self, job: SubmittedJob, changed: Member) -> None:
-        """Ask the job index about a pod of the job. A job that has had no pod yet takes those of its root."""
-        is_linked = changed.parent is None or job.root.group is None or self._forest.root(changed.key) is not None
-        if changed.pods and is_linked and not changed.is_deleted:
-            pod = next(iter(changed.pods.values()))
-            job.queue, job.priority = self._jobs.scheduler_queue_of(pod), self._jobs.priority_of(pod)
-        elif (root := job.root.group) is not None and (job.root.children or job.last_removal < 0):
-            job.queue, job.priority = queue_of(root), root.effective_priority
+        """Read them from the root group. For a lone pod and in Volcano's sessions, the job index reads a pod too."""
+        pod = next(iter(changed.pods.values()), None)
+        if pod is not None and (pod.group_key is None or self._jobs.in_sessions(pod)):
+            if not changed.is_deleted:
+                job.queue, job.priority = self._jobs.scheduler_queue_of(pod), self._jobs.priority_of(pod)
+        elif pod is not None or job.last_removal < 0 or job.root.children:
+            # The forest has the priority that the group's pods may have raised.
+            if (head := self._forest.group(job.root.key) or job.root.group or changed.group) is not None:
+                job.queue, job.priority = queue_of(head), head.effective_priority
 
     def _drop_if_gone(self, member: Member | None) -> None:
         """Free the name of a member that has no object, pod or child left, and then those of its ancestors."""

@@ -23,6 +23,7 @@ from gangsched_framework.durations import DURATION
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.gpus import milli_gpus_in as milli_gpus_in
 from gangsched_framework.job_columns import columns_of
+from gangsched_framework.needs import NEEDS
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
 
@@ -227,9 +228,8 @@ class Ledger:
         if passed:
             if self.capacity != self._last_capacity:
                 self._last_capacity = self.capacities[self.now] = dict(self.capacity)
-            for integral, amounts in ((self.offered, self.capacity), (self.served, self.used)):
-                for name, amount in amounts.items():
-                    integral[name] = integral.get(name, 0) + amount * passed
+            _count(self.offered, self.capacity, passed)
+            _count(self.served, self.used, passed)
             self.now = time
 
     def mark_arrival(self) -> None:
@@ -474,8 +474,10 @@ class Ledger:
     # --- views ------------------------------------------------------------------------------------------------------
 
     def has_minimum(self, gang: GangRecord) -> bool:
-        running = (record.pod for record in self.members.get(gang.group.key, {}).values() if record.running)
-        return gang.running >= gang.minimum and meets_needs(gang.group, running)
+        if gang.running < gang.minimum or NEEDS not in gang.group.annotations:
+            return gang.running >= gang.minimum
+        members = self.members.get(gang.group.key, {}).values()
+        return meets_needs(gang.group, (record.pod for record in members if record.running))
 
     def job_of(self, gang: GangRecord) -> SubmittedJob | None:
         """The host's record of the job that the gang belongs to."""
@@ -508,7 +510,9 @@ def gpus_in(requests: Mapping[str, int]) -> float:
 
 def requested(pod: Pod) -> dict[str, int]:
     """The pod's requests, with one pod slot."""
-    return {**amounts(pod.incoming.requested), PODS: 1}
+    asked = amounts(pod.incoming.requested)
+    asked[PODS] = 1
+    return asked
 
 
 def _shrunk_pod(pod: Pod, annotations: Mapping[str, str]) -> Pod:
@@ -530,6 +534,6 @@ def _only_queue(name: str | None) -> Mapping[str, str]:
     return {} if name is None else {QUEUE_NAME: name}
 
 
-def _count(total: dict[str, int], change: dict[str, int], sign: int) -> None:
+def _count(total: dict[str, int], change: dict[str, int], factor: int) -> None:
     for name, amount in change.items():
-        total[name] = total.get(name, 0) + sign * amount
+        total[name] = total.get(name, 0) + factor * amount
