@@ -101,7 +101,7 @@ def _gpu_time(runs: Sequence[Run]) -> Iterator[str]:
 
 def _timeline(runs: Sequence[Run]) -> Iterator[str]:
     if jobs := charts.timeline_jobs(runs[0]):
-        text = "A job waits along the thin line and runs along the bar. A tree of groups is one job."
+        text = "A job waits along the thin line and runs along the bar."
         if len(jobs) < (total := len(runs[0].whole_rows)):
             text += f" Of {total:,} jobs, these {len(jobs)} arrived around the longest wait under {runs[0].name}."
         yield folded_chart("Timeline of jobs", text, charts.svg(charts.timeline, runs, jobs))
@@ -147,7 +147,7 @@ def _longest_waits(runs: Sequence[Run]) -> Iterator[str]:
     yield tag(
         "p",
         "The time includes waits after an eviction or a failure. "
-        "For a finer answer, add --why JOB to the run's command under Reproduce.",
+        "For a finer answer on the first wait, add --why JOB to the run's command under Reproduce.",
     )
     unit, title = ("cpus", "CPUs") if size_unit([run.jobs for run in runs]) == "cpus" else ("gpus", "GPUs")
     for run in runs:

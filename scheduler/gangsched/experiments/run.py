@@ -232,8 +232,8 @@ def _whole_jobs(file: Path, summary: Row) -> list[Row]:
             spans_in(row[own.queued_again])
         except ValueError as problem:
             raise InputError(str(file), line, str(problem)) from None
-        row[own.estimated] = row[own.estimated] == "True"
-    return rows
+        row[own.estimated] = row[own.estimated] in ("True", "TRUE")  # a spreadsheet saves the second
+    return sorted(rows, key=itemgetter("created"))
 
 
 def _completed(jobs: list[Row], whole: list[Row]) -> list[Row]:

@@ -94,6 +94,7 @@ def test_lost_work_has_a_confidence_interval():
 
 def test_a_folder_that_has_only_the_total_shows_no_loss_for_its_queues():
     replay_trace(EVICTING, "2x8gpu", retry="on-release", out="run", quiet=True)
+    Path("run/run.json").write_text(Path("run/run.json").read_text().replace('"tables"', '"unknown"'))
     rows = [row[:-1] for row in csv.reader(Path("run/pods.csv").read_text().splitlines())]
     with Path("run/pods.csv").open("w", newline="") as file:
         csv.writer(file).writerows(rows)

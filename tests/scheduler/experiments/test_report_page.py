@@ -293,7 +293,8 @@ def test_the_details_of_a_report(monkeypatch):
     ]
     assert sections["Causes by queue"][1:] == ["full", "queue|capacity|order", "more|0|2.0 (4.0)", "less|1.0 (2.0)|0"]
     assert sections["Longest waits"] == [
-        "For a finer answer, add --why JOB to the run's command under Reproduce.",
+        "The time includes waits after an eviction or a failure. "
+        "For a finer answer on the first wait, add --why JOB to the run's command under Reproduce.",
         "full",
         "job|queue|pods|GPUs|arrived|waited|causes",
         "z|a|2|16|1m 30s|13m 30s|never placed: too large",

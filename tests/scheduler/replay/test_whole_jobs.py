@@ -253,6 +253,13 @@ def test_a_new_table_overwrites_no_file_of_the_user(can_swap, monkeypatch):
         assert compare(runs="run").runs[0].whole_rows == run.whole_jobs
 
 
+def test_a_table_that_a_spreadsheet_has_sorted_and_saved_reads_the_same():
+    run, file = played(*added(0, BOTH), add(10, URGENT)), Path("run/whole_jobs.csv")
+    header, *rows = file.read_text().replace("False", "FALSE").splitlines()
+    file.write_text("\r\n".join([header, *reversed(rows), "", ""]), encoding="utf-8-sig")
+    assert compare(runs="run").runs[0].whole_rows == run.whole_jobs
+
+
 def name_tables(tables):
     Path("run/run.json").write_text(json.dumps(json.loads(Path("run/run.json").read_text()) | {"tables": tables}))
 
