@@ -12,6 +12,7 @@ from itertools import chain, count, islice
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 import numpy as np
+from attrs import fields, has
 
 from gangsched.documents.errors import invalid
 from gangsched.manifests.reading.files import is_watch_event
@@ -40,12 +41,25 @@ class GivenObjects:
         number, (kind, namespace, name) = next(self._numbers), Identity.of(obj)
         self._objects[number] = obj
         metadata = {"name": name, "namespace": namespace or None}
-        return {"kind": kind, "metadata": metadata, _OBJECT_NUMBER: number, "text": repr(obj)}
+        return {"kind": kind, "metadata": metadata, _OBJECT_NUMBER: number, "text": repr(_content(obj))}
 
     def take(self, body: object) -> ClusterObject | None:
         """Return the object of a stub, and forget it. Anything else gives None."""
         number = body.get(_OBJECT_NUMBER) if isinstance(body, dict) else None
         return self._objects.pop(number, None) if isinstance(number, int) else None
+
+
+def _content(value: Any) -> object:
+    """Return all fields of a framework object as nested lists. Its own repr shows only some of them."""
+    if isinstance(value, str | int | None):
+        return value
+    if isinstance(value, list | tuple | Mapping):
+        return list(map(_content, value.items() if isinstance(value, Mapping) else value))
+    if isinstance(value, set | frozenset):
+        return sorted(repr(_content(each)) for each in value)
+    if has(kind := type(value)):
+        return [_content(getattr(value, field.name)) for field in fields(kind) if field.init]
+    return value
 
 
 def rows_or_stream(given: Any, complaints: Complaints, objects: GivenObjects) -> tuple[Any, BinaryIO | None]:

@@ -7,8 +7,11 @@ import numpy as np
 import pandas as pd
 import pytest
 import yaml
+from attrs import evolve
 
 from gangsched import GangschedError, replay_trace
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, update
 from tests.scheduler.why.manifests import job, with_meta
@@ -192,3 +195,16 @@ def test_framework_objects_are_added_and_updated_and_a_reused_name_is_another_jo
     small, large = (make_node("n").capacity(cpu=cpu, pods=9).obj() for cpu in (4, 8))
     events = [add(0, small), add(10, gang), update(90, large), {"t": 99, "delete": gang}, add(100, iter(gang))]
     assert [row["wait"] for row in replay_trace([HEADER, *events], policy="fifo", quiet=True).jobs] == [80, 0]
+
+
+def test_the_digest_of_a_trace_covers_every_field_of_its_framework_objects():
+    def objects():
+        plain = make_pod("a").obj()
+        pods = [plain, evolve(plain, annotations={"gangsched.dev/duration": "5s"}), make_pod("a").requests(gpu=1).obj()]
+        nodes = [make_node("n").capacity(gpu=count).obj() for count in (1, 2)]
+        return [*pods, evolve(plain, spec=evolve(plain.spec, claims=("data",))), *nodes]
+
+    twice = [*objects(), *objects()]
+    digests = [open_trace(Complaints("<rows>"), rows=[HEADER, add(0, each)]).sha256() for each in twice]
+    assert digests[:6] == digests[6:]
+    assert len(set(digests)) == 6
