@@ -43,7 +43,7 @@ class QueueSet:
     """The result of ``lost_text``."""
     with_pods: frozenset[str] = field(default=frozenset(), eq=False)
     """The names of Volcano's Queues that have a bound pod."""
-    namespaces: Mapping[str, Mapping[str, str]] = field(default={}, eq=False)
+    namespaces: Mapping[str, Mapping[str, str]] = {}
     """The labels of the namespaces that are known."""
 
     @classmethod

@@ -13,6 +13,7 @@ from attrs import evolve
 from gangsched.documents.columns import counted
 from gangsched.documents.errors import found, not_one_of
 from gangsched.manifests import Decoder, Defaults
+from gangsched.manifests.dumps.common_fields import controller_of
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.json_documents import opens_with_items
@@ -36,7 +37,6 @@ from gangsched.traces.owners import (
     CONTROLLER_DELAY,
     KUEUES_QUEUE,
     OWNERS_MIN_MEMBER,
-    controller_of,
     interruption_of,
     is_service_owner,
     with_kueues_job,

@@ -157,3 +157,9 @@ def test_the_first_child_of_a_queue_with_pods_is_refused(pods, runs, deleted, pa
     engine = m.loaded(m.node("a"), parent, *[m.vcjob("train", 1, queue="team")] * runs)
     engine.run()
     assert engine.whatif(add=m.queue("child", parent="team"), delete=deleted, fail_on="failed").passes == passes
+
+
+def test_a_namespace_that_loses_the_selected_label_is_a_doubt():
+    selecting = cluster_queue(namespaceSelector={"matchLabels": {"team": "a"}})
+    before = [k.flavor(), selecting, m.with_meta(LOCAL, namespace="team"), m.with_meta(NAMESPACE, labels={"team": "a"})]
+    assert "does not select" in str(applying(NAMESPACE, before=before).doubts)

@@ -63,7 +63,7 @@ _CREDENTIALS_IN_TEXT = (
     re.compile(r"(://)[^\s/]+(?=@)"),  # the user and password of a URL
     re.compile(r"""(^|[\s"'=]|//)[\w.-]++:(?!//)[^\s"]{1,200}(?=@(?!sha\d+:))"""),  # the same without a scheme
     re.compile(r"([?&][\w-]*(?:sig|signature|key|code|auth)=)[^\s&\"]+", re.IGNORECASE),  # a signed URL
-    re.compile(r'(\bhooks\.[\w.-]+/|/api/webhooks/)[^\s"]+'),  # the URL of a chat's webhook
+    re.compile(r'(\bhooks\.[\w.-]{1,63}/|/api/webhooks/)[^\s"]+'),  # the URL of a chat's webhook
     re.compile(r"""(\bBearer |Authorization\W{1,6}(?:Basic|Token|ApiKey) )[^\s,"']+""", re.IGNORECASE),
     re.compile(r'(\bCookie: )[^"\n]+'),
     re.compile(r"((?:^|\s)(?:-u|--user)[ =][^\s:]+:|(?:^|\s)-p ?(?![/\s]))\S+"),  # the options of curl and of logins
