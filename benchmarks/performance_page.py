@@ -20,11 +20,23 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 from statistics import median
+from time import process_time
+from typing import Any
 
 import numpy as np
 
-from benchmarks import ablation, device_claims, dump_loading, forking, job_tables, loading, replay_scale, why_cost
-from gangsched import Engine, __version__
+from benchmarks import (
+    ablation,
+    device_claims,
+    dump_loading,
+    forking,
+    job_tables,
+    loading,
+    replay_causes,
+    replay_scale,
+    why_cost,
+)
+from gangsched import Engine, __version__, replay_trace
 from gangsched.bench.cases import find
 from gangsched.gc_tuning import calm_collector
 
@@ -148,6 +160,27 @@ def options(folder: Path) -> Rows:
         yield f"`{policy}`", option, *command(folder, "replay", *arguments, "--nodes", "32x8gpu", "-o", "json")
 
 
+def additions(folder: Path) -> Rows:
+    jobs = job_tables.philly(2000)
+    backlog = job_tables.backlog(replay_causes.BACKLOG, ablation.SMALL_JOBS, demand=20_000)
+    yield "Jobs", "Policy", "Change", "Times the CPU"
+    for about, table, policy, change, changed in (
+        ("a backlog of 5,000", backlog, "fifo", "`--causes`", {"causes": True}),
+        ("2,000 of the Philly example", jobs, "kube", "`--causes`", {"causes": True}),
+        ("", jobs, "kube", "a [pool](pools.md) of 0 to 32 nodes", {"nodes": None, "pools": "0..32x8gpu"}),
+    ):
+        plain = {"trace": table, "nodes": "32x8gpu", "policy": policy}
+        ratios = (_replay_seconds(plain | changed) / _replay_seconds(plain) for _ in range(ROUNDS))
+        yield about, f"`{policy}`", change, _ratio(median(ratios))
+
+
+def _replay_seconds(keywords: Mapping[str, Any]) -> float:
+    with calm_collector(collect=True):
+        start = process_time()
+        replay_trace(**keywords, quiet=True)
+        return process_time() - start
+
+
 def declaration(folder: Path) -> Rows:
     job_tables.write_csv(folder / "busy.csv", job_tables.backlog(300, ablation.WIDE_JOBS, 400))
     yield "Plugin", "CPU s", "Peak MB"
@@ -185,7 +218,7 @@ def commands(folder: Path) -> Rows:
         yield about, f"{forking.milliseconds(work, 1) / 1000:.2g}", ""
 
 
-TABLES = (cycles, replays, options, declaration, commands, plugins, gains)
+TABLES = (cycles, replays, options, additions, declaration, commands, plugins, gains)
 
 
 def host() -> str:
