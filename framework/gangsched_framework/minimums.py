@@ -16,6 +16,7 @@ from attrs import field, frozen
 from gangsched_framework.gpus import milli_gpus_in
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.resources import CPU, MEMORY
 from gangsched_framework.task_minimums import task_of
 
 MOST_WAYS = 32
@@ -113,6 +114,19 @@ def ways_to(minimum: Minimum, is_possible: Callable[[Group, Way], bool] = lambda
     are_all &= next(combinations, None) is None
     found = (way for way in joined if minimum.count <= 1 or is_possible(group, way))
     return Ways(tuple(sorted(found, key=lambda way: way.size)), are_all)
+
+
+def least_request(part: Minimum | Way) -> Counter[str]:
+    """Return the amount of CPU, memory and each device that every way requests at least, however many there are."""
+    least = Counter[str]()
+    if isinstance(part, Way):
+        for asks in (pod.spec.requests.requested for pod in part.pods):
+            least.update({CPU: asks.milli_cpu, MEMORY: asks.memory, **asks.scalars})
+        return least
+    of_parts = [least_request(each) for each in part.parts]
+    for name in dict.fromkeys(name for each in of_parts for name in each):
+        least[name] = sum(sorted(each[name] for each in of_parts)[: part.count])
+    return least
 
 
 def _joined(ways: Sequence[Way]) -> Way:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from attrs import evolve
 
-from gangsched_framework.backfill import Need, Request, WaitingJob, minimum_of, need_of, request_of
+from gangsched_framework.backfill import Need, Request, WaitingJob, minimum_of, missing_pods, need_of, request_of
 from gangsched_framework.durations import FOREVER
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.hierarchy import Forest
@@ -51,6 +51,9 @@ class PlannedJob:
         self.length = max(1, times.at_minimum(pods, times.of_waiting(pods, waiting.time_limit)))
         self.ways = [_PlannedWay.of(each, space) for each in _pod_sets(waiting, space, forest)]
         self.pods, self.requests, self.demands = self.ways[0]
+        root = times.whole_job_of(pods[0])
+        self.may_reserve = root is None or missing_pods(forest.tree(root.key), forest) > 0
+        """False for the optional pods of a job that runs as a whole, which may end before their turn."""
         self.start = FOREVER
         self.rows: list[int] = []
         self.searched_at = -1
@@ -139,7 +142,7 @@ class Plan:
         if job.searched_at == self.gains or job.start <= self._now:
             return
         for way in job.ways:
-            if job.start > self._now:
+            if job.may_reserve and job.start > self._now:
                 self._move_up_with(job, way)
         job.searched_at = self.gains
 

@@ -12,7 +12,7 @@ from gangsched_framework.backfill import MAX_SLOTS, JobShape, Need, need_of, sha
 from gangsched_framework.columns import ColumnarPlugin, Mask
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
-from gangsched_framework.minimums import Minimum, Ways, ways_to
+from gangsched_framework.minimums import Minimum, Ways, least_request, ways_to
 from gangsched_framework.objects import Pod
 from gangsched_plugins import names
 
@@ -114,10 +114,18 @@ class FreeSpace:
         return fits
 
     def fits_empty_cluster(self, shape: JobShape) -> bool:
+        """False only if the job is sure not to fit, even on the empty cluster."""
         fits = self._fits_empty.get(shape)
         if fits is None:
-            fits = self._fits_empty[shape] = any(self.fits(each, self.allocatable) for each in self.alternatives(shape))
+            fits = self._fits_empty[shape] = self.fits(shape, self.allocatable) and not self._exceeds_cluster(shape)
         return fits
+
+    def _exceeds_cluster(self, shape: JobShape) -> bool:
+        """Whether every way requests more than all nodes have. This also judges a job with too many ways to try."""
+        if shape.choice is None or self.alternatives(shape):
+            return False
+        least = least_request(shape.choice)
+        return any(amount > sum(self.allocatable(name).tolist()) for name, amount in least.items())
 
     def has_room_for_all(self, pods: Sequence[Pod]) -> bool:
         """Whether all the pods fit now, whichever nodes they choose. Each counts as large as the largest."""

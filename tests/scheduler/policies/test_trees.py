@@ -137,3 +137,30 @@ def test_the_plain_engine_and_a_fork_decide_the_same(policy, seed):
     times = starts(policy, arrivals)
     assert times == starts(policy, arrivals, oracle=True)
     assert times == starts(policy, arrivals, forks=True)
+
+
+@backfill
+def test_a_running_tree_reserves_nothing_for_an_optional_child(policy):
+    running = tree("t", 1, gang("a", 2), gang("b", 8), seconds=500)
+    assert starts(policy, {0: [node("n"), *running], 10: job("other", 1, 5000)})["other"] == [10]
+
+
+@backfill
+def test_an_optional_child_without_a_reservation_starts_when_it_has_room(policy):
+    running = tree("t", 1, gang("a", 2), gang("b", 6), seconds=500)
+    assert starts(policy, {0: [node("n"), job("busy", 6, 100)], 10: running})["b-0"] == [100]
+
+
+def test_a_wide_tree_keeps_its_turn_if_only_a_way_that_was_not_tried_fits():
+    # Node a holds one of the 40 small children, so only the 40th way fits, which has the large child.
+    small = [gang(f"a{gpus}", gpus, model="a") for gpus in range(51, 91)]
+    wide = tree("t", 2, *small, gang("large", 100, model="b"), seconds=10)
+    cluster = [node("a", 100, model="a"), node("b", 100, model="b"), job("busy", 1, 100, model="b")]
+    times = starts("strict-fifo", {0: cluster, 10: wide, 20: job("later", 1, 5000, model="b")})
+    assert times["large-0"] == [100]
+
+
+def test_a_wide_tree_whose_smallest_children_exceed_the_cluster_holds_up_no_job():
+    wide = tree("t", 6, *(gang(f"g{gpus}", gpus, 1) for gpus in range(1, 13)), seconds=10)  # needs 27 GPUs
+    times = starts("strict-fifo", {0: [node("n", 26), job("busy", 1, 100)], 10: wide, 20: job("later", 1, 10)})
+    assert times["later"] == [20]
