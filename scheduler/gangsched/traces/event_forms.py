@@ -23,6 +23,7 @@ LARGEST_YAML = 16 * 2**20
 
 _LINES_SEARCHED = 1000
 _BEGINS_DOCUMENT = re.compile(r"""[\[{#%-]|["']?\w+["']?\s*:""")
+_BEGINS_FLOW = re.compile(r"[\s\[]*\{\s*\w+\s*:")
 _COMMENT = re.compile(r"^[ \t-]*[#%].*", re.MULTILINE)
 _KEY = re.compile(r"""\b(\w+)["']?[ \t]*:""")
 _BEGINS_EVENT = re.compile(rf'\{{\s*"({"|".join(EVENT_FIELDS)})"\s*:')
@@ -52,12 +53,21 @@ def is_event_trace(text: TraceText) -> bool:
 
 def json_texts(text: TraceText) -> Iterator[Line]:
     """Yield the header and then each event as JSON, with the number of the line on which it begins."""
+    if _is_yaml(text):
+        return _yaml_items(text)
     if text.beginning.startswith("["):
         items = json_records.list_items(text.table_lines(), text.complaints)
         return ((number, json.dumps(item)) for number, item in items)
-    if text.beginning.startswith("{") or not is_event_trace(text):
-        return _whole_objects(chain([text.first], text.rest()))
-    return _yaml_items(text)
+    return _whole_objects(chain([text.first], text.rest()))
+
+
+def _is_yaml(text: TraceText) -> bool:
+    """Return whether the trace is YAML. In flow style it begins like JSON, but its first key has no quotes."""
+    if text.beginning.startswith("["):
+        return _BEGINS_FLOW.match(text.head(3)) is not None
+    if text.beginning.startswith("{"):
+        return _BEGINS_FLOW.match(text.beginning) is not None and "\n---" in text.head(_LINES_SEARCHED)
+    return is_event_trace(text)
 
 
 def _whole_objects(lines: Iterator[Line]) -> Iterator[Line]:
@@ -74,6 +84,8 @@ def _whole_objects(lines: Iterator[Line]) -> Iterator[Line]:
         if not parts:
             if line.endswith("}") and line.count("{") == line.count("}"):
                 yield number, line
+                continue
+            if line == "---":  # between YAML documents that are each written as JSON
                 continue
             first, depth, size = number, 0, 0
         blank_lines = number - first - len(parts)

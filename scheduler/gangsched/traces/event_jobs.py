@@ -57,9 +57,17 @@ class _Links:
         self._latest: dict[Identity, int] = {}
         self._workloads: dict[tuple[str, str], int] = {}
         self._groups_added_again: list[tuple[int, int]] = []
+        self._group_additions = {
+            (event.time, event.identity): position
+            for position, event in enumerate(events)
+            if event.verb == "add" and event.identity.kind in _GROUPS
+        }
+        self._early_members: list[tuple[int, int]] = []
         for position, event in enumerate(events):
             if is_workload(event) or event.identity.kind in ("Pod", *_GROUPS):
                 self._link(position, event)
+        for member, group in self._early_members:
+            self._join(member, group)
 
     def jobs(self) -> list[list[int]]:
         # A group that is added again, and gets no pods of its own, serves those of its predecessor.
@@ -81,8 +89,13 @@ class _Links:
             self._join(self._workload_of(identity, position), position)
         if is_workload(event):
             self._workloads[identity.namespace, identity.name] = position
-        for name in (identity, *_references(event)):
-            self._join(self._first_mention.setdefault(name, position), position)
+        self._join(self._first_mention.setdefault(identity, position), position)
+        for name in _references(event):
+            # A new member means the group that follows in the same instant, and not an earlier one of that name.
+            if event.verb == "add" and (group := self._group_additions.get((event.time, name), 0)) > position:
+                self._early_members.append((position, group))
+            else:
+                self._join(self._first_mention.setdefault(name, position), position)
         for name in (identity, *(event.dependents or ())):
             self._latest[name] = position
             if event.verb == "delete":

@@ -272,6 +272,8 @@ def _header(value: Mapping[str, Any]) -> TraceHeader:
     if "gangsched_trace" not in value:
         raise missing("gangsched_trace", f'a header line like {{"gangsched_trace": {VERSION}, "name": "…"}}')
     version = value["gangsched_trace"]
+    if isinstance(version, dict) and "0" in version:
+        raise found("the columns of a table", 'one object for each event; in pandas, use to_json(orient="records")')
     if version != VERSION or isinstance(version, bool):  # pandas writes 1.0
         raise found(f"version {describe(version)}", f"version {VERSION}", "gangsched_trace")
     _known_fields(value, "the header", HEADER_FIELDS)

@@ -28,6 +28,10 @@ FORMS = {
     "a YAML list": lambda lines: "# note: a trace\n" * 20 + yaml.safe_dump(lines),
     "YAML documents": lambda lines: "---\n" + yaml.safe_dump_all(lines) + "---\n",
     "a YAML header above a list": lambda lines: yaml.safe_dump_all([lines[0], lines[1:]]),
+    "a YAML list in flow style": lambda lines: yaml.safe_dump(lines, default_flow_style=True),
+    "YAML documents in flow style": lambda lines: yaml.safe_dump_all(lines, default_flow_style=True),
+    "a YAML header in flow style": lambda lines: yaml.safe_dump_all(lines, default_flow_style=None),
+    "YAML documents that are JSON": lambda lines: "\n---\n".join(map(json.dumps, lines)),
     "lines of pandas": lambda lines: pd.DataFrame(lines).to_json(orient="records", lines=True),
     "an array of pandas": lambda lines: pd.DataFrame(lines).to_json(orient="records"),
 }
@@ -208,3 +212,8 @@ def test_the_digest_of_a_trace_covers_every_field_of_its_framework_objects():
     digests = [open_trace(Complaints("<rows>"), rows=[HEADER, add(0, each)]).sha256() for each in twice]
     assert digests[:6] == digests[6:]
     assert len(set(digests)) == 6
+
+
+def test_the_columns_that_pandas_writes_by_default_are_refused_with_the_remedy(saved):
+    with pytest.raises(GangschedError, match='orient="records"'):
+        waits(saved(pd.DataFrame([HEADER, *EVENTS]).to_json()))

@@ -149,3 +149,10 @@ def test_compare_reorders_the_days_if_it_is_asked_to_and_can(events, options, us
     trace = [HEADER, add(0, node("n")), *events]
     result = compare(trace, policies=["fifo", "sjf"], seeds=2, processes=1, quiet=True, **options)
     assert {row["resample"] for row in result.resamples} == {used}
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["group first", "pod first"])
+def test_a_gang_that_goes_when_it_finishes_leaves_its_name_to_another_job(order):
+    gang = with_meta(group("g", 1), annotations={"gangsched.dev/delete-when-finished": "true"})
+    events = [add(time, [gang, pod("p", "4", "g", "10s")][::order]) for time in (0, 100, 200)]
+    assert [row["placed"] for row in replayed(events, load=2).whole_jobs] == [0, 50, 100]
