@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from gangsched.config.user_plugins import unused_by_sessions
 from gangsched.documents.columns import listed
 from gangsched.engine.inspection import Inspector
+from gangsched.engine.volcano.surprises import KNOWS_NO_TREES
 from gangsched.manifests import Loaded
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.observations import OBSERVED_KINDS
@@ -35,6 +36,8 @@ _NAMESPACE_QUEUES = (
 _POD_BY_POD = (
     "Coscheduling's preemption is not judged: it evicts for one pod at a time, even for a gang that can never fit"
 )
+
+_PARENT = "parent group, with the minimum and the queue of its tree,"
 
 
 def dump_summary(loaded: Loaded) -> str:
@@ -139,7 +142,8 @@ def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> 
         yield f"the Volcano configuration has no effect, because no pod has schedulerName {VOLCANO}"
     if served and VOLCANO not in Inspector(engine.core).profiles:
         yield from unused_by_sessions(engine.registry)
-    yield from unheeded_groups(engine, objects)
+    has_warned_of_trees = any(KNOWS_NO_TREES in text for text in engine.surprises)  # a session says more
+    yield from (text for text in unheeded_groups(engine, objects) if not (has_warned_of_trees and _PARENT in text))
 
 
 def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
@@ -164,8 +168,7 @@ def _unheeded_by_sessions(objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Yield warnings about the groups with Kubernetes' own gang fields whose pods go to Volcano."""
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     groups = [obj for obj in objects if isinstance(obj, PodGroup) and obj.key in served]
-    of_parent = ("parent_name", "parent group, with the minimum and the queue of its tree,")
-    for field, what in (of_parent, ("topology_key", "topology constraint")):
+    for field, what in (("parent_name", _PARENT), ("topology_key", "topology constraint")):
         if names := [group.name for group in groups if getattr(group, field)]:
             more = f" ({len(names) - 1} more)" if len(names) > 1 else ""
             yield f"PodGroup/{names[0]}: its {what} is not honoured by Volcano sessions{more}"

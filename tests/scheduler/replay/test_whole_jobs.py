@@ -360,3 +360,10 @@ def test_an_engine_keeps_no_record_of_a_deleted_job(objects, seconds):
     assert len(engine.lifecycle.records.export_state()["jobs"]) == 1
     engine.run_until(seconds * SECOND, lambda: engine.delete(objects))
     assert engine.lifecycle.records.export_state()["jobs"] == []
+
+
+def test_a_replay_under_volcano_warns_of_a_tree_once():
+    notes = []
+    played(*added(0, EITHER), policy="volcano", retry=None, quiet=False, on_note=notes.append)
+    (warning,) = [text for text in map(str, notes) if "tree" in text]
+    assert "Volcano knows no CompositePodGroup" in warning

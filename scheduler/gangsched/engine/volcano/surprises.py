@@ -14,6 +14,8 @@ from gangsched_framework.volcano import JobInfo, Session, SubJobInfo, TaskInfo
 from gangsched_framework.volcano.budgets import over_budget
 from gangsched_framework.volcano.infos import HOLDING, PIPELINED
 
+KNOWS_NO_TREES = "Volcano knows no CompositePodGroup"
+
 
 def warn_of_idle_constraints(session: Session, job: JobInfo) -> None:
     """Name the constraints of a job that have no effect."""
@@ -41,7 +43,7 @@ def warn_of_tree(session: Session, job: JobInfo, root: Group) -> None:
     session.warn(
         job,
         "queue of a root" if changes_queue else "parent group",
-        f"Volcano knows no CompositePodGroup: {'; '.join(losses)}",
+        f"{KNOWS_NO_TREES}: {'; '.join(losses)}",
     )
 
 
