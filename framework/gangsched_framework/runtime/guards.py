@@ -206,6 +206,9 @@ CONTRACT: Mapping[str, Method] = {
     "applies_to": _ignored(1),
     "sign_pod": Method(1, "something hashable", _is_hashable),
     "never_fits": _of(bool, 2),
+    "refusal_expires": Method(
+        2, "None or an engine time in whole nanoseconds", lambda found: found is None or _is_int(found)
+    ),
     "backfill_limit": _of(int, 2),
     "popped": _ignored(2),
     "clears": _of(bool, 1),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from gangsched_framework.durations import FOREVER
-from gangsched_framework.errors import PluginError
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import Pod
 
@@ -18,16 +17,11 @@ def next_expiry(frameworks: Mapping[str, Framework], pods: Collection[Pod], afte
     """
     first = FOREVER
     for profile, framework in frameworks.items():
-        for name, plugin in framework.plugins.items():
+        for plugin in framework.plugins.values():
             if not hasattr(plugin, "refusal_expires"):
                 continue
             pending = [pod for pod in pods if not pod.node_name and pod.scheduler_name == profile]
             time = plugin.refusal_expires(pending, after) if pending else None
-            if time is not None and not isinstance(time, int):
-                raise PluginError(
-                    f'plugin "{name}": refusal_expires returned {type(time).__name__}, '
-                    "but expected None or an engine time in whole nanoseconds"
-                )
             if time is not None and after < time < first:
                 first = time
     return None if first == FOREVER else first
