@@ -7,6 +7,7 @@ from typing import Any
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Sortable
+from gangsched_framework.uids import is_server_uid
 from gangsched_plugins.names import PRIORITY_SORT
 
 
@@ -33,4 +34,4 @@ class PrioritySort:
 def _is_added(entity: Any) -> bool:
     """Whether the job's pods are the simulation's own: no server gave them a uid, and they are newer than the dump."""
     first = next(iter(entity.members()), None)
-    return first is not None and "|" in first.pod.uid and first.pod.creation_timestamp >= 0
+    return first is not None and not is_server_uid(first.pod.uid) and first.pod.creation_timestamp >= 0

@@ -19,6 +19,7 @@ from gangsched_framework.errors import InputError
 from gangsched_framework.job_rules import follows_its_pods
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup, Queue
 from gangsched_framework.resources import NOTHING
+from gangsched_framework.uids import is_server_uid
 from gangsched_framework.values import Unset
 
 
@@ -136,7 +137,7 @@ def updated_node(current: Node, new: Node) -> Node:
 
 def _updated_queue(current: Queue, new: Queue) -> Queue:
     """A queue keeps its age, by which Volcano breaks ties. A dumped one states its own."""
-    is_dumped = bool(new.uid) and "|" not in new.uid
+    is_dumped = bool(new.uid) and is_server_uid(new.uid)
     return new if is_dumped else evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp)
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.keys import kind_name, owner_key
 from gangsched_framework.objects import Group, Node, Pod
+from gangsched_framework.uids import is_server_uid
 
 Tables = dict[str, dict[str, str]]
 """Table -> key -> text. All values are text, so that a fork copies them fast. The names are part of a checkpoint."""
@@ -48,8 +49,7 @@ def keys_of(obj: Pod | Group) -> list[str]:
 
 
 def has_server_uid(obj: Pod | Group | Node) -> bool:
-    """Whether an API server assigned the uid. Our readers and builders make uids like ``Kind|namespace/name#n``."""
-    return "|" not in obj.uid
+    return is_server_uid(obj.uid)
 
 
 def stands_for_dumped(obj: Pod | Group) -> bool:
@@ -90,6 +90,17 @@ class Facts:
         """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
         for table in (*_OF_ONE_OBJECT, key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
+
+    def of_object(self, key: str) -> Tables:
+        """Return a copy of the facts that ``forget`` drops."""
+        names = (*_OF_ONE_OBJECT, key.partition("/")[0])
+        return {name: {key: self._tables[name][key]} for name in names if key in self._tables.get(name, ())}
+
+    def restore_object(self, key: str, saved: Tables) -> None:
+        """Go back to the facts that ``of_object`` has returned."""
+        self.forget(key)
+        for name, entries in saved.items():
+            self._set(name, key, entries[key])
 
     def forget_deleted(self, key: str) -> None:
         """Drop the facts of a deleted object, including those on how it has ended."""

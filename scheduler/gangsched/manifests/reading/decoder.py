@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.dumps.facts import Facts, dig, key_of_manifest
+from gangsched.manifests.dumps.facts import Facts, Tables, dig, key_of_manifest
 from gangsched.manifests.dumps.observations import forget_event, observe, warn_of_edit
 from gangsched.manifests.dumps.odd_objects import read_odd, summable
 from gangsched.manifests.dumps.server import is_from_server, trimmed_pod, wants_pods
@@ -61,6 +61,7 @@ class Decoder:
         self._context = Context(defaults or Defaults(), strict, kinds)
         self._templates = Templates(self._context)
         self._pods = PodReader(self._context, self._templates)
+        self._earlier_facts: dict[str, Tables] | None = None  # set inside `reverting_classes`
         self.expansions: Expansions | None = None
         """Set while an engine reads, so that a workload keeps its identity."""
         self.leaves_out: Callable[[Raw], bool] | None = None
@@ -135,8 +136,11 @@ class Decoder:
             raise
 
     @contextmanager
-    def reverting_classes(self) -> Iterator[None]:
-        """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads, holds and date."""
+    def reverting_classes(self) -> Iterator[Mapping[str, Tables]]:
+        """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads, holds and date.
+
+        The facts of each object that the block has read again are restored too. This yields them, by the object's key.
+        """
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default, defaults, holds = context.global_default, context.defaults, context.holds.copy()
@@ -144,9 +148,13 @@ class Decoder:
         tables = {name: context.facts.get(name, {}).copy() for name in names}
         was_dump = Facts(context.facts).is_dump
         had_kueue = has_kueue(context)
+        earlier_facts: dict[str, Tables] = {}
+        outer, self._earlier_facts = self._earlier_facts, earlier_facts
         try:
-            yield
+            yield earlier_facts
         except BaseException:
+            for key, saved in earlier_facts.items():
+                Facts(context.facts).restore_object(key, saved)
             if not had_kueue:
                 context.facts.pop(KUEUE_IN_USE, None)
             context.priority_classes, context.runtime_classes, context.training_runtimes = classes
@@ -157,6 +165,8 @@ class Decoder:
             self._templates.forget()
             self._pods.defaulted.clear()
             raise
+        finally:
+            self._earlier_facts = outer
 
     @contextmanager
     def leaving_out(self, is_left_out: Callable[[Raw], bool]) -> Iterator[None]:
@@ -240,6 +250,8 @@ class Decoder:
         if context.from_server and not self.expansions.names_only:
             warn_of_edit(context, manifest)
         key = key_of_manifest(manifest)
+        if self._earlier_facts is not None:
+            self._earlier_facts.setdefault(key, Facts(context.facts).of_object(key))
         if self.expansions.names_only:
             kind = None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
             if manifest["kind"] not in kind_names(context.kinds):  # a dump may hold the pods of a CronJob, say
