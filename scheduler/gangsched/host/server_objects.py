@@ -18,12 +18,13 @@ from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.plain import plain_document
+from gangsched_framework.uids import is_server_uid
 
 
 def uid_on_server(obj: ClusterObject) -> str:
     """Return the uid that an API server gave the object, or '' if a reader or a builder has made one up."""
     uid: str = getattr(obj, "uid", "")
-    return "" if "|" in uid else uid
+    return uid if is_server_uid(uid) else ""
 
 
 def watched(sources: Iterable[object]) -> set[Identity]:
@@ -73,7 +74,8 @@ def _reported_pod(known: Pod, new: Pod, now: int) -> Pod:
     if known.node_name and not new.node_name:  # this engine has bound the pod, so the server's status is older
         return pod
     status = new.status
-    if known.node_name and status.start_time == now:  # the reader's default for a status without startTime
+    lacks_start = status.start_time in (None, now)  # `now` is the reader's default
+    if known.node_name and lacks_start and known.status.start_time is not None:
         status = evolve(status, start_time=known.status.start_time)
     if known.node_name and not status.conditions:  # a server never takes a bound pod's conditions away
         status = evolve(status, conditions=known.status.conditions)

@@ -35,6 +35,16 @@ def test_the_victim_is_the_pod_that_started_last_by_its_server(form):
     assert list(then(engine, pod("urgent", priority=9)).evicted) == ["default/young"]
 
 
+@pytest.mark.parametrize("is_watch", [True, False])
+def test_a_pod_that_its_kubelet_has_not_seen_is_the_youngest_victim(is_watch):
+    unseen = served(pod("unseen", nodeName="b"), phase="Pending")
+    running = served(pod("running", nodeName="a"), phase="Running", startTime="2026-03-01T09:00:00Z")
+    engine = loaded(node("a"), node("b"))
+    for each in map(event, (unseen, running)) if is_watch else [listed(unseen, running)]:
+        engine.apply(each)
+    assert list(then(engine, pod("urgent", priority=9)).evicted) == ["default/unseen"]
+
+
 def test_a_server_sets_and_clears_a_nomination_and_a_manifest_does_neither():
     engine, seen = loaded(node("a"), served(pod("p"))), []
     manifest = {**pod("p"), "status": {"nominatedNodeName": "b"}}

@@ -40,7 +40,7 @@ def read_status(
         started = context.engine_time(start) if start else None
         if started is None and current is not None:
             started = getattr(getattr(current, "status", None), "start_time", None)
-        elif started is None and node_name and context.defaults.api_defaulting:
+        elif started is None and node_name and _starts_at_once(context, raw):
             started = now
         exit_codes = _exit_codes(raw) if raw.get("phase") == "Failed" else ()
         return PodStatus(
@@ -69,6 +69,19 @@ def _note_running_init(facts: Facts, pod: Raw) -> None:
     status = running[0] if running and not has_fault else None
     started = text_at(status, "state", "running", "startedAt")
     facts.note_running_init(key_of_manifest(pod), text_at(status, "name"), started)
+
+
+def _starts_at_once(context: Context, status: Raw) -> bool:
+    """Whether a bound pod without a ``startTime`` gets the present one.
+
+    A cluster's Pending pod does not, since its kubelet has yet to see it. It stays the youngest victim, whichever
+    start times a watch reports later.
+    """
+    if context.from_server and status.get("phase") == "Pending":
+        facts = Facts(context.facts)
+        if facts.is_dump and not facts.is_history:
+            return False
+    return context.defaults.api_defaulting
 
 
 def _exit_codes(raw: Raw) -> tuple[tuple[str, int], ...]:
