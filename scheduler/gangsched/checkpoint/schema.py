@@ -103,7 +103,8 @@ STATE = _keys(
         volcano=_keys("finished phases disruptions binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
-    workloads=_keys("applied held first_pods succeeded finished_pods abandoned ends removed_by to_judge"),
+    workloads=_keys("applied held first_pods succeeded finished_pods abandoned ends removed_by removed_names to_judge"),
+    expiring_refusals=_keys("timers"),
     job_ends=_keys("ttls keeps_run_times"),
     deadlines=_keys("timers overdue starts changed children expiries watches_pods is_paused"),
     lifecycle=_keys(

@@ -23,6 +23,7 @@ from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.deadlines import Deadlines
 from gangsched.host.default import Host
 from gangsched.host.eviction_effects import holder_of
+from gangsched.host.expiring_refusals import ExpiringRefusals
 from gangsched.host.job_ends import JobEnds
 from gangsched.host.leftovers import Leftovers
 from gangsched.host.lifecycle import Lifecycle
@@ -88,10 +89,13 @@ class ApiServer:
         self.daemon_sets = DaemonSets(self)
         self.lifecycle.add_controller(self.daemon_sets)
         self.lifecycle.add_controller(Suspensions(self, decoder.context))
-        self.job_ends = JobEnds(host, self.lifecycle, self.carry_out)
+        self.job_ends = JobEnds(host, self.lifecycle, self.carry_out, self.warn)
         self.deadlines = Deadlines(host, self.lifecycle, self.job_ends, decoder.context)
         self.lifecycle.add_controller(self.job_ends)
         self.lifecycle.add_controller(self.deadlines)
+        self.expiring_refusals = ExpiringRefusals(self._core)
+        if ExpiringRefusals.is_needed(self._core):
+            self.lifecycle.add_controller(self.expiring_refusals)
         self.lifecycle.next_cleanup = self.job_ends.next_cleanup
         self.kueue: Kueue | None = None
         """Set once the input has Kueue's objects."""
@@ -384,6 +388,8 @@ class ApiServer:
         """
         with self.planning(resubmit=resubmit) as batch:
             yield batch
+        for key in () if resubmit else batch.plan.records:
+            self.job_ends.warn_of_idle_ttl(key)
         self.apply_batch(batch)
 
     def planning(self, *, resubmit: bool = False) -> AbstractContextManager[Batch]:

@@ -17,14 +17,16 @@ from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.owners import owner_chain
 from gangsched.host.pod_failure import POD_DEADLINE
 from gangsched.host.timers import Timers
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, text_at
+from gangsched.manifests.dumps.facts import Facts, dig, has_server_uid, workload_key
 from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.dumps.server import runs_elsewhere, wants_pods
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.workloads.deadlines import deadline_of, deadlines_of_children
+from gangsched.manifests.workloads.deadlines import deadline_of, deadlines_of_children, start_of_deadline
 from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
+from gangsched.manifests.workloads.train_job import TrainJob
+from gangsched.manifests.workloads.train_job.pods import job_set_of
 from gangsched_framework.durations import LATEST, SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
@@ -97,6 +99,8 @@ class Deadlines(Controller):
         if (kind := self._workloads.kinds.of_pod(pod)).is_service and kind.is_of_kubernetes:
             self._context.tell(f"a cluster refuses activeDeadlineSeconds in a {kind.name}, so it has no effect here")
             return
+        if self._ends.keeps_run_times and workload_key(pod) in self._workloads.applied:
+            self._warn_in_history(workload_key(pod), DEADLINE_EXCEEDED.rule)
         start, is_dumped = pod.status.start_time, has_server_uid(pod) and key not in self._host.bindings
         if start is None and _POD + key in self._timers.times:
             return  # an update must not move the deadline
@@ -112,6 +116,15 @@ class Deadlines(Controller):
             self._starts.times.pop(key, None)  # its status says when it has started
         elif self._context.holds.is_suspended_by_user(key):
             self._starts.suspend(key, ())  # even if the same request resumes it
+        if self._ends.keeps_run_times and (added := self._workloads.applied.get(key)) and added.manifest:
+            if deadline_of(added.manifest) is not None or self._deadlines_of_children(key, added.manifest):
+                self._warn_in_history(key, DEADLINE_EXCEEDED.rule)
+            if dig(added.manifest, "spec", "successPolicy"):
+                self._warn_in_history(key, "successPolicy")
+
+    def _warn_in_history(self, key: str, field: str) -> None:
+        """Warn of a workload that the user has added to a history. No cluster has applied its rules."""
+        self._context.tell(f"{key}: its {field} stops no pod, because a replay of recorded run times cuts none")
 
     def workload_deleted(self, key: str) -> None:
         self._expiries.pop(key, None)
@@ -134,12 +147,18 @@ class Deadlines(Controller):
         self._starts.times[key] = start
         if start is not None and seconds is not None:
             self._set(key, start + seconds * SECOND, is_dumped=not is_applied)
-        if start is not None and is_applied and self._workloads.kinds.of_key(key).child_kind:
+        if start is not None and is_applied:
             self._time_children(key, manifest, start)
 
+    def _deadlines_of_children(self, key: str, manifest: Raw) -> dict[str, int]:
+        kind = self._workloads.kinds.of_key(key)
+        if isinstance(kind, TrainJob):
+            return deadlines_of_children(job_set_of(self._context.training_runtimes, manifest), key.split("/")[1])
+        return deadlines_of_children(manifest, key.split("/")[1]) if kind.child_kind else {}
+
     def _time_children(self, key: str, manifest: Raw, start: int) -> None:
-        """Set the timers of the Jobs of an applied JobSet. In a dump, each has a manifest of its own."""
-        deadlines = deadlines_of_children(manifest, key.split("/")[1])
+        """Set the timers of the Jobs of an applied JobSet or TrainJob. In a dump, each has a manifest of its own."""
+        deadlines = self._deadlines_of_children(key, manifest)
         if deadlines:
             self._children[key] = tuple(deadlines)
         for child, seconds in deadlines.items():
@@ -162,7 +181,7 @@ class Deadlines(Controller):
             is_held = any(gate.suspends(owner) for owner in owners for gate in self._lifecycle.admission.gates)
             return None if is_held else self._core.now
         try:
-            return self._in_engine_time(self._context.engine_time(text_at(manifest, "status", "startTime")))
+            return self._in_engine_time(self._context.engine_time(start_of_deadline(manifest)))
         except InputError:  # not every kind reports its start
             pods = self._lifecycle.jobs.pods_of_owner(key)
             return min((self._in_engine_time(pod.creation_timestamp) for pod in pods), default=self._core.now)
@@ -227,11 +246,11 @@ class Deadlines(Controller):
         """Return the workload whose failure policy decides what follows the end of its Job ``key``, or ''."""
         chain, workloads = owner_chain(pod), self._workloads
         known = [each for each in chain[: chain.index(key)] if workloads.manifest(each)] if key in chain else []
-        has_policy = any(workloads.kinds.of_key(each).child_kind for each in known)
+        has_policy = any(each in self._children or workloads.kinds.of_key(each).child_kind for each in known)
         return known[0] if has_policy else ""
 
     def _announce(self, pods: list[Pod], holder: str) -> None:
-        self._workloads.removed_by.setdefault(holder, DEADLINE_EXCEEDED.rule)
+        self._workloads.note_removal(holder, DEADLINE_EXCEEDED.rule, pods)
         for observer in self._lifecycle.observers:
             observer.past_deadline(pods)
 

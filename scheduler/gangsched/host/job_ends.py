@@ -13,6 +13,7 @@ from gangsched.host.timers import Timers
 from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.dumps.server import failure_of, final_status
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.deadlines import ttl_of
 from gangsched.manifests.workloads.job import Job
 from gangsched.manifests.workloads.job.failure import INDEXES_FAILED
 from gangsched.manifests.workloads.job.status import (
@@ -42,7 +43,10 @@ class JobEnds(Controller):
 
     name = "job_ends"
 
-    def __init__(self, host: Host, lifecycle: Lifecycle, delete: Callable[[Deletion], None]) -> None:
+    def __init__(
+        self, host: Host, lifecycle: Lifecycle, delete: Callable[[Deletion], None], warn: Callable[[str], None]
+    ) -> None:
+        self._warn = warn
         self._host, self._core, self._lifecycle, self._delete = host, host.core, lifecycle, delete
         self._workloads, self._victims = lifecycle.workloads, lifecycle.victims
         self._ttls = Timers()
@@ -58,7 +62,9 @@ class JobEnds(Controller):
         workloads = self._workloads
         if (end := workloads.ends.get(key)) is not None:
             return end.how.state
-        dumped = None if key in workloads.applied else workloads.manifest(key)
+        # A manifest that is applied over a finished workload of a dump is not kept, so the dump still tells.
+        applied = workloads.applied.get(key)
+        dumped = None if applied is not None and applied.manifest else workloads.manifest(key)
         if dumped is not None and failure_of(dumped):
             return "failed"
         if dumped is not None and final_status(dumped)[0]:
@@ -176,7 +182,8 @@ class JobEnds(Controller):
         if ending.state == "complete" and not has_pods:
             workloads.note_end(key, ending)
             return
-        workloads.removed_by[key] = ending.rule or "completions"
+        pods = self._lifecycle.jobs.pods_of_owner(key)
+        workloads.note_removal(key, ending.rule or "completions", pods, workloads.applied.get(key))
         self._lifecycle.end_workload(key, ending)
 
     def finish(self, key: str) -> None:
@@ -200,13 +207,27 @@ class JobEnds(Controller):
             self._ttls.set(key, self._workloads.ends[key].time + seconds * SECOND)
         else:
             self._ttls.cancel(key)
+            may_keep_pods = not self._is_job(key) and self.may_stop_pods()
+            if may_keep_pods and (ttl := ttl_of(self._workloads.manifest(key))) and self._has_pods(key):
+                self._warn(f"{key}: its {ttl.field} is not modelled, so its remaining pods stay")
+
+    def warn_of_idle_ttl(self, key: str) -> None:
+        """Warn if a workload is about to be applied again that a cluster may have deleted after its TTL."""
+        ttl, end = ttl_of(self._workloads.manifest(key)), self._workloads.ends.get(key)
+        if ttl is None or self.state(key) == "active":
+            return
+        if end is None or end.time + ttl.seconds * SECOND <= self._core.now:
+            where = "for a cluster's Job" if self._is_job(key) else "for this kind"
+            self._warn(f"{key}: {ttl.field} is not modelled {where}, so it still exists and does not run again")
 
     def _delete_after_ttl(self, key: str) -> None:
         """Delete the Job with its groups. Only the note of how it has ended stays."""
         workloads, failed = self._workloads, self._victims.effects.failed
-        end, failure = workloads.ends[key], failed.get(key)
+        workloads.note_removal(key, TTL, applied=workloads.applied[key])
+        end, failure, names = workloads.ends[key], failed.get(key), workloads.removed_names.patterns_of(key)
         self._delete(Deletion(workloads.existing(workloads.applied[key].objects)[::-1], [key]))
         workloads.ends[key], workloads.removed_by[key] = end, TTL
+        workloads.removed_names.add_patterns(key, names)
         if failure is not None:
             failed[key] = failure
 

@@ -132,7 +132,7 @@ class Playback(Observer):
         if self._expiry is None:
             if self._has_untried():
                 return True
-            if core.queue.waiting.backlog is not None:  # under on-release, time alone retries no job
+            if core.queue.waiting.backlog is not None:  # under on-release, `ExpiringRefusals` has a timer for that
                 return False
             self._expiry = next_expiry(core.frameworks, core.world.pods.values(), self._tried_since)
         if self._expiry is not None and self._expiry <= core.now:
@@ -145,7 +145,8 @@ class Playback(Observer):
 
     def awaits_timer(self) -> bool:
         """Whether a timer is ahead that the simulation must not end before, such as a node's boot."""
-        return self._expiry is not None or self._lifecycle.next_timer(awaited_only=True) is not None
+        expires = self._expiry is not None or self._engine.api_server.expiring_refusals.next_due() is not None
+        return expires or self._lifecycle.next_timer(awaited_only=True) is not None
 
     def timer_may_start_a_job(self) -> bool:
         """Whether any timer is ahead, Kueue's included. Those of an eviction loop lead nowhere."""

@@ -43,6 +43,8 @@ class AlreadyRemoved(InputError):
 
     key = ""
     """If the name is that of the workload or the bare pod itself: its key."""
+    remover = ""
+    """The key of the workload or bare pod whose field has removed the object."""
 
 
 class Targets:
@@ -100,11 +102,13 @@ class Targets:
         """The thing of this name. If there is none, raises InputError with the text ``problem``."""
         found = find(self._core, self._workloads, self._admission.held, name, namespace)
         if found is None:
-            self._raise_if_removed(name, namespace or "default")
+            if removed := self.removal_of(name, namespace or "default"):
+                raise removed
             raise invalid(problem + suggestion(self._core, self._workloads, name), where=name)
         return found
 
-    def _raise_if_removed(self, name: str, default_namespace: str) -> None:
+    def removal_of(self, name: str, default_namespace: str) -> AlreadyRemoved | None:
+        """Return what has removed the workload, pod or group of this name, or None if no rule has."""
         workloads = self._workloads
         for reading in readings(workloads.kinds.spelt_out(name)) if workloads.removed_by else ():
             namespace = reading.namespace or default_namespace
@@ -112,11 +116,12 @@ class Targets:
             keys = (f"{kind}/{namespace}/{reading.name}" for kind in kinds if allows_kind(reading, kind.lower()))
             itself = key = next(filter(workloads.removed_by.__contains__, keys), "")
             if not key and any(allows_kind(reading, kind) for kind in ("pod", "podgroup", "compositepodgroup")):
-                key = workloads.remover_of(namespace, reading.name)
+                key = workloads.removed_names.workload_of(namespace, reading.name)
             if key:
                 error = AlreadyRemoved(name, None, workloads.why_removed(key))
-                error.key = itself
-                raise error
+                error.key, error.remover = itself, key
+                return error
+        return None
 
     def key_of_workload(self, call: str, target: Target) -> str:
         """The key of the workload that ``target`` means, even if its TTL has deleted it. Raises GangschedError."""

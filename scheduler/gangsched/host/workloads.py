@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from itertools import accumulate
 from typing import Any, NamedTuple
 
 from attrs import evolve
@@ -11,13 +10,15 @@ from attrs import evolve
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
 from gangsched.host.owners import owner_keys
+from gangsched.host.removed_names import RemovedNames
 from gangsched.host.rollout import Plan, Rollout
 from gangsched.host.start_times import StartTimes
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import Facts, dig, has_server_uid, workload_key
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.expansion import Earlier, Expansion, identity_of
 from gangsched.manifests.reading.succeeded import Succeeded
 from gangsched.manifests.workloads.job.status import COMPLETED, Ending
+from gangsched.manifests.workloads.keys import JOB
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.saved_state import State
@@ -54,6 +55,7 @@ class Workloads:
         """An end is final. Its note outlives a Job that its TTL deletes, until the user deletes or applies the Job."""
         self.removed_by: dict[str, str] = {}
         """For each workload or bare pod of which a deadline, a TTL or a Job's rule has removed objects: that field."""
+        self.removed_names = RemovedNames()
 
     def manifest(self, key: str) -> Mapping[str, Any] | None:
         """The manifest of the applied or dumped workload ``Kind/namespace/name``. Do not change it."""
@@ -179,16 +181,21 @@ class Workloads:
 
     def forget_end(self, key: str) -> None:
         self.ends.pop(key, None)
-        self.removed_by.pop(key, None)
+        if self.removed_by.pop(key, None):
+            self.removed_names.forget(key)
 
-    def remover_of(self, namespace: str, name: str) -> str:
-        """Return the key in ``removed_by`` that explains why a pod or group of this name is missing, or ''.
-
-        A controller names its objects after their workload, so their names need not be kept.
-        """
-        stems = accumulate(name.split("-"), lambda stem, part: f"{stem}-{part}") if self.removed_by else ()
-        owners = (f"{kind.name}/{namespace}/{stem}" for stem in stems for kind in self.kinds)
-        return next(filter(self.removed_by.__contains__, (f"Pod/{namespace}/{name}", *owners)), "")
+    def note_removal(self, key: str, field: str, pods: Iterable[Pod] = (), applied: Expansion | None = None) -> None:
+        """Remember that ``field`` removes these pods with their groups, and the objects of ``applied``."""
+        self.removed_by[key] = field
+        forest = self._core.world.forest
+        for pod in pods:
+            groups = (pod.group_key, forest.root(pod.group_key)) if pod.group_key and pod.workload else ()
+            self.removed_names.add(key, (pod, *filter(None, map(forest.group, filter(None, groups)))))
+        if applied is not None:
+            self.removed_names.add(key, applied.objects)
+            if applied.kind == JOB:
+                is_indexed = dig(applied.manifest, "spec", "completionMode") == "Indexed"
+                self.removed_names.add_pods_of_job(key, is_indexed=is_indexed)
 
     def why_removed(self, remover: str) -> str:
         return f"it is gone already, after the {self.removed_by[remover]} of {remover}"
@@ -254,6 +261,7 @@ class Workloads:
             "abandoned": {key: done.abandoned.copy() for key, done in self._succeeded.items() if done.abandoned},
             "ends": {key: (end.time, *end.how) for key, end in self.ends.items()},
             "removed_by": self.removed_by.copy(),
+            "removed_names": self.removed_names.export_state(),
             "to_judge": self.to_judge.copy(),
         }
 
@@ -265,6 +273,7 @@ class Workloads:
         self._succeeded = {key: Succeeded(names, abandoned.get(key, ())) for key, names in succeeded.items()}
         self.ends = {key: End(time, Ending(*how)) for key, (time, *how) in state.get("ends", {}).items()}
         self.removed_by, self.to_judge = dict(state.get("removed_by", {})), dict(state.get("to_judge", {}))
+        self.removed_names = RemovedNames(state.get("removed_names"))
         self.finished_pods = dict(state.get("finished_pods", {}))
         self._admission.restore(state.get("held", {}), state.get("first_pods", {}))
 

@@ -182,6 +182,9 @@ def _named_without_pods(given: Cluster, text: str, namespace: str | None) -> Ans
     gone = (*question.dumped.gone_pods(), *(f"Pod/{pod}" for pods in removals.values() for pod in pods))
     keys = dict.fromkeys((*podless.workload_keys(given), *given.facts.ended, *gone))
     named = [key for key in keys if means(text, name_of_key(key), namespace)]
+    api = given.engine.api_server
+    if not named and (removed := api.targets.removal_of(text, namespace or "default")):
+        named = [removed.remover] if removed.remover in api.workloads.ends else []  # tell how its job has ended
     return _first_answer(question, sorted(named, key=lambda key: means_other_job(text, name_of_key(key))))
 
 

@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, GangschedError
 from gangsched.host import deadlines
 from gangsched_framework.durations import SECOND
 from tests import kueue_manifests as kueue
 from tests.scheduler.host.running import at, lasting, places, ran, then
-from tests.scheduler.replay.noted import columns, replayed
-from tests.scheduler.why.manifests import dumped, job, loaded, node, obj, owned_by, pod, template
+from tests.scheduler.replay.noted import columns, noted, replayed, row
+from tests.scheduler.why.manifests import as_list, dumped, job, loaded, node, obj, owned_by, pod, template, with_meta
 from tests.scheduler.why.situations import plain
 
 HOUR = template(meta=lasting(3600))
@@ -27,6 +27,12 @@ def restarting(action, most=1):
         "maxRestarts": most,
         "rules": [{"name": "r", "action": action, "onJobFailureReasons": ["DeadlineExceeded"]}],
     }
+
+
+def train_job(jobs, **spec):
+    api = "trainer.kubeflow.org/v1alpha1"
+    runtime = obj(api, "ClusterTrainingRuntime", "r", spec={"template": {"spec": jobs["spec"]}})
+    return runtime, obj(api, "TrainJob", "j", spec={"runtimeRef": {"name": "r"}, **spec})
 
 
 def ray_job(**spec):
@@ -66,6 +72,64 @@ def test_a_forecast_an_engine_and_a_replay_free_the_node_at_the_same_time(name, 
 def test_a_recorded_run_time_is_never_cut(name, tmp_path):
     replay = replayed(tmp_path, [{"t": 0, "add": each} for each in (node("n"), FIRST[name][0])], {"recorded": True})
     assert columns(replay.pods, "finished") == [(3600,)]
+
+
+@pytest.mark.parametrize(
+    ("added", "field"),
+    [
+        *((FIRST[name][0], "activeDeadlineSeconds") for name in ("Job", "pod of a Job", "Job of a JobSet")),
+        (plain(completionMode="Indexed", successPolicy={"rules": [{"succeededCount": 1}]}), "successPolicy"),
+    ],
+)
+def test_a_job_that_is_added_to_a_recording_is_warned_of(added, field, tmp_path):
+    events = [{"t": 0, "add": each} for each in (node("n"), added)]
+    for is_recorded in (True, False):
+        warnings = replayed(tmp_path, events, {"recorded": is_recorded}).warnings
+        assert sum(f"its {field} stops no pod" in line for line in warnings) == is_recorded
+
+
+def test_a_lists_run_time_is_never_cut(tmp_path):
+    start, end = "2026-03-01T12:00:00Z", "2026-03-01T13:00:00Z"
+    exited = {"name": "main", "state": {"terminated": {"exitCode": 0, "startedAt": start, "finishedAt": end}}}
+    member = pod("j-x7k2p", meta=owned_by("batch/v1", "Job", "j"), nodeName="n", **LIMIT)
+    listed = (
+        node("n"),
+        dumped(plain(**LIMIT), succeeded=1, startTime=start, completionTime=end),
+        dumped(member, phase="Succeeded", startTime=start, containerStatuses=[exited]),
+    )
+    (tmp_path / "list.json").write_text(as_list([with_meta(each, creationTimestamp=start) for each in listed]))
+    replay = noted(tmp_path / "list.json")
+    assert (columns(replay.pods, "finished"), replay.summary["failed"]) == ([(3600,)], 0)
+    assert not any("activeDeadlineSeconds" in line for line in replay.warnings)
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_tables_run_time_is_never_cut(full_engine):
+    replay = noted([row("j", duration=3600, time_limit=600)], nodes="1x8gpu", policy="easy", full_engine=full_engine)
+    assert columns(replay.pods, "finished") == [(3600,)]
+
+
+@pytest.mark.parametrize(("restarts", "own", "end"), [(0, 0, 600), (1, 0, 1200), (1, 900, 900)])
+def test_a_train_job_follows_its_runtimes_deadline_and_no_restart_resets_its_own(restarts, own, end):
+    jobs = job_set(LIMIT, failurePolicy={"maxRestarts": restarts})
+    engine = ran(node("n"), *train_job(jobs, activeDeadlineSeconds=own), finish_by_duration=True)
+    assert (engine.now, engine.job_state("j")) == (end * SECOND, "failed")
+
+
+def test_the_deadline_of_a_runtimes_whole_job_set_is_warned_of():
+    assert any(
+        "activeDeadlineSeconds is not modelled" in line for line in ran(*train_job(job_set({}, **LIMIT))).warnings
+    )
+
+
+@pytest.mark.parametrize(("is_resumed", "end"), [(False, 300), (True, 480)])
+def test_a_dumped_train_job_counts_from_its_creation_or_resume(is_resumed, end):
+    runtime, work = train_job(job_set({}), **LIMIT)
+    resumed = {"type": "Suspended", "status": "False", "lastTransitionTime": "2026-03-01T11:58:00Z"}
+    work = dumped(with_meta(work, creationTimestamp="2026-03-01T11:55:00Z"), conditions=[resumed] * is_resumed)
+    member = pod("j-w-0-0-x7k2p", meta=owned_by(work["apiVersion"], "TrainJob", "j"), nodeName="n")
+    engine = ran(node("n"), runtime, work, dumped(member, phase="Running", startTime="2026-03-01T12:00:00Z"))
+    assert [at(engine, second).job_state("j") for second in (end - 1, end)] == ["active", "failed"]
 
 
 @pytest.mark.parametrize("name", ["pod", "Job", "Job of a JobSet"])
@@ -149,6 +213,15 @@ def test_a_dumped_jobs_deadline_counts_from_its_start_time():
     engine = ran(*dump("11:55"))
     assert [at(engine, second).job_state("j") for second in (299, 300)] == ["active", "failed"]
     assert not places(engine)
+
+
+def test_a_refused_call_leaves_a_dumped_job_its_rules():
+    engine = ran(*dump("11:55"))
+    with pytest.raises(GangschedError):
+        engine.apply(plain(backoffLimit=-1))
+    with pytest.raises(GangschedError):
+        engine.delete(plain(), "unknown")
+    assert at(engine, 300).job_state("j") == "failed"
 
 
 def test_a_dumped_job_that_is_overdue_ends_only_in_a_forecast():

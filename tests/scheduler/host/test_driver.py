@@ -59,6 +59,22 @@ def test_every_route_preempts_at_the_first_retry_after_a_toleration(tmp_path, wa
     assert changes(loaded(*manifests, config=TOLERATING, finish_by_duration=True).fork().run())[0] == first
 
 
+@pytest.mark.parametrize(
+    ("waiting", "start"), [(URGENT, 400), (job("urgent", 2, template(priorityClassName="high")), 700)]
+)
+def test_on_release_retries_when_a_toleration_ends(tmp_path, waiting, start):
+    manifests = [HIGH, *protected("a", 400), *protected("b", 700), waiting]
+    options = {"config": TOLERATING, "retry": "on-release"}
+    assert changes(replayed(tmp_path, manifests, **options))[0] == start
+    engine = at(loaded(*manifests, finish_by_duration=True, **options), 100)
+    engine.save(tmp_path / "saved")
+    assert changes(Engine.load(tmp_path / "saved").run())[0] == start
+    assert [bool(at(engine.fork(), second).evicted) for second in (start - 1, start)] == [False, True]
+    engine.delete(waiting)
+    engine.run()
+    assert engine.now == 100 * SECOND
+
+
 def test_time_skips_the_retries_before_a_distant_expiry(tmp_path):
     reports = replayed(tmp_path, [HIGH, *protected("a", 10**8), URGENT], config=TOLERATING)
     assert (changes(reports)[0], len(reports) < 10) == (10**8, True)
@@ -71,7 +87,7 @@ def test_time_skips_the_retries_before_a_distant_expiry(tmp_path):
         (2**62, URGENT, {}),
         (900, pod("equal", priorityClassName="a"), {}),
         (900, pod("polite", priority=9, preemptionPolicy="Never"), {}),
-        (900, URGENT, {"retry": "on-release"}),
+        (900, URGENT, {"retry": "on-release", "finish_by_duration": False}),
         (900, URGENT, {"finish_by_duration": False}),
     ],
 )

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.scheduler.host.running import HIGH, URGENT, app, ran, then
+from tests.scheduler.host.running import HIGH, URGENT, app, at, ran, then
 from tests.scheduler.replay.noted import replayed
-from tests.scheduler.why.manifests import loaded, node, obj, pod, template
+from tests.scheduler.why.manifests import dumped, loaded, node, obj, pod, template, vcjob
 from tests.scheduler.why.situations import plain
 
 CLAIMS = [
@@ -76,6 +76,37 @@ def test_a_success_policy_that_is_unreadable_or_in_a_job_set():
     children = [{"name": "w", "template": {"spec": work["spec"]}}]
     job_set = obj("jobset.x-k8s.io/v1alpha2", "JobSet", "s", spec={"replicatedJobs": children})
     assert names(loaded(job_set), "successPolicy is not modelled")
+
+
+TTL = "ttlSecondsAfterFinished"
+ROLES = {role: {"template": template(1), "restartPolicy": "Never"} for role in ("Master", "Worker")}
+
+
+def torch_job(**policy):
+    return obj("kubeflow.org/v1", "PyTorchJob", "j", spec={"pytorchReplicaSpecs": ROLES, "runPolicy": policy})
+
+
+@pytest.mark.parametrize(
+    ("work", "warns"), [(vcjob("j", 1, **{TTL: 60}), True), (torch_job(**{TTL: 60}), True), (plain(**{TTL: 60}), False)]
+)
+def test_a_ttl_after_which_the_workload_would_run_again(work, warns):
+    engine = then(ran(node("n"), work), work)
+    engine.finish("j")
+    assert not names(then(engine, work), TTL)
+    assert names(then(at(engine, 1000), work), TTL) == warns
+
+
+def test_the_ttl_of_a_dumped_job():
+    engine = ran(dumped(plain(**{TTL: 60}), conditions=[{"type": "Complete", "status": "True"}]))
+    assert not names(engine, TTL)
+    assert names(then(engine, plain()), TTL)
+
+
+@pytest.mark.parametrize("policy", ["None", "All"])
+def test_a_ttl_that_would_remove_a_failed_jobs_pods(policy):
+    engine = ran(node("n"), torch_job(cleanPodPolicy=policy, **{TTL: 60}))
+    engine.fail("j-worker-0")
+    assert names(engine, TTL) == bool(engine.bindings) == (policy == "None")
 
 
 def test_a_deadline_in_the_template_of_a_service():

@@ -88,6 +88,7 @@ def test_a_dumped_job_meets_its_success_policy_with_the_indexes_of_its_status():
 def test_the_state_of_a_dumped_job_is_that_of_its_status(condition):
     engine = loaded(dumped(plain(), conditions=[{"type": condition, "status": "True"}]))
     assert engine.job_state("job/j") == condition.lower()
+    assert then(engine, plain()).job_state("job/j") == condition.lower()
 
 
 @pytest.mark.parametrize(

@@ -1,12 +1,41 @@
-"""Reads the ``activeDeadlineSeconds`` of a workload of any kind."""
+"""Reads the ``activeDeadlineSeconds`` and the TTL of a workload of any kind."""
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.lost_pods import number_at
 
 _FIELD = "activeDeadlineSeconds"
+_TTL_PATHS = (("ttlSecondsAfterFinished",), ("runPolicy", "ttlSecondsAfterFinished"), ("timeToLiveSeconds",))
+
+
+class Ttl(NamedTuple):
+    field: str
+    seconds: int
+
+
+def ttl_of(manifest: Raw | None) -> Ttl | None:
+    """Return how long after its end a cluster deletes the workload. A RayJob's TTL deletes only its RayCluster."""
+    if manifest is None or text_at(manifest, "kind") == "RayJob":
+        return None
+    for path in _TTL_PATHS:
+        if isinstance(seconds := dig(manifest, "spec", *path), int):
+            return Ttl(path[-1], seconds)
+    return None
+
+
+def start_of_deadline(manifest: Raw) -> str:
+    """Return the date from which a dumped workload's deadline counts, or '' if it reports none."""
+    start = text_at(manifest, "status", "startTime")
+    if start or text_at(manifest, "kind") != "TrainJob":
+        return start
+    for each in items_at(manifest, "status", "conditions"):
+        if (each.get("type"), each.get("status")) == ("Suspended", "False"):
+            return text_at(each, "lastTransitionTime")
+    return text_at(manifest, "metadata", "creationTimestamp")
 
 
 def deadline_of(manifest: Raw | None) -> int | None:

@@ -67,7 +67,7 @@ class Client(Observer):
         if identity.kind not in ("Pod", "PodGroup"):
             return ""
         if not isinstance(known := self.known.get(identity), Pod | Group):
-            return workloads.remover_of(identity.namespace, identity.name)
+            return workloads.removed_names.workload_of(identity.namespace, identity.name)
         key = holder_of(known) if isinstance(known, Pod) else workload_key(known)
         return key if key in workloads.removed_by and self._api.admission.known(known) is None else ""
 

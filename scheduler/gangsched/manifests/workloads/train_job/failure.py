@@ -19,4 +19,5 @@ def on_lost_pod(loss: LostPod) -> Reaction:
         manifest = dig(runtime, "spec", "template")
     if manifest is None:
         return Reaction(caveat="the input lacks its JobSet and its runtime, whose rules may restart or fail it")
-    return job_set.on_lost_pod(evolve(loss, manifest=manifest))
+    # The TrainJob's own deadline runs on while its JobSet restarts.
+    return evolve(job_set.on_lost_pod(evolve(loss, manifest=manifest)), resets_deadline=False)

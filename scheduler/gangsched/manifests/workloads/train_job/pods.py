@@ -43,6 +43,8 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     workload.count(spec.get("trainer") or {}, "numNodes", 1, "spec", "trainer")
     template = _with_runtime_patches(runtime, spec)
     job_set = _job_set(workload, template, runtime)
+    if job_set.get("activeDeadlineSeconds") is not None:
+        workload.unmodelled("its runtime's spec.template.spec.activeDeadlineSeconds")
     annotations = {**texts(template.get("metadata") or {}, "annotations"), **texts(spec, "annotations")}
     try:
         objects = expand_job_set_spec(workload, job_set, annotations)
@@ -69,11 +71,16 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     return (as_gang if any(value is not None for value in policy.values()) else assume_gang)(workload, pods, gang)
 
 
-def written_tolerations(runtimes: Mapping[str, Raw], manifest: Raw) -> dict[str, list[Raw]]:
-    """The tolerations of each replicated job, as its runtime and the TrainJob write them. Empty without the runtime."""
+def job_set_of(runtimes: Mapping[str, Raw], manifest: Raw) -> Raw:
+    """Return the JobSet of the TrainJob's runtime, with the TrainJob's name and ``runtimePatches``."""
     spec = manifest["spec"]
     _, _, runtime = _runtime(runtimes, text_at(manifest, "metadata", "namespace") or "default", spec)
-    jobs = () if runtime is None else items_at(_with_runtime_patches(runtime, spec), "spec", "replicatedJobs")
+    return {**({} if runtime is None else _with_runtime_patches(runtime, spec)), "metadata": manifest.get("metadata")}
+
+
+def written_tolerations(runtimes: Mapping[str, Raw], manifest: Raw) -> dict[str, list[Raw]]:
+    """The tolerations of each replicated job, as its runtime and the TrainJob write them. Empty without the runtime."""
+    spec, jobs = manifest["spec"], items_at(job_set_of(runtimes, manifest), "spec", "replicatedJobs")
     pods = ((job, _with_overrides(dig(job, "template", "spec", "template") or {}, spec, job)) for job in jobs)
     return {text_at(job, "name"): list(items_at(pod, "spec", "tolerations")) for job, pod in pods}
 

@@ -1,0 +1,65 @@
+"""Recognises the names of the pods and groups that a deadline, a TTL or a Job's rule has removed.
+
+Generated names are kept as patterns, such as ``train-*``. That keeps a large Job's note small, and covers its later
+completions, which a program may name although the Job has ended before it could create them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+
+from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.reading.succeeded import MAX_PREFIX
+from gangsched.manifests.workloads.job.pods import INDEX
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+_COUNTER = re.compile(r"[0-9]{5}$")
+_INDEX_AND_COUNTER = re.compile(r"[0-9]+-[0-9]{5}$")
+
+
+class RemovedNames:
+    """The names and patterns, as ``namespace/name``, of each workload that has lost objects in this way."""
+
+    def __init__(self, saved: Mapping[str, Iterable[str]] | None = None) -> None:
+        self._by_workload: dict[str, dict[str, None]] = {}
+        self._workload_of: dict[str, str] = {}
+        for key, patterns in (saved or {}).items():
+            self.add_patterns(key, patterns)
+
+    def add(self, key: str, objects: Iterable[ClusterObject]) -> None:
+        self.add_patterns(key, (_pattern_of(obj) for obj in objects if isinstance(obj, Pod | Group)))
+
+    def add_pods_of_job(self, key: str, *, is_indexed: bool) -> None:
+        """Add the pattern of a Job's pods. A Job that is paused or complete has no pod to take it from."""
+        _, namespace, name = key.split("/")
+        pattern = f"{name}-*-*" if is_indexed else f"{name}-"[:MAX_PREFIX] + "*"
+        self.add_patterns(key, [f"{namespace}/{pattern}"])
+
+    def add_patterns(self, key: str, patterns: Iterable[str]) -> None:
+        for pattern in patterns:
+            self._by_workload.setdefault(key, {})[pattern] = None
+            self._workload_of[pattern] = key
+
+    def patterns_of(self, key: str) -> tuple[str, ...]:
+        return tuple(self._by_workload.get(key, ()))
+
+    def forget(self, key: str) -> None:
+        for pattern in self._by_workload.pop(key, ()):
+            if self._workload_of.get(pattern) == key:
+                del self._workload_of[pattern]
+
+    def workload_of(self, namespace: str, name: str) -> str:
+        """Return the key of the workload whose pod or group has had this name, or ''."""
+        patterns = name, _COUNTER.sub("*", name), _INDEX_AND_COUNTER.sub("*-*", name)
+        return next(filter(None, (self._workload_of.get(f"{namespace}/{each}") for each in patterns)), "")
+
+    def export_state(self) -> dict[str, tuple[str, ...]]:
+        return {key: tuple(patterns) for key, patterns in self._by_workload.items()}
+
+
+def _pattern_of(obj: Pod | Group) -> str:
+    name = f"{obj.namespace}/{obj.name}"
+    if not isinstance(obj, Pod) or obj.workload is None or has_server_uid(obj):
+        return name
+    return _INDEX_AND_COUNTER.sub("*-*", name) if INDEX in obj.labels else _COUNTER.sub("*", name)
