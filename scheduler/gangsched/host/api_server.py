@@ -189,6 +189,7 @@ class ApiServer:
         """The state of each controller that has any, by its name, and that of the outages."""
         states = {controller.name: controller.export_state() for controller in self.lifecycle.controllers}
         states["outages"] = self.outages.export_state()
+        states[self.expiring_refusals.name] = self.expiring_refusals.export_state()  # even if it is not running
         return {name: state for name, state in states.items() if state is not None}
 
     def restore_controllers(self, states: State) -> None:
