@@ -4,6 +4,7 @@ import pytest
 
 from gangsched import ConfigurationError
 from gangsched_framework.api import LowerPriorityPreemption
+from gangsched_framework.testing import make_pod_group
 from tests.plugins.ported import TOLERATION, config, engine_of, evicted, gang, manifest, named, node, play, pod, waiter
 
 PREFIX = "preemption-toleration.scheduling.x-k8s.io/"
@@ -63,6 +64,19 @@ def test_the_time_counts_from_the_pods_condition(scheduled, victims):
     status = {"conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": time}]}
     play(engine, [pod("old", 8, on="n", priorityClassName="tolerant") | {"status": status}, pod("w", 8, priority=150)])
     assert evicted(engine) == victims
+
+
+def test_one_exempt_pod_protects_a_gang_that_is_evicted_as_a_whole():
+    member = {"priorityClassName": "tolerant", "schedulingGroup": {"podGroupName": "g"}}
+    group = make_pod_group("g").min_count(1).priority(100).disruption("all").obj()
+    engine = engine_of(TOLERATION, [node("n"), tolerant(200, 600)])
+    engine.apply(group)
+    play(engine, [pod("early", 4, **member)], seconds=1000)
+    play(engine, [pod("late", 4, **member)])
+    play(engine, gang("w", 2, 2, priority=150))
+    assert evicted(engine) == []
+    play(engine, [], seconds=600)
+    assert evicted(engine) == ["early", "late"]
 
 
 def test_the_other_pods_of_a_node_still_go():

@@ -5,7 +5,9 @@ import pytest
 from gangsched import compare, replay_trace, sweep
 from gangsched.experiments import sweeps
 from gangsched.experiments.comparison import Comparison
+from gangsched.experiments.figures import Measured, Unserved
 from gangsched.experiments.goals import parse_goals
+from gangsched.experiments.pairing import Pair
 from tests.scheduler.experiments import given_results as given
 
 HOUR = 3600
@@ -32,6 +34,12 @@ def test_a_job_that_is_stuck_in_both_runs_is_named_and_misses_no_relative_goal(m
         "Under both a and b, 1 job never starts (huge), which does not count against a relative goal."
         in result.finding["sentences"]
     )
+
+
+def test_one_stuck_job_excuses_only_one_of_its_name():
+    stuck = Unserved("podgroup/default/huge", "huge", is_stopped=False)
+    pair = Pair(*(Measured({"never_placed": count}, unserved_jobs=[stuck] * count) for count in (1, 2)))
+    assert (pair.stuck_in_both, pair.newly_unplaced) == ([stuck], 1)
 
 
 def test_it_still_misses_a_fixed_limit():

@@ -278,3 +278,12 @@ def test_a_replay_counts_a_failed_job_as_failed_and_not_as_finished(tmp_path, wo
 def test_a_failed_pod_of_a_recording_has_done_its_work(tmp_path):
     replay = replayed(tmp_path, pod_manifest("p"), failed("p"), recorded=True)
     assert runs(replay) == [(0, 130)]
+
+
+@pytest.mark.parametrize("call", [Engine.fail, Engine.evict])
+def test_a_terminating_pod_does_not_end_again(call):
+    engine = running(pod_manifest("p"))
+    engine.apply(evolve(engine.cluster.pods["default/p"], deletion_timestamp=30 * 10**9))
+    with pytest.raises(GangschedError, match="is terminating already"):
+        call(engine, "pod/p")
+    assert engine.cluster.pods["default/p"].deleting

@@ -257,3 +257,22 @@ def test_a_job_that_was_just_suspended_or_marked_for_eviction_is_not_stalled():
     suspended.top["status"]["conditions"] = [condition("Suspended", "", clock="11:59:48")]
     marked.pods[0]["status"]["conditions"].append(condition("DisruptionTarget", "", clock="11:59:48"))
     assert [state for job in (suspended, marked) for _, state, _ in steps(job)] == ["under way"] * 2
+
+
+@pytest.mark.parametrize(("finished", "holds_quota"), [("True", False), ("False", True)])
+def test_the_workload_of_an_ended_job_holds_quota_until_it_is_finished(finished, holds_quota):
+    job = WholeJob("Job")
+    job.top["status"]["conditions"] = [condition("Complete", "")]
+    job.queued["status"]["conditions"] = [RESERVED, condition("Finished", "", status=finished)]
+    texts = [step.text for step in job.engine().why(job.name).steps]
+    assert ("has ended, but its Workload holds quota" in texts) == holds_quota
+
+
+@pytest.mark.parametrize(("created", "expected"), [("10:00:00", ["is being evicted (Preempted)"]), ("10:00:01", [])])
+def test_one_newer_pod_outdates_a_groups_eviction_mark(created, expected):
+    job, mark = WholeJob("Job"), condition("DisruptionTarget", "Preempted", clock="10:00:00")
+    job.others.append(dumped(pod_group("g", 2), conditions=[mark]))
+    job.pods[1] = running_pod(job.top, "j-worker-1", created)
+    for each in job.pods:
+        each["spec"]["schedulingGroup"] = {"podGroupName": "g"}
+    assert [step.text for step in job.engine().why(job.name).steps] == expected

@@ -133,6 +133,29 @@ def test_a_filter_that_writes_the_cycle_state_is_called_for_every_pod():
     assert len(engine.bindings) == 4
 
 
+def test_a_filter_may_read_a_field_that_another_plugin_has_copied_into_the_cycle_state():
+    class Copies:
+        stateless = True
+
+        def pre_filter(self, state, pod, nodes):
+            state.write("Copies/wants", pod.labels["wants"])
+            return None, None
+
+    class Reads:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            return None if node.name == state.read("Copies/wants") else unresolvable("not here")
+
+    engine, template = engine_with(Copies, Reads), make_pod("p").obj()
+    wanted = ["n0", "n0", "n0", "n3", "n1"]
+    engine.apply(
+        evolve(template, name=f"p{at}", uid=f"u{at}", labels={"wants": node}) for at, node in enumerate(wanted)
+    )
+    engine.run_ready()
+    assert list(engine.bindings.values()) == wanted
+
+
 class KeepsWantedNodeAtPreFilter:
     stateless = True
 

@@ -178,6 +178,15 @@ def test_deleting_a_waiting_pod_unreserves_it_and_wakes_the_others(is_allowed):
     assert plugin(engine).calls[:2] == ["reserve p", "unreserve of p"]
 
 
+def test_an_allowed_pod_is_not_bound_to_a_node_that_is_deleted_before_the_binding():
+    engine = cluster(held().obj())
+    waiting(engine)["p"].allow("Hold")
+    engine.delete("node/n")
+    engine.run_ready()
+    assert (engine.bindings, plugin(engine).calls) == ({}, ["reserve p", "unreserve of p"])
+    assert "the node was deleted" in condition(engine)[1]
+
+
 def test_a_pod_is_not_bound_to_a_node_that_was_deleted_while_it_waited():
     engine = cluster(held().obj())
     pod = waiting(engine)["p"]
