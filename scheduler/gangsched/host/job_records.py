@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from attrs import fields
 
 from gangsched.host.jobs import JobIndex
-from gangsched.host.observer import Observer
+from gangsched.host.observer import Observer, Observers
 from gangsched.host.submitted_job import POD_LOST, JobEnd, JobOutcome, Member, Span, SubmittedJob
 from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.job_rules import queue_of
@@ -28,7 +28,7 @@ class JobRecords(Observer):
     It hears of each change before the other observers. ``settle`` then judges the changed jobs, before time moves.
     """
 
-    def __init__(self, jobs: JobIndex, observers: list[Observer]) -> None:
+    def __init__(self, jobs: JobIndex, observers: Observers) -> None:
         self._jobs, self._core, self._forest, self._observers = jobs, jobs.core, jobs.core.world.forest, observers
         self.enabled = False
         self._count = 0
@@ -49,7 +49,7 @@ class JobRecords(Observer):
 
     def _listen(self) -> None:
         self.enabled = True
-        self._observers.insert(0, self)
+        self._observers.prepend(self)
 
     # --- reading and ending -------------------------------------------------------------------------------------------
 
@@ -248,13 +248,13 @@ class JobRecords(Observer):
         had_minimum, earlier_end = job.has_minimum, job.end
         job.update(self._core.now)
         if job.has_minimum and not had_minimum:
-            for observer in self._observers:
+            for observer in self._observers.of(Observer.job_gained_minimum):
                 observer.job_gained_minimum(job)
         elif had_minimum and not job.has_minimum and job.end is None:
-            for observer in self._observers:
+            for observer in self._observers.of(Observer.job_lost_minimum):
                 observer.job_lost_minimum(job)
         if job.end is not None and job.end != earlier_end:
-            for observer in self._observers:
+            for observer in self._observers.of(Observer.job_ended):
                 observer.job_ended(job)
 
     def _read_queue_and_priority(self, job: SubmittedJob, changed: Member) -> None:

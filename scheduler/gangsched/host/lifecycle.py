@@ -25,7 +25,7 @@ from gangsched.host.default import Host
 from gangsched.host.job_records import JobRecords
 from gangsched.host.jobs import JobIndex
 from gangsched.host.loops import Loops
-from gangsched.host.observer import Observer
+from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.owners import belongs_to_node
 from gangsched.host.pod_failure import EXIT, POD_DEADLINE, PodFailure
@@ -78,7 +78,7 @@ class Lifecycle:
         self.workloads = Workloads(host.core, self.admission, decoder.context)
         self.loops = Loops()
         self.controllers: list[Controller] = []
-        self.observers: list[Observer] = []
+        self.observers = Observers()
         """The controllers are among them."""
         self.records = JobRecords(self.jobs, self.observers)
         self.victims = Victims(self.jobs, self.workloads, self.records)
@@ -141,7 +141,7 @@ class Lifecycle:
             self._put_group(obj)
         else:
             self._core.add(obj)
-        for observer in self.observers:
+        for observer in self.observers.of(Observer.applied):
             observer.applied(obj)
 
     def _put_pod(self, pod: Pod) -> None:
@@ -213,13 +213,15 @@ class Lifecycle:
         """Delete the object. A pod stays gone, unless it is a victim whose eviction this completes."""
         self._note_request(obj)
         is_victim = isinstance(obj, Pod) and obj.key in self.victims
-        observers = () if is_victim else self.observers  # they hear of a victim as replaced or lost
-        for observer in observers:
+        if is_victim:  # the observers hear of it as replaced or lost
+            self._remove(obj)
+            return
+        for observer in self.observers.of(Observer.deleting):
             observer.deleting(obj)
-        if isinstance(obj, Pod) and not is_victim:
+        if isinstance(obj, Pod):
             self._end_pod(obj, PodEnd.DELETED)
         self._remove(obj)
-        for observer in observers:
+        for observer in self.observers.of(Observer.deleted):
             observer.deleted(obj)
 
     def fail(self, pod: Pod, by: EntityKey | None = None) -> None:
@@ -326,7 +328,7 @@ class Lifecycle:
 
     def end_cycle(self, report: CycleReport) -> None:
         """Call this when the host has carried out a cycle."""
-        for observer in self.observers:
+        for observer in self.observers.of(Observer.cycle_ended):
             observer.cycle_ended(report)
         self.reconcile()
         if self.workloads.with_ended_pods:  # a failed index makes way for the next one
@@ -545,7 +547,7 @@ class Lifecycle:
             has_succeeded = not pod.deleting or pod.key in self.victims  # a victim may finish in its grace period
             self._remove(pod)
             self._end_pod(pod, PodEnd.DONE if has_succeeded else PodEnd.DELETED)
-            for observer in self.observers:
+            for observer in self.observers.of(Observer.succeeded if pod.node_name else Observer.unneeded):
                 observer.succeeded(pod) if pod.node_name else observer.unneeded(pod)
             # Volcano counts succeeded pods towards a gang's minimum.
             if departure.root is None and pod.group_key and isinstance(self._forest.group(pod.group_key), PodGroup):

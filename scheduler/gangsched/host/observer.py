@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.submitted_job import SubmittedJob
@@ -92,3 +92,39 @@ class Observer:
 
     def job_ended(self, job: SubmittedJob) -> None:
         """``job.end`` says how. Unless that end is final, the job may get more work and end again."""
+
+
+class Observers:
+    """The observers of one engine, in the order in which they hear of a change.
+
+    A replay has a dozen, and each ignores most calls. So a call that comes for every pod goes only to ``of(method)``.
+    """
+
+    def __init__(self) -> None:
+        self._all: list[Observer] = []
+        self._by_method: dict[Callable[..., None], list[Observer]] = {}
+
+    def __iter__(self) -> Iterator[Observer]:
+        return iter(self._all)
+
+    def append(self, observer: Observer) -> None:
+        self._all.append(observer)
+        self._by_method.clear()
+
+    def prepend(self, observer: Observer) -> None:
+        self._all.insert(0, observer)
+        self._by_method.clear()
+
+    def remove(self, observer: Observer) -> None:
+        self._all.remove(observer)
+        self._by_method.clear()
+
+    def of(self, method: Callable[..., None]) -> list[Observer]:
+        """Return the observers that override ``method``, which is a method of ``Observer`` that does nothing."""
+        if (found := self._by_method.get(method)) is None:
+            found = self._by_method[method] = [each for each in self._all if _overrides(each, method)]
+        return found
+
+
+def _overrides(observer: Observer, method: Callable[..., None]) -> bool:
+    return getattr(getattr(observer, method.__name__), "__func__", None) is not method
