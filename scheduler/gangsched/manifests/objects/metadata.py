@@ -57,12 +57,25 @@ def read_metadata(context: Context, scope: Scope, manifest: Raw, now: int, curre
         if raw is None:
             raise missing("name", "a name")
         context.check("ObjectMeta", raw)
-        return _decoded(context, scope, raw, now, current)
+        return _decoded(context, scope, raw, now, current, raw.get("ownerReferences"))
     except InputError as error:
         raise error.under("metadata") from None
 
 
-def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object | None) -> Metadata:
+def read_sibling_metadata(context: Context, scope: Scope, manifest: Raw, now: int) -> Metadata:
+    """Decode the metadata of a new object whose ``ownerReferences`` were checked already, with those of a sibling."""
+    raw = dict(manifest["metadata"])
+    owners = raw.pop("ownerReferences")
+    try:
+        context.check("ObjectMeta", raw)
+        return _decoded(context, scope, raw, now, None, owners)
+    except InputError as error:
+        raise error.under("metadata") from None
+
+
+def _decoded(
+    context: Context, scope: Scope, raw: Raw, now: int, current: object | None, owners: list[Raw] | None
+) -> Metadata:
     namespace = (raw.get("namespace") or DEFAULT_NAMESPACE) if scope.namespaced else ""
     name = raw.get("name") or ""
     if not name:
@@ -74,7 +87,7 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
         _validate(scope, raw, namespace, name)
     uid = raw.get("uid") or getattr(current, "uid", "")
     created, deleted = raw.get("creationTimestamp"), raw.get("deletionTimestamp")
-    owners, generation = raw.get("ownerReferences"), raw.get("generation")
+    generation = raw.get("generation")
     labels = texts(raw, "labels")
     owner = _controller(context, owners, labels) if owners else None
     return Metadata(

@@ -6,7 +6,7 @@ from collections import ChainMap
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from string import digits
-from typing import Literal
+from typing import Any, Literal
 
 from attrs import Factory, define, frozen
 
@@ -331,7 +331,7 @@ class Context:
     def reverting_counters(self) -> Iterator[None]:
         """If the block raises, the uids and generated names that it took are free again."""
         before = self._created, self._numbered
-        self._created, self._numbered = layers = ChainMap({}, before[0]), ChainMap({}, before[1])
+        self._created, self._numbered = layers = _Layer({}, before[0]), _Layer({}, before[1])
         try:
             yield
         finally:
@@ -415,3 +415,11 @@ class Context:
         self._implied_classes.pop(name, None)
         if self.global_default is not None and self.global_default.name == name:
             self.global_default = None
+
+
+class _Layer(ChainMap[str, int]):
+    """Changed counters on top of the earlier ones. Each new pod calls ``get``, which is slow in a ``ChainMap``."""
+
+    def get(self, key: str, default: Any = None) -> Any:
+        changed, earlier = self.maps
+        return changed[key] if key in changed else earlier.get(key, default)

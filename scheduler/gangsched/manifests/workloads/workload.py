@@ -11,7 +11,7 @@ from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.dumps.facts import dig, key_of
 from gangsched.manifests.kueue.topology import asks, check_requests
 from gangsched.manifests.objects.groups import read_pod_group
-from gangsched.manifests.objects.metadata import Metadata, Scope, read_metadata
+from gangsched.manifests.objects.metadata import Metadata, Scope, read_metadata, read_sibling_metadata
 from gangsched.manifests.objects.pods import PodReader
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.expansion import Earlier
@@ -153,8 +153,9 @@ class Workload:
                         "labels": {**labels, **member.labels},
                         "annotations": {**annotations, **member.annotations},
                     },
+                    is_first=index == 0,
                 )
-                for member in members
+                for index, member in enumerate(members)
             ]
         except InputError as error:
             raise error.under(*path) from None
@@ -250,9 +251,12 @@ class Workload:
                     return {"name": name}
         return {"name": member.name} if member.name else {"generateName": member.generate_name}
 
-    def _pod(self, spec: Raw, metadata: Raw) -> Pod:
+    def _pod(self, spec: Raw, metadata: Raw, *, is_first: bool) -> Pod:
         manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
-        meta = read_metadata(self.context, _POD, manifest, self.now, None)
+        if is_first:
+            meta = read_metadata(self.context, _POD, manifest, self.now, None)
+        else:
+            meta = read_sibling_metadata(self.context, _POD, manifest, self.now)
         return self.reader.read(manifest, meta, self.now, None, self.identity)
 
     def group(self, name: str, spec: Raw, *path: Step) -> PodGroup:
