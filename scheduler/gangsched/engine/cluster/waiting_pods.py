@@ -112,8 +112,9 @@ class WaitingPods:
 
     def remove(self, waiting: WaitingPod) -> None:
         """Remove a pod that was allowed or rejected at Permit, when the scheduler goes on to bind or requeue it."""
-        del self.by_uid[waiting.pod.uid], self.decided[waiting.pod.uid]
-        group = waiting.pod.group_key
+        pod = waiting.pod
+        del self.by_uid[pod.uid], self.decided[pod.uid]
+        group = pod.group_key
         self._count_by_group[group] -= 1
         if not self._count_by_group[group]:
             del self._count_by_group[group]
