@@ -27,7 +27,6 @@ from gangsched.cli.output import narrow_width, print_document, print_text, scree
 from gangsched.cli.progress import Progress
 from gangsched.cli.replay_flags import flags_of_rows, flags_under
 from gangsched.cli.report import Reporting, replay_for_report, report_afterwards, report_option
-from gangsched.cli.views.explain_text import moments_document, moments_text
 from gangsched.config import parse_choices
 from gangsched.engine.model.settings import SECOND
 from gangsched.experiments.idle_time import late_start_warnings
@@ -35,13 +34,13 @@ from gangsched.gc_tuning import calm_collector
 from gangsched.notes import print_note
 from gangsched.replay.option_row import CHECKING, HEADINGS, MANY, READING, RESULTS
 from gangsched.replay.playing.check import CheckFailed
-from gangsched.replay.playing.explained import Explained
 from gangsched.replay.results.summary import ReplaySummary
 from gangsched.replay.results.text import replay_text
 from gangsched.replay.run import replay_trace
 from gangsched.traces.formats import FORMATS
 
 if TYPE_CHECKING:
+    from gangsched.replay.playing.explained import Explained
     from gangsched.replay.playing.waits import Wait, WaitWatch
 
 
@@ -148,6 +147,8 @@ def replay(
         if traced:
             show_cycles(engine, on_stderr=output == "json")
         if explain is not None:
+            from gangsched.replay.playing.explained import Explained  # a plain replay starts sooner without it
+
             explained.append(Explained(engine, explain))
 
     asked = replay_keywords(**asked) | {"tracing": traced, "logging": verbose}
@@ -172,10 +173,15 @@ def replay(
         if output == "json":
             document = {**played.summary, "bindings": played.bindings}
             document |= {"why": [wait.document() for wait in waits]} if why else {}
-            document |= {} if moments is None else {"explained": moments_document(moments)}
+            if moments is not None:
+                from gangsched.cli.views.explain_text import moments_document
+
+                document["explained"] = moments_document(moments)
             print_document(document, "json")
             return code
         if moments:
+            from gangsched.cli.views.explain_text import moments_text
+
             print_text(moments_text(moments) + "\n")
         print_text(replay_text(played.figures, narrow_width()))
         _print_waits(waits)

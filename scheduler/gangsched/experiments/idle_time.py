@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched.experiments.metrics import shown
 from gangsched.replay.results.tables import Row
 
 
@@ -27,6 +26,8 @@ def late_start_warnings(arrivals: Sequence[float]) -> list[str]:
     first = min(arrivals, default=0)
     if first < 3600 or first < 0.1 * max(arrivals):
         return []
+    from gangsched.experiments.metrics import shown  # a replay starts sooner without it
+
     return [
         f"the first job arrives after {shown(first, 'seconds')}, and utilisation counts that idle time; "
         "shift the submit times to start at 0"

@@ -11,7 +11,6 @@ from gangsched.api import Engine
 from gangsched.config import FeatureGates, SchedulerConfig, default_config
 from gangsched.config.policies import with_policy
 from gangsched.engine.inspection import Inspector
-from gangsched.replay.job_level.plain_key import reads_only_plain_fields
 from gangsched.replay.options import ReplayOptions
 from gangsched.replay.playing.share_series import only_weighted
 from gangsched.traces.tables.trace import TableTrace
@@ -83,8 +82,11 @@ def _of_config(engine: Engine) -> Iterator[str]:
             yield f"the plugin {name}"
     if _essence(config, bool(sort)) not in [_essence(preset, bool(sort)) for preset in presets]:
         yield "a configuration that differs from the presets"
-    if sort and not reads_only_plain_fields(registry.class_of(sort), framework.plugins[sort]):
-        yield f"the sort key of {sort}, which may read more than a job's plain fields"
+    if sort:
+        from gangsched.replay.job_level.plain_key import reads_only_plain_fields  # slow to import
+
+        if not reads_only_plain_fields(registry.class_of(sort), framework.plugins[sort]):
+            yield f"the sort key of {sort}, which may read more than a job's plain fields"
     # A listener on the accounts could change what the sort key reads.
     if sort and engine.core.world.accounts is not None:
         yield f"the plugin {sort}, which reads handle.accounts"
