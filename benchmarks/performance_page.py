@@ -167,7 +167,7 @@ def additions(folder: Path) -> Rows:
     for about, table, policy, change, changed in (
         ("a backlog of 5,000", backlog, "fifo", "`--causes`", {"causes": True}),
         ("2,000 of the Philly example", jobs, "kube", "`--causes`", {"causes": True}),
-        ("", jobs, "kube", "a [pool](pools.md) of 0 to 32 nodes", {"nodes": None, "pools": "0..32x8gpu"}),
+        ("", jobs, "kube", "a [pool](pools.md) of 0 to 32 nodes", {"nodes": None, "pool": "0..32x8gpu"}),
     ):
         plain = {"trace": table, "nodes": "32x8gpu", "policy": policy}
         ratios = (_replay_seconds(plain | changed) / _replay_seconds(plain) for _ in range(ROUNDS))
