@@ -365,7 +365,7 @@ REASONS = [
             bound_pod("a1", "n", "", "a", "3"),
             pod("x", "a", "1"),
         ],
-        "queue a is overused: cpu 6 of deserved 0.0662252",
+        "queue a is overused: cpu 6 of deserved 0.066",
     ),
     Reason(
         "the text of an overused tenant",
@@ -687,7 +687,7 @@ def test_limits_without_an_order_park_plain_pods_and_wake_them_when_the_room_gro
     assert bound(engine) == {"a": 2}
     [parked] = engine.queue_state().parked
     assert parked.rejected_by == {"default/a2": ("Proportion",)}
-    assert "queue a: cpu 3 would exceed deserved 2" in str(engine.core.pod("default/a2"))
+    assert "queue a: cpu 3 would exceed deserved 2" in engine.core.pod("default/a2").condition("PodScheduled").message
 
     engine.apply(queue("a", capability=cpus(2), weight=2))
     assert engine.queue_state().parked == (parked,), "no more room, so it is not woken"

@@ -3,8 +3,9 @@
 import pytest
 
 from gangsched import Engine
-from gangsched.host.kueue.topology.dumped import leaves_of, request_of
-from gangsched.manifests.kueue.topology import TopologyRequest
+from gangsched.host.kueue.topology.dumped import leaves_of
+from gangsched.manifests.kueue.topology import TopologyRequest, request_in
+from gangsched.manifests.kueue.workload import WorkloadView
 from tests.dump_manifests import condition
 from tests.dump_manifests import dumped as with_status
 from tests.kueue_manifests import (
@@ -244,7 +245,8 @@ def test_the_leaves_of_an_assignment_in_either_version_and_without_its_damaged_p
     ],
 )
 def test_the_request_of_a_dumped_pod_set(fields, mode, level, slices):
-    assert request_of({"topologyRequest": fields}) == TopologyRequest(mode=mode, level=level, slices=slices)
+    (pod_set,) = WorkloadView({"spec": {"podSets": [{"topologyRequest": fields}]}}).pod_sets
+    assert request_in(pod_set.topology_request) == TopologyRequest(mode=mode, level=level, slices=slices)
 
 
 def assignment_of(workload):
