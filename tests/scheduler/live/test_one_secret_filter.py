@@ -10,6 +10,7 @@ from tests.scheduler.why.manifests import obj
 
 SECRET = "madeup7"
 FORMS = (
+    *("--requirepass %s", "hmac=%s", "sk-proj-%s-Abc-def-ghi"),
     *("DB_PASS=%s", "pw = %s", "AUTH=%s", "fs.s3a.access.key=%s", "Server=db;Pwd=%s;", "x-api-key: %s"),
     *("password: %s", "{'password': '%s'}", '{"pin": %s}', '{"token":["%s"]}', "<password>%s</password>"),
     *('{"name":"DB_PASS","value":"%s"}', "{Name:HF_TOKEN Value:%s}", "the password is %s", 'invalid token "%s"'),
@@ -35,6 +36,8 @@ def test_annotations_messages_and_custom_kinds_lose_the_same_secrets(form):
     "message",
     [
         "EC2NodeClassNotReady",
+        "Preempted by sk-learn-training-run-17",
+        "exceeded quota: q, requested: secrets=1, used: count/secrets=10",
         f'Back-off pulling image "app:v1@sha256:{"a1" * 32}"',
         'persistentvolumeclaim "f8a2c41b9d3e4f5a6b7c" not found',
         "Preempted by f8a2c41b9d3e4f5a6b7c-n0-0",
@@ -52,3 +55,11 @@ def test_a_number_or_a_name_is_dropped_only_if_it_may_be_a_secret():
     kept = {"tokenBudget": 5, "useAuth": True, "logs": 3, "jobName": "f8a2c41b9d3e4f5a6b7c", "zones": ["auth", "b1"]}
     assert custom(**kept, password=1234, options=["--pin", 1234], image="https://example.com/a") == kept
     assert custom(name="DB_PASS", value=1234) == {"name": "DB_PASS"}
+    assert custom(key="password", val=SECRET) == {}
+
+
+def test_a_token_that_serves_as_a_key_is_in_neither_the_object_nor_the_list_of_dropped_keys():
+    kept, file_filter = {"hf_hub_download_timeout": 5}, FileFilter()
+    run = obj("example.com/v1", "Run", "r", spec={f"ghp_{SECRET}AbCdEfGhIjKl": "ann", **kept})
+    assert file_filter.filtered(run)["spec"] == kept
+    assert file_filter.dropped == {"[dropped]"}

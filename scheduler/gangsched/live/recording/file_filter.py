@@ -15,10 +15,12 @@ from gangsched.live.client.redact import COMMANDS, is_built_in, is_pod_spec, typ
 from gangsched.live.recording.annotations import is_key_read, is_value_read
 from gangsched.live.recording.secrets import (
     has_credentials,
+    has_token_format,
     is_named_as_secret,
     is_number,
     is_plain,
     is_setting,
+    without_credentials,
     without_log,
 )
 from gangsched.manifests.reading.shapes import known_fields
@@ -40,6 +42,7 @@ _RUNS_OR_PRINTS = re.compile(
 )
 _MEASURES = re.compile("(seconds|ttl|timeout|count|limit|budget|quota|rate|size|length|port)$", re.IGNORECASE)
 """A number under such a name is no secret, as in ``tokenBudget``."""
+_VALUE_OF_PAIR = ("value", "val", "default", "defaultValue", "stringValue")
 _CONTENT = ("data", "stringData", "binaryData")
 """The fields of a Secret or a ConfigMap."""
 
@@ -139,6 +142,8 @@ class FileFilter:
         for name, each in value.items():
             if self._is_asked_for(name):
                 kept[name] = each
+            elif has_token_format(name):  # as in a table of users by token; ``dropped`` is written to the file too
+                self.dropped.add(without_credentials(name))
             elif _may_be_secret(name, each, value):
                 self.dropped.add(name)
             else:
@@ -203,7 +208,7 @@ def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
     checked, as in ``{name: DB_PASSWORD, value: …}``.
     """
     # In a pair such as {name: DB_PASSWORD, value: …}, the name says what the value is.
-    key = str(holder.get("name") or holder.get("key") or "") if name == "value" else name
+    key = str(holder.get("name") or holder.get("key") or "") if name in _VALUE_OF_PAIR else name
     is_key_of_pair = name == "key" and not holder.keys().isdisjoint(("value", "values", "operator", "effect"))
     return is_named_as_secret(key, value) and not is_key_of_pair
 

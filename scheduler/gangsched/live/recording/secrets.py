@@ -10,11 +10,13 @@ import re
 from functools import lru_cache
 
 _SECRET_STEMS = (
-    "passw|passphrase|passcode|(?:db|pg|ssh|store|key)pass|pwd|secret|token(?!iz)|credential|bearer|cookie|webhook"
+    "passw|passphrase|passcode|pwd|secret|token(?!iz)|credential|bearer|cookie|webhook"
+    "|(?:admin|bind|db|key|pg|require|root|smtp|ssh|store|user)pass|masterauth"
     "|(?:api|access|account|auth|licen[cs]e|private|ssh)[_-]?key"
 )
 _SECRET_KEY = re.compile(
-    rf"{_SECRET_STEMS}|\b(pass|pw|pin|pat|sas|jwt|dsn|salt|creds?|o?auth|authorization|signature|(?<!topology )keys?)\b"
+    rf"{_SECRET_STEMS}|\b(pass|pw|pin|pat|psk|sas|jwt|dsn|hmac|t?otp|salt|creds?|o?auth|authorization|signature"
+    r"|(?<!topology )keys?)\b"
 )
 _BETWEEN_WORDS = re.compile(r"[\W_]+|(?<=[a-z0-9])(?=[A-Z])")
 _NUMBER = re.compile(r"\d+(\.\d+)?[a-zA-Z]{0,2}")
@@ -54,11 +56,13 @@ _NAME = re.compile(
 """A name and what parts it from its value: in JSON, YAML, XML, Go, an environment, a command or a sentence."""
 _VALUE = re.compile(r"""\\".*?\\"|"(?:\\.|[^"\\])*"|b?'[^']*'|\[[^\]]*\]|["']?[^\s,&"\]}]+""")
 _PASSWORD = re.compile(r"(?:passw(?:or)?d|passphrase|pwd|_pass)$", re.IGNORECASE)
+_KNOWN_TOKEN = re.compile(
+    r"()(?<![a-zA-Z\d-])(?:hf_|gh[pousr]_|github_pat_|glpat-|[sr]k_(?:live|test)_|xox.-|A[KS]IA|AIza|ya29\.|eyJ"
+    r"|sk-(?=[\w-]{0,40}(?:[A-Z]|[a-z\d]{16}))"  # not a name such as sk-learn-training-run
+    r"|npm_|pypi-Ag|nvapi-|dckr_pat_|hv[sb]\.|SG\.)[\w.-]{16,}"
+)
 _CREDENTIALS_IN_TEXT = (
-    re.compile(  # the formats of well-known services
-        r"()(?<![a-zA-Z\d-])(?:hf_|gh[pousr]_|github_pat_|glpat-|sk-|[sr]k_(?:live|test)_|xox.-|A[KS]IA|AIza|ya29\.|eyJ"
-        r"|npm_|pypi-Ag|nvapi-|dckr_pat_|hv[sb]\.|SG\.)[\w.-]{16,}"
-    ),
+    _KNOWN_TOKEN,
     re.compile(r"()-----BEGIN [A-Z ]*PRIVATE KEY.*", re.DOTALL),
     re.compile(r"(://)[^\s/]+(?=@)"),  # the user and password of a URL
     re.compile(r"""(^|[\s"'=]|//)[\w.-]++:(?!//)[^\s"]{1,200}(?=@(?!sha\d+:))"""),  # the same without a scheme
@@ -81,11 +85,12 @@ def _suggests_secret(key: str) -> bool:
 def is_named_as_secret(key: str, value: object) -> bool:
     """Return whether the key's name, such as ``password``, suggests that the value is a secret.
 
-    The values ``true`` and ``false`` never count as secrets. Neither does a number under a key such as ``max_tokens``.
+    The values ``true`` and ``false`` never count as secrets. Neither does a number under a key such as ``max_tokens``,
+    or a ResourceQuota's count of ``secrets``.
     """
     if not _suggests_secret(key) or value in ("true", "false"):
         return False
-    return not ("tokens" in key.lower() and is_number(value))
+    return not (("tokens" in key.lower() or key == "secrets") and is_number(value))
 
 
 def is_number(value: object) -> bool:
@@ -107,6 +112,11 @@ def is_setting(text: str) -> bool:
     expressions and schedules.
     """
     return len(text) <= _LONGEST_SETTING and not _NO_SETTING.search(text) and not _may_hold_token(text)
+
+
+def has_token_format(text: str) -> bool:
+    """Whether the text has the form of a well-known service's token, and is no name such as ``hf_hub_cache_folder``."""
+    return bool(_KNOWN_TOKEN.search(text)) and any(map(str.isupper, text[4:]))
 
 
 def has_credentials(text: str) -> bool:
