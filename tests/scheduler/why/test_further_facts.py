@@ -18,6 +18,21 @@ def test_a_node_that_offers_fewer_devices_than_it_has_is_named_to_a_job_that_nee
     assert "offers" not in str(engine.why("j").details)
 
 
+def test_a_request_for_0_devices_needs_none():
+    node, pod = m.node("a", 7), m.pod("j", nodeSelector={"disk": "ssd"})
+    node["status"]["capacity"] = {m.GPU: 8}
+    pod["spec"]["containers"][0]["resources"] = {"limits": {m.GPU: 0}}
+    assert "offers" not in str(m.loaded(node, pod).why("j").details)
+
+
+def test_a_remedy_tells_apart_two_rules_on_one_label():
+    terms = [{"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": "zone"} for app in ("web", "db")]
+    pod = m.pod("j", 1, affinity={"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}})
+    database = m.pod("db", 1, meta={"labels": {"app": "db"}}, nodeName="a")
+    engine = m.loaded(m.with_meta(m.node("a"), labels={"zone": "z"}), database, pod)
+    assert engine.why("j").remedies[0].text == "remove the required pod anti-affinity on app=db per zone"
+
+
 def cron_job(policy, on=""):
     owner = d.dumped(m.obj("batch/v1", "CronJob", "c", spec={"concurrencyPolicy": policy}), active=[{"name": "c-1"}])
     job = d.dumped(m.job("c-1", 1, scheduling=None), owner=owner, active=1)
@@ -29,6 +44,12 @@ def cron_job(policy, on=""):
 def test_a_cron_job_skips_its_runs_while_one_is_active(policy, on):
     details = str(m.loaded(*cron_job(policy, on)).why("cronjob/c").details)
     assert ("Forbid, and job/c-1 has not ended" in details) == (policy == "Forbid")
+
+
+def test_a_suspended_cron_job_would_skip_its_runs_under_any_policy():
+    owner, *others = cron_job("Forbid")
+    owner["spec"]["suspend"] = True
+    assert "due, because it is suspended" in str(m.loaded(owner, *others).why("cronjob/c").details)
 
 
 def test_the_event_of_a_skipped_run_is_dumped_and_quoted():

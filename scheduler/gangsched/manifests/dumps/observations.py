@@ -92,6 +92,8 @@ def _note_capacity(facts: Facts, node: Raw) -> None:
 
 def _why_runs_are_skipped(cron_job: Raw) -> list[str]:
     active = items_at(cron_job, "status", "active")
+    if active and dig(cron_job, "spec", "suspend"):
+        return ["it is suspended"]
     if not active or dig(cron_job, "spec", "concurrencyPolicy") != "Forbid":
         return []
     last = text_at(cron_job, "status", "lastScheduleTime")

@@ -346,8 +346,8 @@ def _rule_behind(reason: str, pod: Pod) -> str:
     spec = pod.spec
     spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
     rules = {
-        "pod anti-affinity": map(_term_text, spec.pod_anti_affinity.required),
-        "pod affinity": map(_term_text, spec.pod_affinity.required),
+        "pod anti-affinity": map(pod_term_text, spec.pod_anti_affinity.required),
+        "pod affinity": map(pod_term_text, spec.pod_affinity.required),
         "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
         "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
         "volume": (f"claim {key.partition('/')[2]}" for key in volume_claims(pod)),
@@ -357,7 +357,7 @@ def _rule_behind(reason: str, pod: Pod) -> str:
     return f" ({named})" if named else ""
 
 
-def _term_text(term: PodAffinityTerm) -> str:
+def pod_term_text(term: PodAffinityTerm) -> str:
     selector = term.label_selector or LabelSelector()
     parts = [f"{key}={value}" for key, value in selector.match_labels]
     parts += [f"{each.key} {each.operator} {','.join(each.values)}".strip() for each in selector.match_expressions]

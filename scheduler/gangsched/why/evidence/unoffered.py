@@ -15,7 +15,7 @@ from gangsched_framework.objects import Pod
 
 def unoffered_devices(cluster: Cluster, pods: Sequence[Pod]) -> str:
     """Return a sentence on the nodes whose allocatable is below their capacity in a device of the pods, or ''."""
-    wanted = {name for pod in pods for name in pod.incoming.requested.scalars}
+    wanted = {name for pod in pods for name, count in pod.incoming.requested.scalars.items() if count}
     nodes = listed(_shortfalls(cluster, wanted))
     return nodes and f"Node {nodes}. A device may be unhealthy; see the log of the node's device plugin."
 

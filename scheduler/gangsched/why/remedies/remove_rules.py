@@ -9,6 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.why.causes.shortage import pod_term_text
 from gangsched.why.documents import REMOVE_RULES
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.placement_rules import (
@@ -30,7 +31,7 @@ from gangsched.why.state.reasons import RULES
 from gangsched.why.wording import listed
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any
 from gangsched_framework.objects import Pod
-from gangsched_framework.pod_spec import NodeSelectorTerm
+from gangsched_framework.pod_spec import NodeSelectorTerm, PodAffinityTerm
 
 PLATFORM = ("kubernetes.io/os", "kubernetes.io/arch")
 """A rule on these labels must stay, since an image runs only on its own platform."""
@@ -73,9 +74,15 @@ def relax_pod_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iter
         own = [rule for rule in every if rule.kind == kind]
         if own and kind in map(RULES.get, finding.attempt.reasons):
             blocking = _blocking(prover, own, [rule for rule in every if rule.kind != kind])
-            which = "" if blocking == own else f" on {listed(dict.fromkeys(rule.label for rule in blocking))}"
+            which = "" if blocking == own else f" on {listed(_name_among(own, rule) for rule in blocking)}"
             name = "remove-spread" if kind == SPREAD else "remove-affinity"
             yield prover.proved(Remedy(name, f"remove the required {kind}{which}", _removal(prover, blocking)))
+
+
+def _name_among(rules: list[Rule], rule: Rule) -> str:
+    """Return the rule's node label, with its selector if another of the rules has the same label."""
+    is_shared = any(each != rule and each.label == rule.label for each in rules)
+    return pod_term_text(rule.entry) if is_shared and isinstance(rule.entry, PodAffinityTerm) else rule.label
 
 
 def _blocking(prover: Prover, rules: list[Rule], others: list[Rule]) -> list[Rule]:
