@@ -15,6 +15,7 @@ from gangsched.host.owners import owner_chain
 from gangsched.manifests.dumps.facts import Facts, key_of
 from gangsched.manifests.objects.queues import QUEUE_MANIFESTS
 from gangsched.manifests.reading.context import Context
+from gangsched.manifests.reading.unread import forget_unread
 from gangsched_framework.objects import ClusterObject, Group, Pod, Queue
 
 FEW_ENTRIES = 32
@@ -44,6 +45,7 @@ class Leftovers:
                 self._context.facts.get(QUEUE_MANIFESTS, {}).pop(obj.name, None)
         for key in workloads:
             facts.forget_deleted(key)
+            forget_unread(self._context.facts, key)
             self._lifecycle.admission.forget_workload(key)
         if not self._lifecycle.victims.awaits_reaction:  # a victim that is about to come back still needs its notes
             self._sweep(facts)

@@ -8,10 +8,13 @@ from typing import NamedTuple
 from zlib import crc32
 
 from gangsched.documents.errors import printable
+from gangsched.manifests.dumps.common_fields import controller_of
 from gangsched.manifests.dumps.facts import Tables, key_of, text_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.reading.fields import Raw
 
+_LISTS = (list, tuple)
+_CONTAINERS = (dict, list, tuple, Mapping)
 _OBJECTS = "unread objects"
 _LOST_TEXT = "lost text"
 """The table of the text that never reaches the decoder, such as the first value of a repeated key."""
@@ -24,11 +27,22 @@ class Unread(NamedTuple):
 
 
 def note_unread(tables: Tables, manifest: Raw) -> None:
+    """Record a skipped object.
+
+    A dump's events and the objects that a controller has made are left out, since they are many and nobody edits them.
+    So are its CronJobs, which the model knows by their pods.
+    """
     kind, meta = printable(manifest.get("kind")).replace("/", " "), manifest.get("metadata")
-    if kind != "Event":
-        key = key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
-        unread = Unread(printable(manifest.get("apiVersion")), is_from_server(manifest), _checksum(manifest))
-        tables.setdefault(_OBJECTS, {})[key] = json.dumps(unread)
+    is_dumped = is_from_server(manifest)
+    if kind == "Event" or (is_dumped and (kind == "CronJob" or controller_of(manifest))):
+        return
+    key = key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
+    unread = Unread(printable(manifest.get("apiVersion")), is_dumped, _checksum(manifest))
+    tables.setdefault(_OBJECTS, {})[key] = json.dumps(unread)
+
+
+def forget_unread(tables: Tables, key: str) -> None:
+    tables.get(_OBJECTS, {}).pop(key, None)
 
 
 def unread_objects(tables: Tables) -> dict[str, Unread]:
@@ -56,10 +70,12 @@ def _checksum(manifest: Raw) -> int:
     total, seen = 0, set[int]()
     while waiting:
         place, value = waiting.pop()
-        if not isinstance(value, Mapping | list | tuple):
+        if isinstance(value, str):
+            total += crc32(value.encode(errors="replace"), place + 1)  # so that "1" differs from 1
+        elif not isinstance(value, _CONTAINERS):
             total += crc32(ascii(value).encode(), place)
         elif id(value) not in seen:
             seen.add(id(value))
-            steps = value.items() if isinstance(value, Mapping) else enumerate(value)
-            waiting += ((crc32(ascii(step).encode(), place), each) for step, each in steps)
+            steps = enumerate(value) if isinstance(value, _LISTS) else value.items()
+            waiting += [(crc32(ascii(step).encode(), place), each) for step, each in steps]
     return total
