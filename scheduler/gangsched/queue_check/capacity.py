@@ -37,6 +37,7 @@ def doubts(queues: QueueSet, nodes: Sequence[Node]) -> Iterator[Problem]:
         for owner in owners.values():
             for text in _of_kueue_quotas(owner, of_cluster, of_flavors):
                 yield problem("doubt", cluster_key(kind, owner.name), text)
+    yield from _of_managed_resources(queues, of_cluster)
     for queue in queues.volcano.values():
         for text in (*_of_volcano_quotas(queue, of_cluster), *_of_node_groups(queue, nodes)):
             yield problem("doubt", cluster_key("Queue", queue.name), text)
@@ -48,6 +49,13 @@ def _total(nodes: Sequence[Node]) -> Resources:
 
 def _is_unknown(resource: str, of_cluster: Resources) -> bool:
     return resource not in _ON_EVERY_NODE and not of_cluster.get(resource)
+
+
+def _of_managed_resources(queues: QueueSet, of_cluster: Resources) -> Iterator[Problem]:
+    for key, spec in queues.of_kind("ProvisioningRequestConfig"):
+        for resource in spec.get("managedResources") or ():
+            if _is_unknown(resource, of_cluster):
+                yield problem("doubt", key, f"manages {resource}, which no node has")
 
 
 def _of_kueue_quotas(owner: Cohort, of_cluster: Resources, of_flavors: Mapping[str, Resources]) -> Iterator[str]:

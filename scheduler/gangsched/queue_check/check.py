@@ -9,7 +9,16 @@ from contextlib import contextmanager
 from gangsched.manifests.kueue.store import QUEUE_KINDS
 from gangsched.manifests.objects.queues import ZERO_WEIGHT
 from gangsched.manifests.reading.amounts import INT_OR_TEXT
-from gangsched.queue_check import capacity, kueue_doubts, kueue_objects, kueue_references, small_quotas, unread, volcano
+from gangsched.queue_check import (
+    capacity,
+    kueue_doubts,
+    kueue_objects,
+    kueue_references,
+    renames,
+    small_quotas,
+    unread,
+    volcano,
+)
 from gangsched.queue_check.problems import Problem, QueueCheck, label_of, refusal
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.errors import InputError
@@ -39,6 +48,7 @@ def check_queues(
     problems += kueue_objects.of_edits(before, after)
     problems += unread.problems(before, after)
     problems += small_quotas.doubts(before, after)
+    problems += renames.doubts(before, after)
     problems += kueue_doubts.of_change(before, after)
     problems += volcano.new_problems(before, after, kept)
     edited_in_place = set(map(label_of, kept.kueue)) if kept else ()

@@ -6,6 +6,7 @@ import yaml
 from gangsched import Engine
 from gangsched.queue_check import QueueCheck, QueueSet, check_queues
 from gangsched.replay.queues import apply_queues
+from tests import dump_manifests as d
 from tests import kueue_manifests as k
 from tests.scheduler.queue_check.edits import queue_set
 from tests.scheduler.why import manifests as m
@@ -71,6 +72,8 @@ def test_what_every_release_refuses_fails(added, reason):
         (m.obj("scheduling.run.ai/v2", "Queue", "q"), "does not read Queue"),
         (m.dumped(LOCAL | {"apiVersion": "kueue.x-k8s.io/v1"}), "does not read LocalQueue"),
         (k.kueue("MultiKueueConfig", "c"), "does not read MultiKueueConfig"),
+        (SETTINGS | {"data": {"a": 1, "b": "2"}}, "does not read ConfigMap"),
+        (provisioning(managedResources=["nvidia.com/gpus"]), "manages nvidia.com/gpus, which no node has"),
         (k.configuration(), "does not read Configuration"),
         (m.dumped(m.queue("export", future=2)), "has the field future"),
         (m.dumped(m.queue("q", capacity={})), "has the field capacity"),
@@ -117,6 +120,8 @@ def test_what_the_check_cannot_judge_is_a_doubt(added, doubt):
         cluster_queue(namespaceSelector={"matchLabels": {"kubernetes.io/metadata.name": "default"}}),
         k.priority_class(1) | {"description": "low"},
         provisioning(),
+        provisioning(managedResources=[m.GPU]),
+        d.dumped(m.obj("apps/v1", "ControllerRevision", "r"), owner=d.dumped(m.job("j"))),
     ],
 )
 def test_a_harmless_change_has_no_doubt(added):
@@ -163,3 +168,34 @@ def test_a_namespace_that_loses_the_selected_label_is_a_doubt():
     selecting = cluster_queue(namespaceSelector={"matchLabels": {"team": "a"}})
     before = [k.flavor(), selecting, m.with_meta(LOCAL, namespace="team"), m.with_meta(NAMESPACE, labels={"team": "a"})]
     assert "does not select" in str(applying(NAMESPACE, before=before).doubts)
+
+
+TAINTED = {"nodeTaints": [{"key": "spot", "effect": "NoSchedule"}]}
+TOLERATING = TAINTED | {"tolerations": [{"operator": "Exists"}]}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "has_doubt"),
+    [({}, TAINTED, True), (TOLERATING, TAINTED, True), ({}, TOLERATING, False), (TAINTED, TAINTED, False)],
+)
+def test_a_flavor_that_begins_to_need_a_toleration_is_a_doubt(old, new, has_doubt):
+    check = applying(k.kueue("ResourceFlavor", "a", **new), SETTINGS, before=[k.kueue("ResourceFlavor", "a", **old)])
+    assert ("tolerate its taint spot" in str(check.doubts)) == has_doubt
+
+
+@pytest.mark.parametrize("queue", [LOCAL, m.queue("q", weight=2)])
+def test_a_renamed_queue_is_a_doubt(queue):
+    def is_doubted(*after):
+        return "is replaced by" in str(check_queues(queue_set([queue]), queue_set(after)).doubts)
+
+    renamed = m.with_meta(queue, name="other")
+    assert is_doubted(renamed)
+    assert not is_doubted(queue, renamed)
+    assert not is_doubted(m.queue("unrelated", weight=3))
+
+
+def test_a_deleted_object_that_was_skipped_leaves_no_record():
+    engine = m.loaded(SETTINGS, m.dumped(m.obj("batch/v1", "CronJob", "c", spec={})))
+    assert list(QueueSet.of(engine.decoder, engine.core).unread) == ["ConfigMap/default/settings"]
+    engine.delete(SETTINGS)
+    assert not QueueSet.of(engine.decoder, engine.core).unread
