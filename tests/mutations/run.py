@@ -48,7 +48,7 @@ def broken(mutation, root=ROOT):
 
 
 def copy_tree(target):
-    for folder in (*SOURCES, "tests", "examples", "deploy"):
+    for folder in (*SOURCES, "tests", "benchmarks", "examples", "deploy"):
         shutil.copytree(ROOT / folder, target / folder, ignore=shutil.ignore_patterns("__pycache__", ".hypothesis"))
     shutil.copy(ROOT / "pyproject.toml", target)
 
