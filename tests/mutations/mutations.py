@@ -1066,4 +1066,104 @@ MUTATIONS: tuple[Mutation, ...] = (
         "return evolve(wanted, uid=current.uid, creation_timestamp=current.creation_timestamp)",
     ),
     _product("manifests/workloads/kind", "OnDelete rolls out", " and not on_delete", ""),
+    # --- edge cases ---------------------------------------------------------------------------------------------------
+    _plugins(
+        "capacity_scheduling",
+        "running pods do not count when a part of a gang reclaims",
+        "placed[info.key] + self.handle.snapshot.scheduled(info.key)",
+        "placed[info.key]",
+    ),
+    _plugins(
+        "preemption_toleration",
+        "one exempt pod does not protect its gang",
+        "if all(self._exempt_until(",
+        "if any(self._exempt_until(",
+    ),
+    _engine(
+        "accel/retries/without_space",
+        "retries are skipped despite a user's plugin of a known name",
+        " and not self._registry.is_third_party(ref.name)",
+        "",
+    ),
+    _engine(
+        "accel/scan/pod_reads",
+        "reading the cycle state reads no field of the pod",
+        "self._reads.fields = _FIELDS",
+        "pass",
+    ),
+    _engine(
+        "cluster/waiting_pods", "an allowed pod cannot be interrupted", "if waiting.verdict is SUCCESS:", "if False:"
+    ),
+    _product("experiments/pairing", "one stuck job excuses all of its name", "earlier[job.key] -= 1", "pass"),
+    _product(
+        "host/deadlines",
+        "a terminating pod fails at its deadline",
+        " or pod.deleting or pod.key in self._lifecycle.victims",
+        "",
+    ),
+    _product(
+        "host/driver",
+        "work without duration outlasts run_until",
+        "while engine.lifecycle.clock.next_due() == time:",
+        "while False:",
+    ),
+    _product("host/faults", "a terminating pod fails again", " and not pod.deleting]", "]"),
+    _product(
+        "host/job_records",
+        "a job's second end replaces its first",
+        "job is not None and not job.is_end_final",
+        "job is not None",
+    ),
+    _product(
+        "host/job_records",
+        "a job that ends is said to lose its minimum",
+        "not job.has_minimum and job.end is None:",
+        "not job.has_minimum:",
+    ),
+    _product(
+        "host/leftovers",
+        "a sweep forgets an owner that has only finished pods",
+        "chain(self._lifecycle.jobs.pods(), workloads.finished_pods.values())",
+        "self._lifecycle.jobs.pods()",
+    ),
+    _product(
+        "live/recording/file_filter",
+        "a dump keeps a URL in a name field",
+        '("://" in value or has_credentials(value))',
+        "has_credentials(value)",
+    ),
+    _product(
+        "queue_check/small_quotas",
+        "a queue with a borrowingLimit of 0 may borrow",
+        " and quota.borrowing_limit != 0",
+        "",
+    ),
+    _product(
+        "traces/deletions",
+        "a name that a gang shares with one of its pods is not ambiguous",
+        " and len(self._members[group]) == 1",
+        "",
+    ),
+    _product(
+        "whatif/other_config", "with_config drops the retry option", "own.policy, own.retry,", "own.policy, None,"
+    ),
+    _product(
+        "whatif/other_config",
+        "with_config drops the retry option of an old checkpoint",
+        'old.retry if "retry" in is_option else None',
+        "None",
+    ),
+    _product("why/answers/walk", "a Finished Workload holds quota", ' and "Finished" not in holds', ""),
+    _product(
+        "why/answers/walk",
+        "a group's eviction mark applies to newer pods",
+        "evicted.last_transition_time >= max(",
+        "evicted.last_transition_time >= min(",
+    ),
+    _product(
+        "why/remedies/remove_rules",
+        "a remedy removes a rule on the platform",
+        " and not any(line.key.endswith(PLATFORM) for line in labels)",
+        "",
+    ),
 )

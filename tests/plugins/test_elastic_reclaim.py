@@ -51,6 +51,11 @@ def test_a_running_gang_grows_with_its_min():
     assert (len(bound(engine)), len(evicted(engine))) == (4, 4)
 
 
+def test_a_running_gang_reclaims_fewer_pods_than_its_minimum():
+    engine = engine_of(CAPACITY, lent(16), leaf("g", 2, 5), [quota("a", 24), quota("idle", 24)])
+    assert (len(bound(engine)), len(evicted(engine))) == (3, 3)
+
+
 def test_an_elastic_gang_still_borrows_free_nodes():
     engine = engine_of(CAPACITY, lent(16), leaf("g", 2, 5))
     engine.delete([each for each in engine.cluster.pods.values() if each.namespace == "b"])

@@ -8,7 +8,7 @@ from gangsched import Engine, GangschedError
 from gangsched.host import deadlines
 from gangsched_framework.durations import SECOND
 from tests import kueue_manifests as kueue
-from tests.scheduler.host.running import at, lasting, places, ran, then
+from tests.scheduler.host.running import at, lasting, places, ran, started, then
 from tests.scheduler.replay.noted import columns, noted, replayed, row
 from tests.scheduler.why.manifests import as_list, dumped, job, loaded, node, obj, owned_by, pod, template, with_meta
 from tests.scheduler.why.situations import plain
@@ -255,3 +255,10 @@ def test_a_replay_that_is_cut_before_a_deadline_lasts_until_the_cut(tmp_path):
     events = [{"t": 0, "add": each} for each in (node("n"), plain(**LIMIT))]
     replayed(tmp_path, events, until=100, on_instant=lambda player: times.append(player.engine.now))
     assert times[-1] == 100 * SECOND
+
+
+def test_a_deadline_does_not_cut_the_grace_period_of_an_evicted_pod():
+    engine = at(started(node("n"), pod("j", **LIMIT), grace=30 * SECOND), 590)
+    engine.evict("pod/j")
+    assert places(at(engine, 619)) == {"j": "n"}
+    assert places(at(engine, 620)) == {}

@@ -7,7 +7,7 @@ from types import FunctionType, ModuleType
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, GangschedError
 from gangsched_framework.api import wait
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import QUEUE_NAME
@@ -155,6 +155,20 @@ def test_nothing_grows_while_objects_come_and_go(name):
         live_one_round(engine, n, scheduler, queued_in_kueue if name == "kueue" else lambda _: [])
         sizes.append(entries(engine))
     assert [path for path in sizes[3] if sizes[0][path] < sizes[1][path] < sizes[2][path] < sizes[3][path]] == []
+
+
+def test_a_sweep_remembers_an_owner_whose_finished_pod_still_exists():
+    def finished_pod_of(owner):
+        return dumped(pod(f"{owner}-x", meta=owned_by("batch/v1", "Job", owner), nodeName="n"), phase="Succeeded")
+
+    engine = Engine()
+    engine.apply(node("n"), finished_pod_of("kept"))
+    for n in range(50):
+        engine.apply(finished_pod_of(f"gone{n}"))
+        engine.delete(finished_pod_of(f"gone{n}"))
+    assert engine.why("job/kept").state == "finished"
+    with pytest.raises(GangschedError, match="gone0"):
+        engine.why("job/gone0")
 
 
 def test_a_sweep_gives_no_uid_twice_and_no_name_that_a_job_still_counts():

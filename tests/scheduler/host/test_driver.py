@@ -234,3 +234,9 @@ def test_run_does_not_read_the_pods_that_wait_for_an_event(pods, retry):
         return lines_of_one_run(engine)
 
     assert work(50) == work(5)
+
+
+def test_run_until_ends_the_work_without_duration_that_starts_in_its_last_instant():
+    engine = loaded(node("n"), finish_by_duration=True, retry="on-release")
+    engine.run_until(5 * SECOND, lambda: engine.apply(pod("brief", meta=lasting(0))))
+    assert (engine.now, list(engine.cluster.pods)) == (5 * SECOND, [])

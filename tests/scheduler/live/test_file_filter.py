@@ -384,3 +384,10 @@ def test_why_gives_the_same_answers_on_a_dump_as_on_kubectls_list(path):
         return [each.document() for each in (*engine.why(), *engine.recent_failures())]
 
     assert answers(kept) == answers(full) != []
+
+
+@pytest.mark.parametrize("field", ["name", "modelName", "image"])
+@pytest.mark.parametrize(("value", "is_kept"), [("example.com/a:v1", True), ("s3://bucket", False)])
+def test_a_name_or_an_image_is_dropped_if_it_is_a_url(field, value, is_kept):
+    run = {"apiVersion": "example.com/v1", "kind": "Run", "metadata": {"name": "r"}, "spec": {field: value}}
+    assert (field in FileFilter().filtered(run)["spec"]) == is_kept

@@ -218,3 +218,10 @@ def test_quotas_are_compared_with_the_nodes_of_their_flavor():
     assert doubts(("ResourceFlavor/a100", "spec nodeLabels pool", "a10")) == [
         "ResourceFlavor a100 has nodeLabels that no node has: pool=a10"
     ]
+
+
+@pytest.mark.parametrize(("limit", "is_doubted"), [(0, True), (8, False)])
+def test_a_queue_in_a_cohort_needs_no_quota_unless_it_may_not_borrow(limit, is_doubted):
+    quota = {"name": GPU, "nominalQuota": 0, "borrowingLimit": limit}
+    problems = check_of((SPEECH, f"{FLAVOR} resources 1", quota)).problems
+    assert any("can borrow none" in each.message for each in problems) == is_doubted

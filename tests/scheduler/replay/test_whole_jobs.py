@@ -17,6 +17,7 @@ from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME, EntityKey
 from tests import kueue_manifests as kueue
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
+from tests.scheduler.why import manifests
 
 ROOT = "compositepodgroup/default/t"
 URGENT = pod("urgent", "2", duration="30s", priority=9)
@@ -340,6 +341,16 @@ def test_observers_hear_when_a_job_gains_and_loses_its_minimum_and_ends():
         ("job_gained_minimum", 20),
         ("job_ended", 120),
     ]
+
+
+def test_a_job_that_fails_ends_once_for_its_own_reason_and_does_not_lose_its_minimum():
+    engine, observer, heard = Engine(finish_by_duration=True), Observer(), []
+    for call in ("job_lost_minimum", "job_ended"):
+        setattr(observer, call, lambda job, call=call: heard.append((call, job.end)))
+    engine.api_server.watch(observer)
+    engine.apply(manifests.node("n"), manifests.job("j", 1, activeDeadlineSeconds=10))
+    engine.run_until(20 * SECOND)
+    assert heard == [("job_ended", (10 * SECOND, "failed", "DeadlineExceeded"))]
 
 
 @pytest.mark.parametrize("copy", [Engine.fork, lambda engine: pickle.loads(pickle.dumps(engine))])

@@ -217,3 +217,9 @@ def test_the_digest_of_a_trace_covers_every_field_of_its_framework_objects():
 def test_the_columns_that_pandas_writes_by_default_are_refused_with_the_remedy(saved):
     with pytest.raises(GangschedError, match='orient="records"'):
         waits(saved(pd.DataFrame([HEADER, *EVENTS]).to_json()))
+
+
+def test_a_name_that_a_gang_shares_with_one_of_several_pods_is_ambiguous():
+    gang = [group("g", 1), pod("g", "1", "g"), pod("other", "1", "g")]
+    with pytest.raises(GangschedError, match="g is ambiguous; name one of PodGroup/default/g, Pod/default/g"):
+        waits([HEADER, add(0, [node("n"), *gang]), {"t": 1, "delete": "g"}])

@@ -68,6 +68,15 @@ def test_it_is_off_where_a_retry_may_matter(monkeypatch, options):
     assert fast == plain
 
 
+@pytest.mark.filterwarnings("ignore:.*protects no pod")
+def test_it_is_off_if_a_users_plugin_has_taken_the_name_of_a_known_one(monkeypatch):
+    class Namesake(OwnVictims):
+        name = "PreemptionToleration"
+
+    fast, plain = with_and_without(monkeypatch, backlog(priorities=2), plugins=[Namesake])
+    assert fast == plain
+
+
 def test_a_running_pod_becomes_a_possible_victim_when_its_groups_priority_falls():
     engine, pod = Engine(), make_pod("p").requests(gpu=8).priority(5).in_group("g").node("n").obj()
     engine.apply(make_node("n").capacity(gpu=8, pods=9).obj(), make_pod_group("g").priority(5).obj(), pod)
