@@ -1,15 +1,11 @@
-"""Writes an amount of a resource, for people or as an exact quantity."""
+"""Writes an amount of a resource for people. ``resources.quantity`` writes it exactly."""
 
 from __future__ import annotations
 
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, MEMORY
+from gangsched_framework.resources import CPU, in_bytes
 
 BINARY_UNITS = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
-
-
-def in_bytes(resource: str) -> bool:
-    return resource in (MEMORY, EPHEMERAL_STORAGE, "storage") or resource.startswith(HUGE_PAGES)
 
 
 def per_unit(resource: str) -> int:
@@ -37,11 +33,3 @@ def quota_number(name: str, nano_units: int) -> str:
 def natural_number(resource: str, amount: float) -> str:
     """As ``number``, from an amount in CPUs, bytes or devices."""
     return number(resource, amount * per_unit(resource))
-
-
-def quantity(resource: str, stored: int) -> str:
-    """An exact Kubernetes quantity."""
-    if resource == CPU:
-        return f"{stored}m" if stored % 1000 else str(stored // 1000)
-    units = BINARY_UNITS if stored and in_bytes(resource) else ()
-    return next((f"{stored // size}{suffix}" for suffix, size in units if stored % size == 0), str(stored))

@@ -41,7 +41,7 @@ class Resources:
     memory: int = 0
     ephemeral_storage: int = 0
     pods: int = 0
-    scalars: Mapping[str, int] = {}
+    scalars: Mapping[str, int] = Factory(dict)
 
     def __repr__(self) -> str:
         return f"Resources({amounts_text(self)})"
@@ -91,13 +91,18 @@ NOTHING = Resources()
 def amounts_text(resources: Resources) -> str:
     """Write the exact amounts as a manifest does, as in ``cpu=500m, memory=2Gi, nvidia.com/gpu=8``."""
     names = (*filter(resources.get, (*REQUESTED, PODS)), *resources.scalars)
-    return ", ".join(f"{name}={_amount_text(name, resources.get(name))}" for name in names)
+    return ", ".join(f"{name}={quantity(name, resources.get(name))}" for name in names)
 
 
-def _amount_text(name: str, amount: int) -> str:
+def in_bytes(resource: str) -> bool:
+    return resource in (MEMORY, EPHEMERAL_STORAGE, "storage") or resource.startswith(HUGE_PAGES)
+
+
+def quantity(name: str, amount: int) -> str:
+    """Write a stored amount as an exact Kubernetes quantity. Bytes get the suffix that makes the shorter text."""
     if name == CPU:
         return f"{amount}m" if amount % 1000 else str(amount // 1000)
-    if name in (MEMORY, EPHEMERAL_STORAGE) or name.startswith(HUGE_PAGES):
+    if in_bytes(name):
         return min((Quantity(amount * UNIT, form).canonical for form in (Format.BINARY, Format.DECIMAL)), key=len)
     return str(amount)
 

@@ -256,7 +256,10 @@ class CapacityScheduling(Preemption):
         if self.clears(pods[0]):
             return pods[0].namespace, self._lister.version
         amounts = (*self._requests_with_nominated(pods), self._used(pods[0].namespace), self._used(self._namespaces))
-        return tuple(pod.key for pod in pods), self._lister.version, repr(amounts)
+        exact = (
+            (each.milli_cpu, each.memory, each.ephemeral_storage, each.pods, *each.scalars.items()) for each in amounts
+        )
+        return tuple(pod.key for pod in pods), self._lister.version, *exact
 
     def powerless(self, priority: int) -> bool:
         """Return False, which tells the engine that this plugin may find victims for a preemptor of any priority.

@@ -12,9 +12,8 @@ from typing import Any
 
 from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.registry import INSTANCE, Registry
+from gangsched_framework.runtime.side_effects import OUR_PACKAGES
 from gangsched_framework.saved_state import State, detached
-
-_OURS = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 
 
 def export_plugins(plugins: Mapping[str, Any], registry: Registry) -> State:
@@ -96,6 +95,8 @@ class _Content(pickle.Pickler):
             return " ".join(sorted(map(_digest, obj)))
         if isinstance(obj, type) or inspect.isroutine(obj) or inspect.ismodule(obj):
             return "code"
-        if not isinstance(obj, str) and any(cls.__module__.partition(".")[0] in _OURS for cls in type(obj).__mro__):
+        if not isinstance(obj, str) and any(
+            cls.__module__.partition(".")[0] in OUR_PACKAGES for cls in type(obj).__mro__
+        ):
             return str(getattr(obj, "key", ""))
         return None

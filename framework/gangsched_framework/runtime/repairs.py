@@ -50,6 +50,10 @@ class Repairs:
 
     def generate_placements(self, answer: Any, _state: object, _group: object, parent: Placement) -> Any:
         placements, status = answer
+        if status is not None and status.code is Code.SKIP and placements not in ((), (parent,)):
+            self._warn(
+                "generate_placements returned placements with skip(), so they are ignored; return None with them"
+            )
         known = (placements, parent, len(self._snapshot.table.infos))
         if placements == (parent,) or known in self._valid:
             return answer

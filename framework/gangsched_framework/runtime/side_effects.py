@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from itertools import islice
+from itertools import islice, pairwise
+from traceback import walk_tb
 from typing import Any
 
 from attrs import evolve
 
+from gangsched_framework.errors import InvariantError
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.objects import Group, Node, Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.resources import PODS
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.snapshot import Snapshot
+from gangsched_framework.state.watched import WATCHER, WatchedAmounts
 
+OUR_PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 _AUDITED_CALLS = 50
 _AUDITED_OBJECTS = 32  # of each argument
 
@@ -21,13 +26,14 @@ _AUDITED_OBJECTS = 32  # of each argument
 class SideEffects:
     """Calls one method of a plugin, undoes what the call leaves in the snapshot, and warns about it.
 
-    The first calls are also audited: the labels, annotations and resources of their objects are compared with copies.
-    That costs more than a small plugin, so it goes on only for a method that has changed an object.
+    It also restores the resources of any pod or node that the call has changed. The first calls are audited too: the
+    labels and annotations of their objects are compared with copies, which costs more than a small plugin.
     """
 
     def __init__(self, method: str, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
         self._method, self._snapshot, self._warn = method, snapshot, warn
         self._audits_left = _AUDITED_CALLS
+        self._changed: dict[int, tuple[WatchedAmounts, dict[str, int]]] = {}
         self.has_undone = False
         """Whether a call has left a change that had to be undone."""
 
@@ -36,14 +42,45 @@ class SideEffects:
         copies = [(name, each, dict(each)) for name, each in self._mappings(arguments)] if self._audits_left else None
         outer_floor, placement = snapshot.floor, snapshot.placement
         snapshot.floor = mark = snapshot.mark()
+        outer_watcher = WATCHER.set(self)
         try:
             return function(*arguments)
+        except InvariantError as failure:
+            if _is_misuse_of_snapshot(failure):  # the guard blames the plugin for any other type
+                raise ValueError(str(failure)).with_traceback(failure.__traceback__) from None
+            raise
         finally:
             snapshot.floor = outer_floor
             if snapshot.mark() != mark or snapshot.placement is not placement or snapshot.hit_floor:
                 self._restore_snapshot(mark, placement)
+            if self._changed:
+                self._restore_amounts()
+            WATCHER.reset(outer_watcher)
             if copies is not None:
                 self._audit(copies)
+
+    def before_change_of_amounts(self, amounts: WatchedAmounts) -> None:
+        if id(amounts) not in self._changed:
+            self._snapshot.table.column(PODS)  # adds the deferred pods to the nodes' sums, with their true requests
+            self._changed[id(amounts)] = amounts, dict(amounts)
+
+    def before_change_of_pods(self) -> None:
+        self._warn(
+            f"{self._method} changed the pods of a node or a group in place, which had no effect on the cluster; "
+            "change a copy, or use snapshot.assume and snapshot.remove"
+        )
+
+    def _restore_amounts(self) -> None:
+        for amounts, before in self._changed.values():
+            if amounts != before:
+                amounts.clear()
+                amounts.update(before)
+                self.has_undone = True
+                self._warn_of_change("resources", "the engine undid that")
+        self._changed.clear()
+
+    def _warn_of_change(self, name: str, effect: str) -> None:
+        self._warn(f"{self._method} changed an object's {name} in place; {effect}; change a copy instead")
 
     def _restore_snapshot(self, mark: int, placement: Placement) -> None:
         snapshot = self._snapshot
@@ -59,26 +96,17 @@ class SideEffects:
         snapshot.enter(placement)
 
     def _audit(self, copies: Iterable[tuple[str, Any, dict[str, Any]]]) -> None:
-        """Warn of each changed mapping. Resources are restored, but a plugin may rely on a label that it has set."""
+        """Warn of each changed mapping. It is not restored, because a plugin may rely on a label that it has set."""
         for name, mapping, copy in copies:
-            if mapping == copy:
-                continue
-            effect = "other objects may share them, and the engine's caches miss the change"
-            if name == "resources":
-                mapping.clear()
-                mapping.update(copy)
-                effect, self.has_undone = "the engine undid that", True
-            self._warn(f"{self._method} changed an object's {name} in place; {effect}; change a copy instead")
-        if not self.has_undone:
-            self._audits_left -= 1
+            if mapping != copy:
+                self._warn_of_change(name, "other objects may share them, and the engine's caches miss the change")
+        self._audits_left -= 1
 
     def _mappings(self, arguments: Iterable[object]) -> Iterator[tuple[str, Mapping[str, Any]]]:
         for argument in arguments:
-            for obj in islice(self._objects_of(argument), None if self.has_undone else _AUDITED_OBJECTS):
+            for obj in islice(self._objects_of(argument), _AUDITED_OBJECTS):
                 yield "labels", obj.labels
                 yield "annotations", obj.annotations
-                if isinstance(obj, Pod | Node):
-                    yield "resources", (obj.incoming.requested if isinstance(obj, Pod) else obj.allocatable).scalars
 
     def _objects_of(self, argument: object) -> Iterator[Pod | Node | Group]:
         if type(argument) is Pod:  # not a subclass, which records the fields that are read
@@ -96,6 +124,13 @@ class SideEffects:
             for info in argument.walk():
                 yield info.group
                 yield from self._snapshot.forest.pods(info.key).values()
+
+
+def _is_misuse_of_snapshot(failure: InvariantError) -> bool:
+    """Return whether the user's code has called the snapshot's method that failed, as when it assumes a pod twice."""
+    modules = (frame.f_globals.get("__name__", "") for frame, _ in walk_tb(failure.__traceback__))
+    callers = (caller for caller, called in pairwise(modules) if called == Snapshot.__module__)
+    return any(caller.partition(".")[0] not in OUR_PACKAGES for caller in callers)
 
 
 def own_copy(argument: object) -> object:

@@ -8,6 +8,7 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources, known_to_pods
 from gangsched_framework.state.node_rows import NodeRows
+from gangsched_framework.state.watched import WATCHER, WatchedPods
 
 
 class NodeInfo:
@@ -81,7 +82,8 @@ class NodeInfo:
     @property
     def pods(self) -> Mapping[str, Pod]:
         """Pods of the node by ``namespace/name``, in order of arrival."""
-        return self._rows.pods[self.row]
+        pods = self._rows.pods[self.row]
+        return pods if WATCHER.get() is None else WatchedPods(pods)
 
     @property
     def pods_with_affinity(self) -> Mapping[str, Pod]:

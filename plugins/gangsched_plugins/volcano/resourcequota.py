@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from gangsched_framework.amount_text import quantity, quota_amount, quota_number
+from gangsched_framework.amount_text import quota_amount, quota_number
 from gangsched_framework.job_rules import is_created_on_admission
 from gangsched_framework.objects import POD, ResourceQuota
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resource_quota import covers, quota_usage, used_with
+from gangsched_framework.resources import quantity
 from gangsched_framework.volcano import (
     PERMIT,
     JobInfo,

@@ -38,6 +38,7 @@ from gangsched_framework.reprs import census
 from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
 from gangsched_framework.saved_state import State
 from gangsched_framework.speeds import SpeedRule, Speeds
+from gangsched_framework.state.watched import watch_amounts
 from gangsched_framework.volcano.tiers import VolcanoConfig
 from gangsched_queue.checkpoint import export_queue, restore_queue
 
@@ -112,6 +113,8 @@ class Scheduler:
         self.permits = parts.permits
         self._sessions = parts.sessions
         self._registry = registry
+        names = (name for framework in self.frameworks.values() for name in framework.plugins)
+        self._has_users_plugin = any(map(registry.is_third_party, names))
         self._cycles_begun = 0  # sessions count, skipped retries do not
         self._open: Cycle | None = None  # the cycle that ``pop`` last gave to the host
 
@@ -179,6 +182,8 @@ class Scheduler:
     def add(self, obj: ClusterObject) -> None:
         """Add an object, or update it if it is known."""
         self.retries.changed()
+        if self._has_users_plugin:
+            watch_amounts(obj)
         self._sessions.observe(obj)
         if not isinstance(obj, Pod):
             self._events.add(obj)
@@ -465,6 +470,9 @@ class Scheduler:
         rules, nodes = state.get("speeds", ((), ()))
         self.speeds = Speeds((SpeedRule(*rule) for rule in rules), nodes)  # the queue plans with them
         self.world.restore_state(state["world"], self.snapshot)
+        if self._has_users_plugin:
+            for obj in (*self.world.nodes.values(), *self.world.pods.values()):
+                watch_amounts(obj)
         for name, saved in state["plugins"].items():
             restore_plugins(self.frameworks[name].plugins, saved)
         restore_queue(self.queue, state["queue"])

@@ -9,9 +9,9 @@ from gangsched.manifests.dumps.facts import items_at
 from gangsched.manifests.reading.amounts import amount_of
 from gangsched.queue_check.problems import Problem, problem
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
-from gangsched_framework.amount_text import in_bytes, natural_number
+from gangsched_framework.amount_text import natural_number
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resources import CPU, HUGE_PAGES, MEMORY, PODS
+from gangsched_framework.resources import CPU, HUGE_PAGES, MEMORY, PODS, in_bytes
 
 _FEWEST_BYTES, _FEWEST_CPUS = 32 * 2**20, 0.1
 _STEEP_FALL = 100

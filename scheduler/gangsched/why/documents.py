@@ -8,12 +8,12 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.why.wording import quota_amount
-from gangsched_framework.amount_text import quantity as quantity
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
 from gangsched_framework.resources import MEMORY, PODS, REQUESTED, Resources
+from gangsched_framework.resources import quantity as quantity
 
 NEW_CLAIM_SIZE = "1Gi"
 LOCAL_DISKS = "/mnt/disks"

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Sequence
 from gangsched.documents.columns import counted as counted
 from gangsched.documents.columns import listed as listed
 from gangsched_framework.amount_text import BINARY_UNITS
-from gangsched_framework.amount_text import in_bytes as in_bytes
 from gangsched_framework.amount_text import number as number
 from gangsched_framework.amount_text import per_unit as per_unit
 from gangsched_framework.amount_text import quota_amount as quota_amount
 from gangsched_framework.amount_text import quota_number as quota_number
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.resources import CPU, PODS
+from gangsched_framework.resources import in_bytes as in_bytes
 
 _NOUNS = {CPU: "CPU", "nvidia.com/gpu": "GPU", PODS: "pod slot"}
 _VOLCANO_PLUGIN = re.compile(r"Volcano's plugin (\S+) is not modelled")

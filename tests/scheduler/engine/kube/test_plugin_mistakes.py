@@ -17,6 +17,7 @@ from gangsched_framework.api import (
     Preemption,
     PriorityClass,
     Resource,
+    Resources,
     skip,
     unresolvable,
     unschedulable,
@@ -172,7 +173,76 @@ def test_an_object_that_is_changed_in_place(change, what, accelerators):
     assert f"filter changed an object's {what} in place" in only_warning(engine)
 
 
+@both_paths
+@pytest.mark.parametrize("is_loaded", [False, True])
+@pytest.mark.parametrize("method", ["filter", "placement_feasible"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda handle: [pod.incoming.requested.scalars.pop(GPU, 0) for pod in handle.lister(Pod).all()],
+        lambda handle: handle.snapshot.node("b2").node.allocatable.scalars.update({GPU: 99}),
+    ],
+    ids=["requests", "capacity"],
+)
+def test_resources_are_restored_however_the_plugin_finds_them(change, method, is_loaded, accelerators, tmp_path):
+    def call(self, *_):
+        change(self.handle)
+        self.handle.snapshot.node("a1").free(GPU)
+
+    plugins = [plugin(**{method: call}, stateless=True)]
+    engine = Engine(plugins=plugins, accelerators=accelerators, on_warning=lambda _: None)
+    engine.apply(*map(node, ("a1", "b1", "b2")), gang(4))
+    if is_loaded:
+        engine.save(tmp_path / "saved")
+        engine = Engine.load(tmp_path / "saved", plugins=plugins)
+    engine.run()
+    engine.core._check()
+    assert not engine.bindings
+    assert f"{method} changed an object's resources in place" in only_warning(engine)
+
+
+def test_resources_are_restored_after_many_correct_calls():
+    def pre_enqueue(self, pod):
+        if pod.group_key:
+            del pod.incoming.requested.scalars[GPU]
+
+    assert len(run([plugin(pre_enqueue=pre_enqueue)], make_pods(60).obj(), gang(4)).bindings) == 60
+
+
+@pytest.mark.parametrize(("step", "name", "text"), [("assume", "a1", "already on a1"), ("remove", "b1", "not on b1")])
+def test_an_impossible_step_names_the_plugin_and_its_line(step, name, text):
+    mine = plugin(filter=lambda self, *_: getattr(self.handle.snapshot, step)(OLD, name), __module__=__name__)
+    with pytest.raises(PluginError, match=rf"plugin Mine: filter .* {text} \(.*test_plugin_mistakes.py:"):
+        run([mine], OLD, gang())
+
+
+def test_new_resources_share_no_amounts():
+    assert Resources().scalars is not Resources().scalars
+
+
+@pytest.mark.parametrize("of_node", [True, False])
+@pytest.mark.parametrize("change", [lambda pods: pods.clear(), lambda pods: pods.update(x=OLD)], ids=["clear", "add"])
+def test_a_plugin_changes_only_a_copy_of_the_pods(change, of_node):
+    def generate(self, state, group, parent):
+        def read():
+            return self.handle.snapshot.node("a1").pods if of_node else self.handle.forest.pods(group.key)
+
+        pods, before = read(), read().copy()
+        change(pods)
+        assert read() == before != pods
+        return (), skip()
+
+    engine = run([plugin(generate_placements=generate)], OLD, gang())
+    assert nodes_of(engine) == "b1 b2"
+    assert "changed the pods of a node or a group in place" in only_warning(engine)
+
+
 # --- placements -----------------------------------------------------------------------------------------------------
+
+
+def test_placements_that_come_with_skip():
+    engine = run([plugin(generate_placements=lambda *_: ([Placement("b", ["b1", "b2"])], skip()))], gang())
+    assert "placements with skip(), so they are ignored" in only_warning(engine)
 
 
 def proposing(*rows):

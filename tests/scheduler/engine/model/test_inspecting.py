@@ -32,7 +32,7 @@ def test_the_reprs_are_summaries():
     engine.apply(NODE, gang("a", 2, 1), gang("b", 50, 1))
     cluster = engine.cluster
     shown = (*engine.run_ready(), engine, engine.core, cluster, NODE, cluster.nodes["n1"], cluster.pods["default/a-0"])
-    shown += cluster.groups["podgroup/default/a"], cluster.jobs["podgroup/default/b"]
+    shown += cluster.groups["podgroup/default/a"], cluster.jobs["podgroup/default/b"], engine.core._handle
     assert list(map(repr, shown)) == [
         "<CycleReport 1 at 0s, podgroup/default/a: 2 of 2 pods bound>",
         f"<CycleReport 2 at 0s, podgroup/default/b: 0 of 50 pods bound, '{NO_GPU}'>",
@@ -44,6 +44,7 @@ def test_the_reprs_are_summaries():
         "<Pod default/a-0: on n1, group a, nvidia.com/gpu=1>",
         "<PodGroup default/a: minimum 2>",
         "<JobView podgroup/default/b: waiting, 0 of 50 pods bound, queue default>",
+        "<Handle: 1 node, 2 of 52 pods bound>",
     ]
 
 
