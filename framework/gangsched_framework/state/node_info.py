@@ -23,10 +23,11 @@ class NodeInfo:
         node: The Node object, with its taints and annotations.
     """
 
-    __slots__ = ("_rows", "labels", "name", "node", "row")
+    __slots__ = ("_rows", "_watched_pods", "labels", "name", "node", "row")
 
     def __init__(self, table: NodeRows, row: int, node: Node) -> None:
         self._rows = table
+        self._watched_pods: WatchedPods | None = None
         self.row = row
         self.node = node
         self.name = node.name
@@ -83,7 +84,11 @@ class NodeInfo:
     def pods(self) -> Mapping[str, Pod]:
         """Pods of the node by ``namespace/name``, in order of arrival."""
         pods = self._rows.pods[self.row]
-        return pods if WATCHER.get() is None else WatchedPods(pods)
+        if WATCHER.get() is None:
+            return pods
+        if self._watched_pods is None or self._watched_pods.data is not pods:
+            self._watched_pods = WatchedPods(pods)
+        return self._watched_pods
 
     @property
     def pods_with_affinity(self) -> Mapping[str, Pod]:
