@@ -67,6 +67,12 @@ def lacking_keeps_to_placement(framework: Framework) -> set[str]:
     return {name for name in names if not getattr(framework.plugins[name], "keeps_to_placement", False)}
 
 
+def lacking_pod_scope(framework: Framework, registry: Registry) -> set[str]:
+    """Return the names of users' PreEnqueue plugins that may read more than the pod, such as the clock."""
+    names = (each.name for each in framework.pre_enqueue_plugins if getattr(each, "pre_enqueue_scope", "") != "pod")
+    return set(filter(registry.is_third_party, names))
+
+
 def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
     """The plugins that may end a retry differently on an unchanged cluster, as by reading the clock.
 

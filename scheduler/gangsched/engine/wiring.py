@@ -35,7 +35,7 @@ from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE
 from gangsched.engine.sessions import Sessions
-from gangsched.engine.slow_paths import unrepeatable
+from gangsched.engine.slow_paths import lacking_pod_scope, unrepeatable
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
@@ -242,4 +242,14 @@ def _retry_skipper(
     # Under sampling, even a failed attempt may move the start of the next node search.
     all_nodes = all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
     space = SpaceCheck(handle, registry, memo)
-    return RetrySkipper(handle.world, queue, memo, order, outbox, space, count_slots=settings.slot_counts and all_nodes)
+    may_suspend = not any(lacking_pod_scope(each, registry) for each in handle.frameworks.values())
+    return RetrySkipper(
+        handle.world,
+        queue,
+        memo,
+        order,
+        outbox,
+        space,
+        count_slots=settings.slot_counts and all_nodes,
+        may_suspend=may_suspend,
+    )

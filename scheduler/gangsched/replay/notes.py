@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
-from gangsched.engine.slow_paths import lacking_keeps_to_placement, unrepeatable
+from gangsched.engine.slow_paths import lacking_keeps_to_placement, lacking_pod_scope, unrepeatable
 from gangsched.host.observer import Observer
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.dropped import dropped_keys
@@ -42,6 +42,7 @@ class Notes(Observer):
         node_plugins = (plugin for each in profiles for plugin in each.capabilities.node_plugins)
         undeclared = names & {each.plugin.name for each in node_plugins if may_declare_stateless(each)}
         placing = {name for each in profiles for name in lacking_keeps_to_placement(each)}
+        gating = {name for each in profiles for name in lacking_pod_scope(each, engine.registry)}
 
         attempts_run: Counter[EntityKey] = Counter()  # ``report.attempt`` counts the skipped ones too
 
@@ -64,6 +65,8 @@ class Notes(Observer):
                         f"  Add keeps_to_placement = True to the class {name} if it reads only a group's shape, its "
                         "progress and the placement's nodes (docs/guides/tree-plugins.md)."
                     )
+                for name in sorted(gating):
+                    tell(f'  Add pre_enqueue_scope = "pod" to the class {name} if its pre_enqueue reads only the pod.')
                 for name in sorted(undeclared):
                     tell(
                         f"  Add stateless = True to the class {name} if it reads only the pod, the node and that "

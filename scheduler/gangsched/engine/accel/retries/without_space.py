@@ -59,6 +59,8 @@ class SpaceCheck:
         """Return whether a tree with this key need not be tried while it lacks space."""
         if key.profile not in self._profiles or key.undeclared or key.judged or not self.is_on():
             return False
+        if key.has_min_resources:  # Coscheduling might refuse a retry, and so give the wait another cause
+            return False
         if set(key.pod_priorities) != {key.priority}:  # a nomination would take space from only some of the pods
             return False
         return all(_needs_only_space(self._memo.columns.numbered(number)) for number in set(key.columns))
