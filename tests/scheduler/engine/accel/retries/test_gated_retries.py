@@ -48,7 +48,7 @@ def test_retries_are_skipped_if_the_plugin_reads_only_the_pod():
 
 
 def test_min_resources_become_the_cause_of_a_wait_while_the_gang_lacks_space():
-    def pod(name, gpus, seconds=50):
+    def pod(name, gpus, seconds=53):
         return make_pod(name).requests(gpu=gpus).annotation("gangsched.dev/duration", f"{seconds}s")
 
     group = {"apiVersion": "scheduling.x-k8s.io/v1alpha1", "kind": "PodGroup", "metadata": {"name": "g"}}
@@ -57,7 +57,7 @@ def test_min_resources_become_the_cause_of_a_wait_while_the_gang_lacks_space():
         {"gangsched_trace": 1},
         {"t": 0, "add": [make_node("n").capacity(gpu=8, pods=9).obj(), pod("first", 4).obj()]},
         {"t": 1, "add": [group, *(pod(f"g-{gpus}", gpus).in_group("g").obj() for gpus in (3, 5))]},
-        {"t": 5, "add": pod("second", 4, seconds=45).obj()},
+        {"t": 5, "add": pod("second", 4, seconds=48).obj()},
     ]
     fast = replay_trace(events, causes=True, quiet=True).summary["causes"]
     with OFF["trees without space"]():
