@@ -85,6 +85,9 @@ def unreadable(problem: Exception) -> str:
     return f"cannot be read: {reason[:1].lower()}{reason[1:]}"
 
 
+_MICROSECOND = timedelta(microseconds=1)
+
+
 def is_timedelta(value: object) -> bool:
     """True for a ``timedelta``, and for numpy's ``timedelta64``, which would otherwise pass as an integer."""
     return isinstance(value, timedelta) or type(value).__name__ == "timedelta64"
@@ -100,8 +103,8 @@ def whole(what: str, found: object, unit: str) -> int:
         return found
     if is_timedelta(found) and not isinstance(found, timedelta):
         found = found.astype("timedelta64[us]").item()  # type: ignore[attr-defined]
-    if isinstance(found, timedelta) and unit == "nanoseconds" and found >= timedelta(0):
-        return found // timedelta(microseconds=1) * 1000
+    if isinstance(found, timedelta) and unit == "nanoseconds" and found.days >= 0:
+        return found // _MICROSECOND * 1000
     if not isinstance(found, SupportsIndex) and isinstance(found, Real) and float(found).is_integer():
         found = int(float(found))
     if not isinstance(found, SupportsIndex) or index(found) < 0:

@@ -109,6 +109,8 @@ class EntityHeap:
 
     def head(self) -> tuple[SortKey, Entity] | None:
         """The first entity and its sort key, without removing it."""
+        if not (self._heap or self._sorted or self._unsorted):  # as at most instants of a replay
+            return None
         entry = self.first()
         return None if entry is None else (entry[0], entry[2])
 

@@ -364,7 +364,8 @@ class Clock:
 
     def next_due(self) -> int | None:
         """The time of the next departure."""
-        self.settle()
+        if self._changed:
+            self.settle()
         while self._due and not self._stands(*self._due[0]):
             heappop(self._due)
         return self._due[0][0] if self._due else None

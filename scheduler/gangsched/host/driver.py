@@ -222,7 +222,7 @@ class Driver:
 
         A binding that failed at once did not. Nor did an eviction without effect, or a nomination in a loop.
         """
-        if not any(changes(decision) and self._took_effect(decision) for decision in report.decisions):
+        if not any(map(self._took_effect, filter(changes, report.decisions))):
             return False
         if tried.count_nomination(report):
             return True

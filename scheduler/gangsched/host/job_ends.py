@@ -92,7 +92,8 @@ class JobEnds(Controller):
         if (applied := workloads.applied.get(key)) is None:
             return self._lifecycle.jobs.is_owner_of_pods(key)
         newest_first = reversed(tuple(applied.objects))  # those tend to end last
-        return any(isinstance(obj, Pod) and workloads.existing([obj]) for obj in newest_first)
+        find = self._lifecycle.admission.pod  # a cheap test first, since most of the pods are gone
+        return any(isinstance(obj, Pod) and find(obj.key) and workloads.existing([obj]) for obj in newest_first)
 
     def _ended_here(self, key: str) -> int:
         """Count the pods of a dumped workload that have ended for good since the dump."""

@@ -29,7 +29,8 @@ class JobRecords(Observer):
     """
 
     def __init__(self, jobs: JobIndex, observers: Observers) -> None:
-        self._jobs, self._core, self._forest, self._observers = jobs, jobs.core, jobs.core.world.forest, observers
+        self._jobs, self._observers = jobs, observers
+        self._clock, self._forest = jobs.core.clock, jobs.core.world.forest
         self.enabled = False
         self._count = 0
         self._members: dict[EntityKey, Member] = {}
@@ -66,7 +67,7 @@ class JobRecords(Observer):
         """End the jobs of these pods for good, whatever becomes of the pods. Only a job's first such end counts."""
         for job in map(self.of_pod, pods):
             if job is not None and not job.is_end_final:
-                job.end, job.is_end_final = JobEnd(self._core.now, outcome, reason), True
+                job.end, job.is_end_final = JobEnd(self._clock.time, outcome, reason), True
                 self._changed[job.root] = None
                 for observer in self._observers:
                     observer.job_ended(job)
@@ -99,11 +100,11 @@ class JobRecords(Observer):
     def succeeded(self, pod: Pod) -> None:
         if (member := self._take_pod(pod.key)) is not None:
             member.note_success(pod)
-            member.job.last_success = self._core.now
+            member.job.last_success = self._clock.time
 
     def unneeded(self, pod: Pod) -> None:
         if (member := self._take_pod(pod.key)) is not None:
-            member.job.last_removal = self._core.now
+            member.job.last_removal = self._clock.time
 
     def lost(self, pod: Pod) -> None:
         if (member := self._remove_early(pod.key)) is not None:
@@ -127,7 +128,7 @@ class JobRecords(Observer):
         member = member or self._named(key)
         self._put_pod(member, pod)
         if pod.group_key is None and member.job.arrived is None:
-            member.job.arrived = self._core.now
+            member.job.arrived = self._clock.time
         _note_duration(member.job, duration_of(pod))
 
     def _put_pod(self, member: Member, pod: Pod) -> None:
@@ -156,9 +157,9 @@ class JobRecords(Observer):
     def _remove_early(self, key: str) -> Member | None:
         """Take out a pod that has not done its work."""
         if (member := self._member_of_pod.get(key)) is not None:
-            member.job.last_removal = self._core.now
+            member.job.last_removal = self._clock.time
             if member.running or member.succeeded:
-                member.job.last_cancellation = self._core.now
+                member.job.last_cancellation = self._clock.time
         return self._take_pod(key)
 
     # --- groups -------------------------------------------------------------------------------------------------------
@@ -187,7 +188,7 @@ class JobRecords(Observer):
         member.group, member.is_deleted = group, False
         self._changed[member] = None
         if member.job.arrived is None and isinstance(group, PodGroup):
-            member.job.arrived = self._core.now
+            member.job.arrived = self._clock.time
         if member.parent is not None:
             return
         if group.parent_key is None or self._forest.root(group.key) == group.key:  # trees may be switched off
@@ -246,7 +247,7 @@ class JobRecords(Observer):
         if job.started is None:
             self._read_queue_and_priority(job, changed)
         had_minimum, earlier_end = job.has_minimum, job.end
-        job.update(self._core.now)
+        job.update(self._clock.time)
         if job.has_minimum and not had_minimum:
             for observer in self._observers.of(Observer.job_gained_minimum):
                 observer.job_gained_minimum(job)

@@ -63,7 +63,7 @@ class WaitingPod:
         """Return a phrase such as ``waits at Permit on node n1 for the plugin X (timeout 30s)``, to follow a pod's
         name.
         """
-        plugins = " and ".join(f"{name} (timeout {go_duration(timeout)})" for name, timeout in self.timeouts.items())
+        plugins = " and ".join([f"{name} (timeout {go_duration(time)})" for name, time in self.timeouts.items()])
         return f"waits at Permit on node {self.node_name}{f' for the plugin {plugins}' if plugins else ''}"
 
 

@@ -185,8 +185,9 @@ class Player(Observer):
         if self.failures is not None and self.failures.is_hopeless:
             return None
         arrival = None if self._next_event is None else self._next_event.time
-        coming = [time for time in (arrival, self._next_outage()) if time is not None]
-        time = self._playback.next_instant(min(coming, default=None))
+        if (outage := self._next_outage()) is not None:
+            arrival = outage if arrival is None else min(arrival, outage)
+        time = self._playback.next_instant(arrival)
         return None if time is None or (self.until is not None and time > self.until) else time
 
     def _next_outage(self) -> int | None:
