@@ -51,7 +51,6 @@ class SchedulerConfig:
         kueue: Kueue's Configuration, if one was given.
         queues_in_kueue: Whether Kueue admits every job, with or without its label. The policy ``kueue`` sets this.
         kueue_places: Whether Kueue also chooses the nodes of every job. The policy ``kueue-topology`` sets both.
-        overrides: The options that an engine has laid over the configuration, or None if no engine has.
     """
 
     profiles: tuple[Profile, ...]
@@ -71,6 +70,7 @@ class SchedulerConfig:
     queues_in_kueue: bool = False
     kueue_places: bool = False
     overrides: Overrides | None = field(default=None, eq=False, repr=False)
+    """The options that an engine has laid over the configuration, or None if no engine has."""
 
     def settings(self, **changes: Any) -> Settings:
         """Return the settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""
