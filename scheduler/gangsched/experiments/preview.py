@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import math
 import re
+import sys
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.documents.errors import not_one_of
 from gangsched.experiments.inputs import is_path
+from gangsched.experiments.libraries import is_library
 from gangsched.host.pools.members import grown_to
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.fleet import Fleet
@@ -32,7 +36,7 @@ from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import PERIODS, Resample, Variation
 from gangsched.traces.varied_events import FIXED_RECORDING, MovableJobs
 from gangsched.traces.workload_list import WorkloadList
-from gangsched_framework.errors import InputError
+from gangsched_framework.errors import ConfigurationError, InputError
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.objects import Namespace, Node, Pool, Queue
 
@@ -44,6 +48,27 @@ _COUNT = re.compile("^[0-9]+x")
 _ANNOTATION = re.compile(re.escape(COLUMN.removesuffix("/")) + r"\\?/([^\"':]+)")
 
 
+def _kinds_of(options: ReplayOptions) -> WorkloadKinds:
+    """Return the workload kinds of a run, and unload its plugins' own modules unless they add a kind.
+
+    A forked worker keeps the modules of this process, so it would miss a later change to their files.
+    """
+    modules, path = set(sys.modules), list(sys.path)
+    try:
+        if kind_plugins := plugin_registry(options.plugins).kind_plugins:
+            return workload_kinds(kind_plugins)
+    except ConfigurationError:
+        pass  # the run reports it, and the other runs of a sweep go on
+    added = sys.modules.keys() - modules
+    sources = [name for name in added if "." not in name and getattr(sys.modules[name], "__file__", None)]
+    packages = {name for name in sources if name not in sys.stdlib_module_names and not is_library(name)}
+    for name in added:
+        if name.partition(".")[0] in packages:
+            del sys.modules[name]
+    sys.path[:] = path
+    return BUILT_IN
+
+
 class Preview:
     """The constructor reads the trace's header, and the rest is read on demand. Raises InputError."""
 
@@ -51,7 +76,7 @@ class Preview:
         self._name, rows = (str(options.trace), None) if is_path(options.trace) else ("<rows>", options.trace)
         complaints = Complaints(self._name, lenient=bool(options.lenient))
         known = None if options.format == "auto" else options.format
-        kinds = workload_kinds(plugin_registry(options.plugins).kind_plugins)
+        kinds = _kinds_of(options)
         self._source = open_trace(complaints, known, columns=options.columns, rows=rows, kinds=kinds)
         self._load = options.load
         self._until = None if options.until is None else nanoseconds(options.until, "until")
