@@ -47,9 +47,9 @@ def raises_quota(new, *tested):
 
 @pytest.mark.parametrize(
     ("written", "is_dumped", "tested"),
-    [(4, True, [4]), ("4", True, ["4"]), ("4", False, ["4"]), (4, False, []), ("4000m", False, [])],
+    [(4, True, [4]), ("4", True, ["4"]), ("4", False, ["4"]), (4, False, ["4"]), ("4000m", False, [])],
 )
-def test_a_quota_is_tested_only_in_a_form_that_the_server_is_known_to_store(written, is_dumped, tested):
+def test_a_quota_is_tested_as_a_dump_shows_it_or_as_the_webhook_writes_it(written, is_dumped, tested):
     objects = [dumped(each) if is_dumped else each for each in queue("x", written)]
     remedy = remedy_of(cluster(objects, job("j", "x", 6)), "raise-nominal-quota")
     assert remedy.shell_lines() == [raises_quota("6", *tested)]
@@ -60,7 +60,7 @@ def test_a_quota_is_raised_by_what_is_missing():
     engine = cluster(objects, job("a", "x", 3), job("j", "x", 3))
     remedy = remedy_of(engine, "raise-nominal-quota")
     assert remedy.text == f"raise the nominalQuota of ClusterQueue x to {GPU}=6 in flavor a"
-    assert (remedy.who, remedy.shell_lines()) == ("administrator", [raises_quota("6")])
+    assert (remedy.who, remedy.shell_lines()) == ("administrator", [raises_quota("6", "4")])
     patch = {"spec": {"resourceGroups": groups({"a": "6"})}}
     assert remedy.document()["change"]["patch"] == [{"kind": "ClusterQueue", "name": "x", "patch": patch}]
     assert after(engine) == {"a": 3}
@@ -144,7 +144,7 @@ def test_a_quota_for_the_job_alone_is_found_although_one_for_the_jobs_ahead_woul
     engine = cluster(queue("x", 2), job("holder", "x", 2), job("wide", "x", 9), job("j", "x", 1), gpus=11)
     assert offered(engine, "raise-nominal-quota") == [
         f"raise the nominalQuota of ClusterQueue x to {GPU}=3 in flavor a",
-        raises_quota("3"),
+        raises_quota("3", "2"),
     ]
 
 
@@ -193,7 +193,7 @@ def test_a_resource_group_that_the_job_does_not_use_keeps_its_quota():
         "flavors": [{"name": "b", "resources": [{"name": "cpu", "nominalQuota": 0}]}],
     }
     engine = cluster(flavor("b"), queue("x", 0, resourceGroups=[*groups({"a": 1}), unused]), job("j", "x", 2))
-    assert offered(engine, "raise-nominal-quota")[1] == raises_quota("2")
+    assert offered(engine, "raise-nominal-quota")[1] == raises_quota("2", "1")
 
 
 def test_a_stopped_local_queue_is_patched_in_its_namespace():

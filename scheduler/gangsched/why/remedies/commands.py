@@ -248,21 +248,19 @@ def _quota_operations(old: KueueObject | None, groups: object) -> list[Mapping[s
     """A JSON patch of the quotas that differ in ``groups``.
 
     A dump shows each value as the server stores it. A manifest may not: Kueue's webhook rewrites 8 to "8" and "1000" to
-    "1k" in a new ClusterQueue, but a later ``kubectl apply`` stores them as written. So a manifest's value is tested
-    only if both forms are the same.
+    "1k" in a new ClusterQueue. So a manifest's value is tested as that text, if the text is obvious. Where a later
+    ``kubectl apply`` has stored a number, the server refuses the patch, which is safer than overwriting a newer quota.
     """
     operations = guarded(old, [*json_patch(dig(old, "spec", "resourceGroups"), groups, "/spec/resourceGroups")])
     if not isinstance(old, ClusterQueue) or is_from_server(old):
         return operations
-
-    def is_certain(value: object) -> bool:
-        return value is None or (isinstance(value, str) and bool(_KEPT_AS_WRITTEN.fullmatch(value)))
-
-    return [
-        each
-        for each in operations
-        if each["op"] != "test" or each["path"].endswith("/name") or is_certain(each["value"])
-    ]
+    rewritten: list[Mapping[str, Any]] = []
+    for each in operations:
+        if each["op"] != "test" or each["path"].endswith("/name") or each["value"] is None:
+            rewritten.append(each)
+        elif _KEPT_AS_WRITTEN.fullmatch(str(each["value"])):
+            rewritten.append({**each, "value": str(each["value"])})
+    return rewritten
 
 
 def _policy_operations(old: object, new: Mapping[str, Any], path: str) -> list[Mapping[str, Any]]:
