@@ -9,6 +9,7 @@ from typing import Any
 from gangsched.documents.errors import describe, found, invalid, printable, unknown_field
 from gangsched.host.names import VOLCANO_JOB, Name, allows_kind, readings
 from gangsched.manifests.reading.kinds import kind_names
+from gangsched.manifests.workloads.keys import JOB
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.events import CLUSTER_WIDE, Identity
 from gangsched_framework.errors import InputError
@@ -58,7 +59,7 @@ def spelt_identities(text: str, kinds: Iterable[str]) -> Iterator[Identity]:
 
 
 def _allows(reading: Name, kind: str) -> bool:
-    return allows_kind(reading, kind.lower()) or (reading.kind, kind) == (VOLCANO_JOB, "Job")
+    return allows_kind(reading, kind.lower()) or (reading.kind, kind) == (VOLCANO_JOB, JOB)
 
 
 def group_above(obj: ClusterObject | None) -> Identity | None:

@@ -10,6 +10,7 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
+from gangsched.manifests.workloads.deployment import Deployment
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.deletions import group_above
 from gangsched.traces.events import Identity, TraceEvent
@@ -41,7 +42,7 @@ def _is_of_cluster(event: TraceEvent, kinds: WorkloadKinds) -> bool:
     if isinstance(pod := event.obj, Pod):
         return bool(pod.node_name) or belongs_to_node(pod) or (event.time == 0 and is_service(pod))
     kind = event.identity.kind
-    return kind in NODE_OWNERS or (event.time == 0 and (kind == "Deployment" or is_service_owner(kinds, kind)))
+    return kind in NODE_OWNERS or (event.time == 0 and (kind == Deployment.kind or is_service_owner(kinds, kind)))
 
 
 class _Links:

@@ -27,6 +27,7 @@ from gangsched.manifests.reading.kinds import CLASS_KINDS, kind_names
 from gangsched.manifests.reading.lists import is_list, list_items, warn_of_partial_page
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.job.pods import API_VERSION as JOB_API
 from gangsched.manifests.workloads.keys import VOLCANO_JOB_GROUP
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.annotations import at, with_valid_time_limit
@@ -102,7 +103,7 @@ class NativeObjects:
         identity = self._names.resolve(text)
         below = (event for each in self._names.dependents(identity) for event in self.delete(time, line, each))
         dependents = tuple(event.identity for event in below)
-        api_of_job = f"{VOLCANO_JOB_GROUP}/v1alpha1" if means_volcano_job(text) else "batch/v1"
+        api_of_job = f"{VOLCANO_JOB_GROUP}/v1alpha1" if means_volcano_job(text) else JOB_API
         for event in self.delete(time, line, identity, api_of_job):
             yield evolve(event, dependents=dependents) if identity.kind.endswith("PodGroup") else event
 

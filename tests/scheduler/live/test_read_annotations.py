@@ -34,7 +34,7 @@ OTHER_KEYS = {
         dra.example.com/numa kubernetes.io/{job-controller,no-provisioner} nvidia.com/{gpu,gpucores,gpumem}
         kueue.x-k8s.io/{multikueue,provisioning-request,workloadpriorityclass} resource.kubernetes.io/delete-protection
         volcano.sh/{vgpu-cores,vgpu-memory} amd.com/gpu client.authentication.k8s.io/exec example.com/rack
-        gangsched.dev/{gpu-milli,tolerations}
+        gangsched.dev/{generated-by,gpu-milli,tolerations}
     """,
     "annotations that are only written or removed": """
         kubectl.kubernetes.io/last-applied-configuration pv.kubernetes.io/bound-by-controller

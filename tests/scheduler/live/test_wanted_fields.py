@@ -43,7 +43,7 @@ KEPT_TEXT = {
     "names": "apiVersion kind name generateName namespace uid resourceVersion nodeName nominatedNodeName schedulerName"
     " priorityClassName runtimeClassName storageClassName volumeAttributesClassName volumeName volumeClaimName"
     " persistentVolumeName groupName podName queue parent managedBy manager batchScheduler handler provisioner driver"
-    " volumeHandle providerID request hostIP kubeletVersion declaredFeatures",
+    " volumeHandle providerID request hostIP kubeletVersion declaredFeatures managedResources provisioningClassName",
     "messages": "reason message",
     "fixed words": "phase type mode medium protocol qosClass restartPolicy preemptionPolicy completionMode volumeMode"
     " accessModes podReplacementPolicy podManagementPolicy persistentVolumeReclaimPolicy reclaimPolicy topologyPolicy"

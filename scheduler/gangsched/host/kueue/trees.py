@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from gangsched.host.kueue.pod_sets import kind_of
 from gangsched.host.kueue.workload import Workload
+from gangsched.manifests.workloads.keys import JOB
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 
@@ -22,7 +23,7 @@ def loss_of_tree(workload: Workload, leaf: EntityKey, forest: Forest) -> str:
     root = forest.root(leaf)
     if root is None or root == leaf:
         return ""
-    if kind_of(workload.key) in ("Pod", "Job"):
+    if kind_of(workload.key) in ("Pod", JOB):
         return _APART if any(group.required > 1 for group in forest.chain(leaf)[1:]) else ""
     has_optional_child = any(len(info.children) > info.group.required for info in forest.tree(root).walk())
     return _ALL_CHILDREN if has_optional_child else ""

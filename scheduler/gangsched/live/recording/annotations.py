@@ -18,7 +18,7 @@ _NAMES_BY_PREFIX = {
     PREFIX: "cordoned-for-maintenance delete-when-finished deletion-timestamp duration end-is-recorded estimated"
     " grace-period interrupted job job-name job-size kueues-job kueues-queue needs of-service only-rules outages-of"
     " owners-min-member ran-on recorded-queued recorded-wait row shown-queue starts-job submission time-limit"
-    " time-to-stop whole-job",
+    " time-left time-to-stop whole-job",
     "karpenter.sh/": "do-not-disrupt do-not-evict",
     "kubernetes.io/": "config.mirror",
     "kueue.x-k8s.io/": "job-completions-equal-parallelism job-min-parallelism pod-group-name"

@@ -12,6 +12,7 @@ from gangsched.manifests.dumps.common_fields import controller_of
 from gangsched.manifests.dumps.facts import Tables, key_of, text_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.cron_job import CRON_JOB
 
 _LISTS = (list, tuple)
 _CONTAINERS = (dict, list, tuple, Mapping)
@@ -34,7 +35,7 @@ def note_unread(tables: Tables, manifest: Raw) -> None:
     """
     kind, meta = printable(manifest.get("kind")).replace("/", " "), manifest.get("metadata")
     is_dumped = is_from_server(manifest)
-    if kind == "Event" or (is_dumped and (kind == "CronJob" or controller_of(manifest))):
+    if kind == "Event" or (is_dumped and (kind == CRON_JOB or controller_of(manifest))):
         return
     key = key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
     unread = Unread(printable(manifest.get("apiVersion")), is_dumped, _checksum(manifest))

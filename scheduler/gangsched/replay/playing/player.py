@@ -201,7 +201,7 @@ class Player(Observer):
     def goes_on(self) -> bool:
         """Whether every waiting job is sure to be tried again before the replay ends, unless ``until`` ends it."""
         may_give_up = self.failures is not None and self.failures.may_become_hopeless
-        return self._has_work_ahead() and not may_give_up and self.engine.lifecycle.loops.current is None
+        return self._has_work_ahead() and not may_give_up and self.engine.eviction_loop is None
 
     def _has_work_ahead(self) -> bool:
         return self._next_event is not None or self._has_end_ahead()

@@ -131,7 +131,8 @@ def _is_in_tree(gang: GangRecord) -> bool:
 
 def _evictions(result: ReplayResult, owners: _Owners) -> Iterator[Eviction]:
     for victim in result.evictions.victims:
-        run, by_job = victim.record, victim.preemptor and owners.of(victim.preemptor)
+        run = victim.record
+        by_job = None if victim.preemptor is None else owners.of(victim.preemptor)
         yield Eviction(victim.time, run.pod.key, run.node, owners.of(run), victim.by, by_job)
 
 
