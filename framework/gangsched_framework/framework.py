@@ -81,7 +81,8 @@ class Framework:
             self.sort_key = self.key_watch.watched(self.sort_key, sort[0])
         self._pre_enqueue = self._at("preEnqueue")
         self.pre_filter_plugins = self._at("preFilter")
-        self._extensions = tuple(p for p in self.pre_filter_plugins if isinstance(p, PreFilterExtensions))
+        adding = (p for p in self.pre_filter_plugins if hasattr(p, "add_pod"))  # isinstance with a protocol is slow
+        self._extensions = tuple(p for p in adding if isinstance(p, PreFilterExtensions))
         self.filter_plugins = tuple(self._prepared(p, "filter", self.pre_filter_plugins) for p in self._at("filter"))
         self._post_filter = self._at("postFilter")
         self.pre_score_plugins = self._at("preScore")

@@ -216,7 +216,11 @@ class Registry:
         """Whether the plugin has the methods of extension point ``point``."""
         if point == "queueSort" and self.sorts_dynamically(name):
             return True
-        return all(hasattr(self._classes[name], method) for method in POINTS[point])
+        cls = self._classes[name]
+        for method in POINTS[point]:  # noqa: SIM110 - a generator is slower, and each engine asks hundreds of times
+            if not hasattr(cls, method):
+                return False
+        return True
 
     def sorts_dynamically(self, name: str) -> bool:
         """Whether the plugin is a dynamic queueSort plugin, such as DRF (``fair_order.py``)."""
