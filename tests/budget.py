@@ -1,13 +1,67 @@
-"""How much random testing the default run does. ``-m slow`` and ``--hypothesis-profile=thorough`` do the rest."""
+"""How much the default run and CI test. ``-m slow`` and ``--hypothesis-profile=thorough`` do the rest."""
+
+from collections import defaultdict
+from math import ceil
 
 import hypothesis
 import pytest
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
 
+QUICK_SHARE_OF_SEEDS = 1 / 4
+MAX_CASES_OF_A_WHOLE_GRID = 5
+
+
+def quick_cases(cases, every=None, without=()):
+    """Choose the cases of one test function that the default run takes. CI runs the others too.
+
+    Of the cases with the first seeds, it drops those whose id contains a text of ``without``, and takes one in
+    ``every`` of the rest. The mark ``quick`` gives both arguments. Without ``every``, it thins a large grid.
+    """
+    extra = set(_with_extra_seeds(cases))
+    kept = [case for case in cases if case not in extra]
+    kept = [case for case in kept if not any(text in case.name.partition("[")[2] for text in without)]
+    if every:
+        return kept[::every]
+    return _with_each_row(kept) if len(kept) > MAX_CASES_OF_A_WHOLE_GRID else kept
+
+
+def _with_each_row(cases):
+    """Choose few cases that together have every row of each ``parametrize`` mark, and every value of each fixture."""
+    tables = [mark.args[0] for mark in cases[0].iter_markers("parametrize")]
+    axes = [tuple(names.replace(",", " ").split() if isinstance(names, str) else names) for names in tables]
+    axes += [(name,) for name in cases[0].callspec.params if not any(name in axis for axis in axes)]
+    if len(axes) == 1:
+        return cases
+    chosen, seen = set(), set()
+    for new_rows in range(len(axes), 0, -1):
+        for case in cases:
+            rows = {(axis, *(id(case.callspec.params[name]) for name in axis)) for axis in axes}
+            if len(rows - seen) >= new_rows:
+                chosen.add(case)
+                seen |= rows
+    return [case for case in cases if case in chosen]
+
+
+def _with_extra_seeds(cases):
+    """Yield the later ones of the cases that differ only in the parameter ``seed``.
+
+    The seeds must count up from 0 or 1, since any other seed may have been chosen for a rule of its own.
+    """
+    series = defaultdict(list)
+    for case in cases:
+        parameters = case.callspec.params if hasattr(case, "callspec") else {}
+        if "seed" in parameters:
+            others = tuple(id(value) for name, value in parameters.items() if name != "seed")  # some are unhashable
+            series[others].append(case)
+    for alike in series.values():
+        numbers = [case.callspec.params["seed"] for case in alike]
+        if any(numbers == list(range(start, start + len(alike))) for start in (0, 1)):
+            yield from alike[ceil(len(alike) * QUICK_SHARE_OF_SEEDS) :]
+
 
 def seeds(quick, total):
-    """The seeds below ``total`` as pytest parameters; all but the first ``quick`` are marked slow."""
+    """The seeds below ``total`` as pytest parameters. CI runs the first ``quick``; see also ``quick_cases``."""
     return first(quick, range(total))
 
 

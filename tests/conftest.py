@@ -2,10 +2,12 @@
 
 import gc
 import os
+import re
 import sys
 from collections import defaultdict
 from functools import cache
 from importlib.metadata import entry_points
+from itertools import count
 
 import pytest
 from attrs import evolve
@@ -14,14 +16,18 @@ from hypothesis import settings
 from gangsched.replay import run
 from gangsched.replay.notes import Notes
 from gangsched_framework import registry
+from tests.budget import quick_cases
+
+IN_FULL = bool(os.environ.get("GANGSCHED_FULL_TESTS"))
+"""Whether each test does as much as in CI: more Hypothesis examples, and job-level replays on both paths."""
 
 # A busy machine is no failure: what costs too much is counted in steps or processor time, never by the clock.
-settings.register_profile("quick", deadline=None, max_examples=20, derandomize=True)
+settings.register_profile("quick", deadline=None, max_examples=20 if IN_FULL else 6, derandomize=True)
 settings.register_profile("thorough", deadline=None, max_examples=100)
 settings.load_profile("quick")
 
 # Thousands of collected tests make every full garbage collection slow, so collect less often.
-gc.set_threshold(50_000)
+gc.set_threshold(100_000)
 
 SECONDS_FOR_A_SLOW_TEST = 3600
 
@@ -38,6 +44,16 @@ def pytest_collection_modifyitems(items):
             case.add_marker(pytest.mark.timeout(SECONDS_FOR_A_SLOW_TEST))
         if len(slow) == len(cases) and not slow[0].get_closest_marker("not_in_ci"):
             slow[0].add_marker(pytest.mark.slow_in_ci)
+        if others := [case for case in cases if not case.get_closest_marker("slow")]:
+            _leave_extra_cases_to_ci(others)
+
+
+def _leave_extra_cases_to_ci(cases):
+    mark = cases[0].get_closest_marker("quick")
+    quick = quick_cases(cases, *mark.args, **mark.kwargs) if mark else quick_cases(cases)
+    for case in set(cases).difference(quick):
+        case.add_marker(pytest.mark.slow)
+        case.add_marker(pytest.mark.slow_in_ci)
 
 
 def pytest_sessionfinish():
@@ -81,6 +97,16 @@ def installed_plugins_are_looked_up_once():
         yield
 
 
+_folder_numbers = defaultdict(count)
+
+
+@pytest.fixture
+def tmp_path(request, tmp_path_factory):
+    """Make a folder as pytest's fixture does, but without listing the thousands of earlier ones to number it."""
+    name = re.sub(r"\W", "_", request.node.name)[:29]
+    return tmp_path_factory.mktemp(f"{name}-{next(_folder_numbers[name.lower()])}", numbered=False)
+
+
 @pytest.fixture
 def no_full_collections(monkeypatch):
     """A benchmark collects garbage before each round. In a test session, that costs far more than a small case."""
@@ -95,7 +121,7 @@ def only_new_objects():
     gc.unfreeze()
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture(autouse=IN_FULL)
 def tables_are_replayed_both_ways():
     """Repeat each short job-level replay of any test on the engine, so that the test holds for both paths."""
     play_jobs = run._play_jobs

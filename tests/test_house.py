@@ -221,6 +221,7 @@ GUARDS: list[Guard] = [
 ]
 
 
+@pytest.mark.quick(without=["few_files_know", "reach_the_lifecycle", "from_inputs_alone", "import_contracts"])
 @pytest.mark.parametrize("guard", GUARDS, ids=attrgetter("__name__"))
 def test_this_house(guard: Guard) -> None:
     complaints = guard(ROOT)
@@ -515,6 +516,19 @@ def test_a_sound_toy_passes(guard: Guard, sound_toy: Path) -> None:
     assert guard(sound_toy) == []
 
 
+@pytest.mark.quick(
+    without=[
+        "imports the queue",
+        "imports a plugin",
+        "imports the engine",
+        "imports the api",
+        "and so the api",
+        "imports manifests",
+        "imports the report",
+        "another is imported",
+        "maths know one",
+    ]
+)
 @pytest.mark.parametrize("case", BROKEN + BROKEN_CONTRACTS, ids=attrgetter("name"))
 def test_a_broken_toy_is_noticed(case: Broken, sound_toy: Path, tmp_path: Path) -> None:
     root = tmp_path / "toy"

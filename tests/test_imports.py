@@ -99,11 +99,13 @@ def test_the_core_loads_without_the_host_the_readers_and_the_plugins():
     assert not {"gangsched_plugins", "yaml", "click"} & set(modules)
 
 
+@pytest.mark.slow
 def test_our_own_code_does_not_use_the_re_exports(graph):
     assert graph.keys() >= RE_EXPORTS
     assert {module: used & RE_EXPORTS for module, used in graph.items() if used & RE_EXPORTS} == {}
 
 
+@pytest.mark.slow
 def test_imports_form_no_circle(graph):
     assert not circle(graph), " imports ".join(circle(graph))
 

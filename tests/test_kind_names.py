@@ -33,6 +33,7 @@ def named_kinds(source):
     return [text for text in texts if isinstance(text, str) and _NAMES_A_KIND.fullmatch(text)]
 
 
+@pytest.mark.slow
 def test_no_kind_is_named_outside_its_home():
     sources = (
         path for folder in ("framework", "plugins", "queue", "scheduler") for path in (ROOT / folder).rglob("*.py")

@@ -36,6 +36,7 @@ def _compare(scenario: Scenario, *, tracing: bool) -> None:
         assert fast.play(step) == expected[number], f"{scenario.name}: step {number}"
 
 
+@pytest.mark.slow
 def test_some_recordings_are_the_same_with_and_without_columns() -> None:
     for scenario in list(read_scenarios([HERE / "kube"]))[::10]:
         check(scenario)

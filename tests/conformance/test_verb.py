@@ -233,6 +233,7 @@ def places(value: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
     return [path]
 
 
+@pytest.mark.slow
 def test_every_recorded_value_of_the_walk_through_is_compared() -> None:
     recorded = [(14, *path) for path in places(WALKTHROUGH["records"][14]) if "trace" not in path]
     assert len(recorded) > 60

@@ -16,6 +16,7 @@ def citations(line):
     return re.findall(r"§|DIV-\d+|\bB-\d\d\b", line) + [name for name in documents if name not in PAGES]
 
 
+@pytest.mark.slow
 def test_nothing_cites_a_missing_document():
     assert [
         f"{path.relative_to(ROOT)}:{number}: {cited}"

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from tests.docs.pages import ROOT, assert_shown, follow
 
 PAGE = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8").partition("\n## Accelerators")[0]
@@ -17,6 +19,7 @@ def test_every_file_that_it_names_exists():
     assert sorted(name for name in named if not any(path.endswith(f"/{name}") for path in paths)) == []
 
 
+@pytest.mark.slow
 def test_every_member_of_a_class_that_it_names_exists():
     texts = [path.read_text(encoding="utf-8") for path in SOURCES]
 
@@ -28,6 +31,7 @@ def test_every_member_of_a_class_that_it_names_exists():
     assert sorted(each for each in named if not exists(*each)) == []
 
 
+@pytest.mark.slow
 def test_its_transcripts(monkeypatch):
     monkeypatch.chdir(ROOT)
     steps = list(follow("docs/contribute/design.md"))

@@ -46,6 +46,7 @@ def read(tmp_path, monkeypatch, capsys):
         sys.modules.pop(name, None)
 
 
+@pytest.mark.quick(without=["against-the-podgroup-cycle"])
 @pytest.mark.parametrize(
     "page",
     [

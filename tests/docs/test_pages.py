@@ -18,6 +18,7 @@ def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
     assert "4 of 4 pods bound" in gangsched("run", "-f", "train.yaml", "-f", "tree.yaml", "--nodes", "4x8gpu").stdout
 
 
+@pytest.mark.slow
 def test_the_examples_of_the_readme(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (replay,) = follow("README.md")

@@ -66,7 +66,8 @@ def attempts(mutation, known, search):
         paths = [path for folder in folders for path in sorted(ROOT.glob(f"tests/{folder}/**/test_*.py"))]
         stem = Path(mutation.file).stem
         files = [path.relative_to(ROOT).as_posix() for path in paths]
-        yield sorted(files, key=lambda name: (stem not in name, any(word in name for word in LAST), own not in name))
+        files.sort(key=lambda name: (stem not in name, any(word in name for word in LAST), own not in name))
+        yield ["-m", "not slow or slow_in_ci", *files]
 
 
 def own_folder(mutation):
@@ -107,6 +108,7 @@ def first_failure(tree, arguments):
 
 def _pytest(tree, arguments, progress):
     os.chdir(tree)
+    os.environ["GANGSCHED_FULL_TESTS"] = "1"
     log = os.open("pytest.log", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
     os.dup2(log, 1)
     os.dup2(log, 2)

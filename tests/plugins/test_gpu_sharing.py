@@ -90,6 +90,7 @@ class Uncached(GPUSharing):
         return super().free(node)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", ["kube", "easy", "drf"])
 def test_no_device_is_ever_over_committed_and_caches_change_nothing(policy):
     draw = random.Random(1)

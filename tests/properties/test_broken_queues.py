@@ -114,6 +114,7 @@ def names_the_cause(output):
     return "can never start" in output or ("the queues are invalid" in output and "pr.yaml" in output)
 
 
+@pytest.mark.quick(without=["kueue"])
 @pytest.mark.parametrize("setup", SETUPS)
 def test_no_fatal_edit_passes(check, setup):
     """To stay quick, this makes each edit to one object of its kind, and the forms of the history take turns."""
@@ -144,6 +145,7 @@ def harmless_edits(scheduler):
     return [good, good[::-1], labelled, renamed, [*good, histories.local_queue("new", "lab", "maps")]]
 
 
+@pytest.mark.quick(every=4)
 @pytest.mark.parametrize(("setup", "form"), [(setup, form) for setup in SETUPS for form in SETUPS[setup][2]])
 def test_a_harmless_edit_passes_and_nothing_is_assumed(check, setup, form):
     for queues in harmless_edits(SETUPS[setup][0]):

@@ -107,6 +107,7 @@ def outputs(rows, nodes, folder, path, **options):
     return {**files, **tables, "bindings": list(run.bindings.items()), "text": repr(run), "notes": notes}
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("seed", range(*map(int, os.environ.get("GANGSCHED_SEEDS", "0:80").split(":"))))
 def test_every_output_equals_the_engines(seed, tmp_path, monkeypatch):
     draw = random.Random(seed)
@@ -141,6 +142,7 @@ def crowded_rows(draw):
     return rows
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize(
     ("policy", "seed", "few_queues"),
     [*(("easy", seed, 32) for seed in (2, 3, 6, 9, 10)), ("fifo", 1, 32), ("drf", 1, 32), ("drf", 2, 0)],

@@ -80,6 +80,7 @@ def starts(binds):
     return earliest
 
 
+@pytest.mark.quick(every=6)
 @pytest.mark.parametrize("scheduler", CONFIGS)
 @pytest.mark.parametrize("seed", story_seeds(3, 60))
 def test_an_engine_a_replay_and_a_forecast_give_the_same_start_times(tmp_path, scheduler, seed):
@@ -120,6 +121,7 @@ def test_a_fork_and_a_checkpoint_go_on_alike_from_any_step(tmp_path, scheduler, 
     assert endings[0] == endings[1] == endings[2]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("scheduler", CONFIGS)
 @pytest.mark.parametrize("seed", seeds(3, 40))
 def test_the_index_equals_one_that_is_built_anew(scheduler, seed):
@@ -159,6 +161,7 @@ def test_a_backlog_of_jobs_without_pods_is_admitted_as_by_the_oracle(hierarchy, 
     assert fast.jobs == plain.jobs
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("limits", ["overcommit", "proportion", "overcommit proportion"])
 @pytest.mark.parametrize("seed", seeds(1, 30))
 def test_jobs_of_many_sizes_are_admitted_as_by_the_oracle(limits, seed):

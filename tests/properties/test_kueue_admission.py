@@ -89,6 +89,7 @@ class Story:
         assert policy == "Any" or theirs["priority"] < ours["priority"] or ("Newer" in policy and is_newer_equal)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("seed", range(12))
 def test_a_story(seed, tmp_path, monkeypatch):
     story, run_cycle = Story(seed), controller.run_cycle

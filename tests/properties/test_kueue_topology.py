@@ -108,6 +108,7 @@ def domains(nodes, level):
     return Counter(tuple(name.split("-")[: DEPTH[level]]) for name in nodes)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("seed", range(12))
 def test_a_story(seed, tmp_path):
     story = Story(seed)

@@ -71,6 +71,7 @@ def _gang(rng: Random, number: int) -> Iterator[ClusterObject]:
         yield make_pod(f"g{number}-{i}").requests(cpu=cpu, memory="1Gi").in_group(f"g{number}").created(number).obj()
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("tiers", ["proportion", "capacity", "drf"])
 def test_what_is_remembered_is_what_would_be_found(tiers: str) -> None:
     hits = 0

@@ -116,5 +116,6 @@ def _priority(engine: Engine, key: EntityKey) -> int:
     return pod.priority
 
 
+@pytest.mark.slow
 def test_the_worlds_are_about_eviction() -> None:
     assert sum(life(seed)[0].lives for seed in range(20)) > 20

@@ -89,6 +89,7 @@ def play(rows, plugin, settings):
     return (summary["decisions_hash"], summary["cycles"], Agent.calls), len(reports)
 
 
+@pytest.mark.quick(without=["two priorities"])
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.slow)], ids=["few", "many"])
 @pytest.mark.parametrize("priorities", [(0,), (0, 0, 5)], ids=["one priority", "two priorities"])
 @pytest.mark.parametrize(

@@ -90,6 +90,7 @@ def check(seed, scheduler, seen):
     assert [report.decisions for report in asked.run()] == [report.decisions for report in untouched.run()]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
 @pytest.mark.parametrize("seeds", [(0, 6, 9), pytest.param(range(50), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_remedies_start_the_job_and_counts_are_tight(scheduler, seeds):

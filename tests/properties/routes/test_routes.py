@@ -42,9 +42,14 @@ def scheduler(request):
 
 
 @pytest.fixture(params=seeds(2, 20))
-def story(request, scheduler, tmp_path, monkeypatch):
+def seed(request):
+    return request.param
+
+
+@pytest.fixture
+def story(seed, scheduler, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    return draw(request.param, scheduler)
+    return draw(seed, scheduler)
 
 
 @pytest.fixture(params=["fixed", "pool"])
@@ -281,6 +286,7 @@ def test_a_job_that_is_added_to_a_dump_is_the_youngest(story):
     assert_same_from_dump(Reference(story).play(earlier), last, Change(last.time, "delete", first))
 
 
+@pytest.mark.quick(every=2)
 def test_manifests(any_story):
     story = evolve(any_story, timed=False)
 
@@ -300,6 +306,7 @@ def test_manifests(any_story):
 # --- a user's kind ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("scheduler", ["kube", "kueue"])
 @pytest.mark.parametrize("route", [test_native_trace, test_dump, test_manifests])
 def test_a_users_kind(story, route, monkeypatch):

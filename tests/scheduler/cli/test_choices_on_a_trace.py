@@ -22,6 +22,7 @@ HASHES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choice", first(1, list(HASHES)))
 def test_the_decisions_under_a_choice(choice):
     digest = gangsched_json("replay", TRACE, "--group-scheduling", choice)["decisions_hash"][:8]

@@ -125,6 +125,7 @@ def test_a_terminal_that_lacks_a_sign_gets_its_escape() -> None:
     assert "remaining 2, scheduled 0, minimum 1 \\u2192 Wait" in told.stdout
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("args", first(2, ["run -f -", "replay -", "explain pod/a -f -", "top jobs -f -"]))
 def test_a_closed_standard_input_is_an_error_in_one_line(args: str) -> None:
     command = f"{sys.executable} -m gangsched {args} <&-"
@@ -161,6 +162,7 @@ def test_of_an_endless_line_the_beginning_and_the_end_are_told(tmp_path: Path) -
     assert len(told) == 1001
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("args, code", [("run -f examples/walkthrough", 1), ("run -f missing.yaml", 2)])
 def test_a_closed_stdout_keeps_the_exit_code_and_shows_no_traceback(args: str, code: int) -> None:
     command = f"{sys.executable} -m gangsched {args} >&-"
@@ -182,6 +184,7 @@ OUTPUTS = {
 }
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("arguments", first(2, OUTPUTS.values()), ids=OUTPUTS)
 def test_a_reader_that_leaves_early_ends_every_verb_alike_without_a_word(arguments: str) -> None:
     command = [sys.executable, "-m", "gangsched", *arguments.split()]

@@ -22,6 +22,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_the_output_fits_and_loses_no_figure(command, tmp_path, monkeypatch):
     (tmp_path / "jobs.csv").write_text(JOBS)

@@ -264,7 +264,7 @@ def test_what_is_to_be_explained_is_a_pod(tmp_path: Path, name: str) -> None:
 def test_the_run_folder_holds_everything(tmp_path: Path) -> None:
     path, out = small(tmp_path), tmp_path / "runs" / "one"
     document = gangsched_json("replay", path, "--out", str(out))
-    names = ["config.json", "decisions.jsonl", "groups.csv", "pods.csv", "run.json", "summary.json"]
+    names = ["config.json", "decisions.jsonl", "groups.csv", "pods.csv", "run.json", "summary.json", "whole_jobs.csv"]
     assert sorted(file.name for file in out.iterdir()) == names
     run = json.loads((out / "run.json").read_text(encoding="utf-8"))
     assert run["inputs"] == [{"path": path, "sha256": hashlib.sha256(Path(path).read_bytes()).hexdigest()}]
@@ -358,6 +358,7 @@ def decisions_hash(python: str, seed: str) -> tuple[str, bytes]:
     return json.loads(answer.stdout)["decisions_hash"], answer.stdout
 
 
+@pytest.mark.slow
 def test_three_hash_seeds_give_the_same_decisions_and_the_same_text() -> None:
     answers = [decisions_hash(sys.executable, seed) for seed in ("0", "1", "4242")]
     assert len({found for found, _ in answers}) == 1

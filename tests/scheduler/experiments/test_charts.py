@@ -280,6 +280,7 @@ QUEUES = [job(str(at), 0, 0, gpus=0, queue=f"a-long-name-of-team-{at}") for at i
 WITH_CAUSES = run("a", *QUEUES, causes=split(capacity=1))
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize(
     "draw, arguments",
     [

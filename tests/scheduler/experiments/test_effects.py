@@ -78,6 +78,7 @@ def ends(effect):
     return [effect[key] for key in ("ci_low", "ci_high", "estimate", "on_trace")]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("seeds", [2, 5])  # with two, the resamples give the wider interval
 def test_the_interval_is_that_of_scipy_on_the_single_runs(seeds, tmp_path):
     policies = ["strict-fifo", "sjf"]
@@ -277,6 +278,7 @@ def test_few_days_get_a_warning_and_resample_is_heeded():
     assert [row["resample"] for row in gangsched_json(*line.split())["resamples"]] == ["jobs"] * 2
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("load", [1, 1.5])
 @pytest.mark.parametrize("resample", ["days", "jobs"])
 def test_until_bounds_the_resamples(resample, load):
@@ -292,6 +294,7 @@ def test_until_bounds_the_resamples(resample, load):
     assert any(rows(seed) != rows(None) for seed in (1, 2, 3))
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", ["fifo", "kube"])
 @pytest.mark.parametrize("length, until, days", [(7, "3d", 3), (7, "70h", 2), (2.5, "3d", 2), (2.5, "30d", 2)])
 def test_only_the_days_before_until_count(length, until, days, policy):

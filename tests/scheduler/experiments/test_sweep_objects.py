@@ -52,6 +52,7 @@ def notebook(closed="node-1", test="in", helper="False", hash_seed=0, **keywords
     return json.loads(done.stdout)
 
 
+@pytest.mark.slow
 def test_a_notebooks_class_reaches_a_new_process_and_its_runs_survive_a_restart():
     assert notebook(cache="cache") == [0, 1]
     assert notebook(cache="cache", hash_seed=1) == [1, 1]
@@ -233,6 +234,7 @@ CLUSTERS = [
 ]
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("trace, nodes", list(zip(TABLES, CLUSTERS, strict=True)))
 def test_sweep_takes_each_table_that_compare_takes(trace, nodes):
     (run,) = sweep(trace, nodes, policies="fifo").runs

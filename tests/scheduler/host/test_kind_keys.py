@@ -84,6 +84,7 @@ def test_the_tables_of_an_older_checkpoint_become_holds_and_keys():
     }
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("mode", ["NonIndexed", "Indexed"])
 def test_twice_the_completions_take_twice_the_calls(mode):
     def calls(completions):

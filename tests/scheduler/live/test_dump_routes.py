@@ -64,6 +64,7 @@ def facts_of(engine):
     return Facts(engine.decoder.context.facts)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("forbidden", [(), (GROUPS, "/persistentvolumeclaims", "/events")])
 @pytest.mark.parametrize(
     "question",

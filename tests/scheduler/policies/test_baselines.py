@@ -45,6 +45,7 @@ class Ageing:
         return (job.arrival - self.handle.clock.time) / job.time_limit
 
 
+@pytest.mark.quick(every=3)
 @SEEDS
 @pytest.mark.parametrize("policy", ["fifo", "strict-fifo", "easy"])
 def test_an_order_that_reads_the_clock_equals_the_simulator(policy, seeds):
@@ -65,6 +66,7 @@ def test_easy_with_the_shortest_first_equals_the_simulator(seeds):
         assert found == start_times(jobs, nodes, "easy", shortest_first=True), seed
 
 
+@pytest.mark.quick(every=2)
 @SEEDS
 @pytest.mark.parametrize("pool", [False, True])
 def test_conservative_equals_the_simulator_and_keeps_its_promises(seeds, pool):
@@ -93,6 +95,7 @@ def test_conservative_keeps_the_order_behind_a_job_that_overruns():
     assert starts(jobs, policy="conservative") == [0, 100, 110, 110, None]
 
 
+@pytest.mark.quick(every=2)
 @SEEDS
 @pytest.mark.parametrize("policy", ["conservative", "srtf"])
 def test_every_job_ends_despite_wrong_limits_zero_durations_and_optional_pods(policy, seeds):
@@ -104,6 +107,7 @@ def test_every_job_ends_despite_wrong_limits_zero_durations_and_optional_pods(po
         assert None not in ends(jobs, f"{nodes}x8gpu", policy=policy, grace=f"{seed % 2 * 15}s"), seed
 
 
+@pytest.mark.quick(every=2)
 @SEEDS
 @pytest.mark.parametrize("pool", [False, True])
 def test_srtf_equals_the_simulator(seeds, pool):

@@ -96,6 +96,7 @@ def story(engine, seed, copy):
     return history
 
 
+@pytest.mark.quick(every=2)
 @SEEDS
 @pytest.mark.parametrize(
     "options",

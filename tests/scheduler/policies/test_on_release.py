@@ -95,6 +95,7 @@ def use_the_oracle(engine):
     engine._build(engine.config, Settings(oracle=True, retry="on-release"), engine.registry)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize(
     "policy", ["kube", "sjf", "strict-fifo", "easy", "proportion", "conservative", "srtf", "fairshare"]
 )
@@ -109,6 +110,7 @@ def test_decisions_equal_the_oracles(tmp_path, policy, seeds):
         assert fast["decisions_hash"] == plain["decisions_hash"], seed
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", ["sjf", "easy", "drf", "hdrf", "proportion", "fairshare"])
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 12), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_the_lane_tree_makes_the_attempts_of_the_plain_search(policy, seeds):

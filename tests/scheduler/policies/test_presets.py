@@ -29,6 +29,7 @@ def starts(jobs, nodes=1, **options):
     return [job["placed"] for job in sorted(played.jobs, key=lambda job: job["name"], reverse=True)]
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", BATCH)
 @pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 120), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_start_times_equal_those_of_the_simulator(policy, seeds):
@@ -100,6 +101,7 @@ def test_jobs_that_do_not_start_say_why():
     assert "NoBackfill keeps it behind podgroup/default/job-000003" in behind["why"]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("policy", BATCH + FAIR)
 def test_a_release_costs_no_cycle_for_the_jobs_that_keep_waiting(policy):
     jobs = table(*((0, 10 + at, (1, 3, 8, 12)[at % 4]) for at in range(60)))

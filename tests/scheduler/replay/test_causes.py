@@ -276,6 +276,7 @@ def by_brute_force(run, racks):
     return +in_line, +idle
 
 
+@pytest.mark.quick(every=4)
 @pytest.mark.parametrize(
     "policy, racks",
     [
@@ -298,6 +299,7 @@ def test_random_traces_against_brute_force(policy, racks):
         )
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_causes_add_up_to_the_time_in_line(policy):
     jobs = [job | {"priority": at % 3} for at, job in enumerate(random_jobs(7))]
@@ -317,6 +319,7 @@ def test_the_causes_add_up_to_the_time_in_line(policy):
     assert sum(taken(whole, "idle_gpu_seconds").values()) <= run.summary["gpu_seconds"]["idle"] + 0.01
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", ["fifo", "strict-fifo", "sjf", "easy", "drf"])
 def test_both_paths_agree(policy):
     draw = random.Random(3)

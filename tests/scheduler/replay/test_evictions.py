@@ -326,6 +326,7 @@ def _play(trace: str, *, idle: bool, **options: Any) -> tuple[dict[str, object],
     return found, len(result.evictions.victims)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("options", [{}, {"grace": 4 * SECOND}, {"evicted": "lost"}], ids=str)
 def test_idle_retries_leave_evictions_as_they_are(tmp_path: Path, options: dict[str, Any]) -> None:
     evicted = 0

@@ -126,6 +126,7 @@ def test_restarts_take_as_long_as_theory_says():
     assert run.summary["completion_seconds"]["mean"] == pytest.approx(math.expm1(rate * duration) / rate, rel=0.03)
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_roles_are_one_job_that_runs_for_its_longest_row(policy, gangs):

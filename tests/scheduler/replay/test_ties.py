@@ -25,6 +25,7 @@ def busy_jobs():
     ]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
 def test_any_tied_node_can_win(policy):
     winners = {node for seed in range(12) for node in replay(seed, policy=policy).bindings.values()}
@@ -32,6 +33,7 @@ def test_any_tied_node_can_win(policy):
     assert set(replay(None, policy=policy).bindings.values()) == {min(winners)}
 
 
+@pytest.mark.quick(every=4)
 @pytest.mark.parametrize("policy", ["kube", "easy", "volcano", "kueue"])
 def test_a_seed_gives_the_same_bindings_without_accelerators(policy, monkeypatch):
     options = {"policy": policy, "mtbf": "20m", "repair": "1m"}
@@ -50,6 +52,7 @@ def test_any_tied_rack_can_win(policy):
     assert len(placed) == 3
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
 def test_each_job_arrives_whole_and_under_a_second_late(policy):
     def arrivals(seed):

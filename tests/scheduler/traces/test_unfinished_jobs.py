@@ -90,9 +90,10 @@ def exported(run, instant):
     ]
 
 
-def test_an_export_at_any_instant_has_every_job_and_no_bias(replayed):
+def check_exports(replayed, count):
+    """Check that random exports have every job. Return the predicted and true waits of those with few estimates."""
     predicted, true = [], []
-    for seed in range(30):
+    for seed in range(count):
         draw = random.Random(seed)
         sizes = (dict(duration=int(60 * 30 ** draw.random()), gpus=draw.choice([2, 4, 8])) for _ in range(60))
         table = [dict(submit=draw.randrange(7000), queue=draw.choice("ab"), **size) for size in sizes]
@@ -108,6 +109,16 @@ def test_an_export_at_any_instant_has_every_job_and_no_bias(replayed):
             same_jobs = [job for job in table if job["submit"] <= instant]
             true.append(replay_trace(same_jobs, "2x8gpu", policy="fifo", quiet=True).summary["queued_seconds"]["mean"])
             predicted.append(run.summary["queued_seconds"]["mean"])
+    return predicted, true
+
+
+def test_an_export_at_any_instant_has_every_job(replayed):
+    check_exports(replayed, 2)
+
+
+@pytest.mark.slow
+def test_an_export_at_any_instant_has_every_job_and_no_bias(replayed):
+    predicted, true = check_exports(replayed, 30)
     assert len(true) >= 20
     assert sum(predicted) / sum(true) == pytest.approx(1, abs=0.15)
 

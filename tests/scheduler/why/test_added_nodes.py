@@ -108,6 +108,7 @@ def test_a_job_that_is_submitted_again_needs_room_for_its_failed_pods_too():
     assert parts(loaded(node("a"), train, left).why("job/train").remedies[0])[1:] == [("add-nodes", 1)]
 
 
+@pytest.mark.quick(every=2)
 @pytest.mark.parametrize("gpus", [8, 1])
 def test_a_count_behind_a_backlog_is_exact_and_takes_few_trials(gpus):
     full = [each for at in range(110) for each in (node(f"n{at}"), pod(f"old-{at}", nodeName=f"n{at}"))]

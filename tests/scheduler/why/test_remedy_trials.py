@@ -187,6 +187,7 @@ CASES = {
 }
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize(
     ("case", "if_small", "if_large"),
     [

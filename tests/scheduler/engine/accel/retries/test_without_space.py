@@ -42,6 +42,7 @@ def backlog(**options):
     return list(tree_trace(10, 3, sizes=(1, 2), gap=3, longest=90, **options))
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("priorities", [1, 3])
 @pytest.mark.parametrize("options", [{}, {"causes": True}, {"until": 150}, {"config": TOLERATION}], ids=str)
 def test_it_saves_cycles(monkeypatch, priorities, options):
@@ -113,6 +114,7 @@ def varied(events, draw):
     return [header, *sorted(events, key=lambda event: event["t"])]
 
 
+@pytest.mark.quick(every=4)
 @pytest.mark.parametrize("number", seeds(4, 200))
 def test_random_traces_give_equal_results(monkeypatch, number):
     seed = 23 + number  # in the first two, `until` falls within the long backoff of a large tree
