@@ -42,7 +42,7 @@ y          2         15s        25s        -
 x          1          0s         0s        -
 
 virtual time      3m 40s (last arrival at 30s)
-cycles            10
+cycles            11
 GPU utilisation   95.2% (83.3% until the last arrival)
 CPU utilisation   28.6% (33.3% until the last arrival)
 goodput           76.2% of the GPU time (4.8% idle, 0.0% held, 19.0% lost)

@@ -45,10 +45,15 @@ class NoSpace:
         space.refresh()
         return space
 
-    def _may_end_in_error(self) -> bool:
-        """Whether there is no node, or a pod is on an unknown one. An Error has another backoff than a rejection."""
+    def _may_end_in_error(self, shape: JobShape | None = None) -> bool:
+        """Whether there is no node, or a pod is on an unknown one. An Error has another backoff than a rejection.
+
+        An empty cluster only rejects a gang, and that attempt would replace its reason with one that soon is stale.
+        """
         self._world.table.settle()
-        return not self._world.nodes or bool(self._world.table.on_unknown_nodes.pods)
+        if self._world.table.on_unknown_nodes.pods:
+            return True
+        return not self._world.nodes and (shape is None or all(need.count <= 1 for need in shape.needs))
 
     def __call__(self, shape: JobShape) -> bool:
         if self._world.held is not None:  # an open cycle's assumed pods may yet be reverted
@@ -57,7 +62,7 @@ class NoSpace:
         if space is None:
             return False
         space.refresh()
-        if space.fits_now(shape) or self._may_end_in_error():
+        if space.fits_now(shape) or self._may_end_in_error(shape):
             return False
         checks = self._powerless[shape.scheduler_name]
         return all(powerless is not None and powerless(shape.priority) for powerless in checks)
