@@ -16,7 +16,7 @@ from pathlib import Path
 from statistics import median
 
 from gangsched import replay_trace
-from gangsched.host.completions import Completions
+from gangsched.host.jobs.completions import Completions
 
 
 def measure(folder: str, completions: int, policy: str, mode: str) -> float:

@@ -22,21 +22,21 @@ from gangsched.engine.model.decisions import Decision
 from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import faults
 from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
-from gangsched.host.driver import Driver
 from gangsched.host.idle_plugins import watch_users_plugins
-from gangsched.host.job_ends import JobState
-from gangsched.host.lookup import named_pod
+from gangsched.host.jobs.job_ends import JobState
 from gangsched.host.loops import EvictionLoop
+from gangsched.host.losses import faults
 from gangsched.host.newer_release import release_caveats
 from gangsched.host.options import KueueOptions
-from gangsched.host.sources import ClientObject
-from gangsched.host.targets import Target
-from gangsched.host.units import seconds_warning
+from gangsched.host.server.lookup import named_pod
+from gangsched.host.server.sources import ClientObject
+from gangsched.host.server.targets import Target
+from gangsched.host.time.driver import Driver
+from gangsched.host.time.units import seconds_warning
 from gangsched.host.user_controllers.adapter import require_controllers, start_controllers
 from gangsched.host.view import ClusterView, summary_of
 from gangsched.manifests import Decoder
@@ -619,7 +619,7 @@ class Engine:
         Without a fair-share plugin, the deserved amounts follow the queues' weights and do not affect scheduling.
         The first call starts the accounting, which slows later cycles a little.
         """
-        from gangsched.host.job_shares import with_admission
+        from gangsched.host.jobs.job_shares import with_admission
 
         # Use Volcano's shares, unless a kube profile has a fair-share order and Volcano was not configured.
         if (volcano := self.core.volcano) is not None and (self.config.volcano is not None or not self.shares_fairly):

@@ -943,8 +943,10 @@ MUTATIONS: tuple[Mutation, ...] = (
     _product(
         "manifests/workloads/job/status", "a job fails one eviction late", "failed > (limit", "failed - 1 > (limit"
     ),
-    _product("host/victims", "a victim without a controller comes back", "and not has_controller(victim)", "and False"),
-    _product("host/clock", "work ends only after its time", "time <= self._core.now", "time < self._core.now"),
+    _product(
+        "host/losses/victims", "a victim without a controller comes back", "and not has_controller(victim)", "and False"
+    ),
+    _product("host/time/clock", "work ends only after its time", "time <= self._core.now", "time < self._core.now"),
     _product(
         "host/daemon_sets", "a daemon may not fill its node", "amount <= free.get(name)", "amount < free.get(name)"
     ),
@@ -1028,7 +1030,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _product("host/pools/scale_down", "a budget forgets the planned evictions", "<= self._disruptions[key]", "<= 0"),
     # --- speeds and prices --------------------------------------------------------------------------------------------
     _product(
-        "host/clock",
+        "host/time/clock",
         "a pod with its own timer ignores its gang's speed",
         "gang = runs_with(pod, self._forest)",
         "gang = runs_with(pod, self._forest) if work.root else None",
@@ -1060,7 +1062,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     # --- workloads ----------------------------------------------------------------------------------------------------
     _product("host/api_server", "a drain evicts the pods of DaemonSets", " if not belongs_to_node(pod)]", "]"),
     _product(
-        "host/suspensions",
+        "host/jobs/suspensions",
         "a resumed pod keeps its age",
         "return evolve(wanted, uid=current.uid, creation_timestamp=created)",
         "return evolve(wanted, uid=current.uid, creation_timestamp=current.creation_timestamp)",
@@ -1096,32 +1098,32 @@ MUTATIONS: tuple[Mutation, ...] = (
     ),
     _product("experiments/pairing", "one stuck job excuses all of its name", "earlier[job.key] -= 1", "pass"),
     _product(
-        "host/deadlines",
+        "host/jobs/deadlines",
         "a terminating pod fails at its deadline",
         " or pod.deleting or pod.key in self._lifecycle.victims",
         "",
     ),
     _product(
-        "host/driver",
+        "host/time/driver",
         "work without duration outlasts run_until",
         "while engine.lifecycle.clock.next_due() == time:",
         "while False:",
     ),
-    _product("host/faults", "a terminating pod fails again", " and not pod.deleting]", "]"),
+    _product("host/losses/faults", "a terminating pod fails again", " and not pod.deleting]", "]"),
     _product(
-        "host/job_records",
+        "host/jobs/job_records",
         "a job's second end replaces its first",
         "job is not None and not job.is_end_final",
         "job is not None",
     ),
     _product(
-        "host/job_records",
+        "host/jobs/job_records",
         "a job that ends is said to lose its minimum",
         "not job.has_minimum and job.end is None:",
         "not job.has_minimum:",
     ),
     _product(
-        "host/leftovers",
+        "host/server/leftovers",
         "a sweep forgets an owner that has only finished pods",
         "chain(self._lifecycle.jobs.pods(), workloads.finished_pods.values())",
         "self._lifecycle.jobs.pods()",

@@ -9,7 +9,7 @@ from gangsched import Bind, Engine, replay_trace
 from gangsched_framework.durations import DURATION, SECOND
 from tests import kueue_manifests
 from tests.budget import seeds
-from tests.scheduler.host.test_faults import DISRUPTED, FAILS_ON_42, IGNORES_DISRUPTIONS
+from tests.scheduler.host.losses.test_faults import DISRUPTED, FAILS_ON_42, IGNORES_DISRUPTIONS
 from tests.scheduler.replay.traces import add, update, write
 from tests.scheduler.why.manifests import job, node, obj, pod, template, vcjob, with_meta
 

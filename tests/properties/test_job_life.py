@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from gangsched import Bind, Engine, replay_trace
-from gangsched.host.jobs import JobIndex
+from gangsched.host.jobs.index import JobIndex
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME
 from tests.budget import first, seeds

@@ -23,7 +23,7 @@ from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
 from gangsched.config.plugin_loading import plugin_sources
 from gangsched.gc_tuning import calm_collector
-from gangsched.host.sources import flat
+from gangsched.host.server.sources import flat
 from gangsched_framework.errors import GangschedError, GangschedWarning
 
 LEAST_OVERRUN = 2

@@ -8,9 +8,9 @@ from gangsched.builder.board import Board, Item
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.jobs import JobIndex
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.observer import Observer
-from gangsched.host.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
 from gangsched.why.wording import per_unit
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup

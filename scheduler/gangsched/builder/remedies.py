@@ -12,7 +12,7 @@ from gangsched.builder.scenario import Entry, expand, fold, last_stage
 from gangsched.builder.simulation import Simulation
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.engine.inspection import Inspector
-from gangsched.host.jobs import workload_name
+from gangsched.host.jobs.index import workload_name
 from gangsched.why.model import Answer, Change, Remedy
 from gangsched_framework.errors import GangschedError
 

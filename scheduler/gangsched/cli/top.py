@@ -15,7 +15,7 @@ from gangsched.cli.output import narrow_width, print_document, print_text
 from gangsched.cli.views.kueue_text import quotas_document, quotas_text
 from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_document
 from gangsched.engine.inspection import Inspector
-from gangsched.host.job_shares import job_names, with_whole_jobs
+from gangsched.host.jobs.job_shares import job_names, with_whole_jobs
 from gangsched.report.share_metrics import metrics_text
 
 _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")

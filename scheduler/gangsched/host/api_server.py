@@ -16,31 +16,31 @@ from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.decisions import Evict
-from gangsched.host.batches import Batch, planning
-from gangsched.host.clock import Progress
-from gangsched.host.completions import Completions
 from gangsched.host.daemon_sets import DaemonSets
-from gangsched.host.deadlines import Deadlines
 from gangsched.host.default import Host
-from gangsched.host.eviction_effects import holder_of
-from gangsched.host.expiring_refusals import ExpiringRefusals
-from gangsched.host.job_ends import JobEnds
-from gangsched.host.leftovers import Leftovers
+from gangsched.host.jobs.completions import Completions
+from gangsched.host.jobs.deadlines import Deadlines
+from gangsched.host.jobs.job_ends import JobEnds
+from gangsched.host.jobs.owners import belongs_to_node, owner_chain, owner_keys
+from gangsched.host.jobs.suspensions import Suspensions
 from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.losses.eviction_effects import holder_of
+from gangsched.host.losses.victims import has_controller
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions, KueueOptions
 from gangsched.host.outages import Outages, without_maintenance
-from gangsched.host.owners import belongs_to_node, owner_chain, owner_keys
 from gangsched.host.provisioning import ProvisioningRequests
-from gangsched.host.server_objects import is_another, leaves_orphans, uid_on_server, watched
-from gangsched.host.sources import Source as Source
-from gangsched.host.sources import deleted_by_watch, flat, form_of, read_sources
-from gangsched.host.stand_ins import prefer_real_pods
-from gangsched.host.suspensions import Suspensions
-from gangsched.host.targets import AlreadyRemoved, Deletion, Target, Targets
-from gangsched.host.unread_durations import warn_of_unread_durations
-from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
-from gangsched.host.victims import has_controller
+from gangsched.host.server.batches import Batch, planning
+from gangsched.host.server.leftovers import Leftovers
+from gangsched.host.server.server_objects import is_another, leaves_orphans, uid_on_server, watched
+from gangsched.host.server.sources import Source as Source
+from gangsched.host.server.sources import deleted_by_watch, flat, form_of, read_sources
+from gangsched.host.server.stand_ins import prefer_real_pods
+from gangsched.host.server.targets import AlreadyRemoved, Deletion, Target, Targets
+from gangsched.host.server.unread_durations import warn_of_unread_durations
+from gangsched.host.server.updates import merged, sharing_equal_parts, with_creation_time
+from gangsched.host.time.clock import Progress
+from gangsched.host.time.expiring_refusals import ExpiringRefusals
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, key_of_manifest, workload_key
 from gangsched.manifests.dumps.observations import observe

@@ -8,8 +8,8 @@ from attrs import evolve
 
 from gangsched.host.admission import Rules
 from gangsched.host.controller import Controller
+from gangsched.host.jobs.rollout import same_template
 from gangsched.host.requests import Requests
-from gangsched.host.rollout import same_template
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any
 from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus, SelectorOwner, Taint

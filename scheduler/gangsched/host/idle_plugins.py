@@ -8,7 +8,7 @@ from gangsched.config.idle_plugins import idle_behind_kueue, users_plugins_at
 from gangsched.config.model import SchedulerConfig
 from gangsched.host.api_server import ApiServer
 from gangsched.host.controller import Controller
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.registry import Registry
 

@@ -19,20 +19,20 @@ from attrs import evolve
 from gangsched.engine.model.decisions import Bind, Decision, Evict, SetGroupPhase
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.admission import Admission
-from gangsched.host.clock import Clock, Departure
 from gangsched.host.controller import Controller, Gate
 from gangsched.host.default import Host
-from gangsched.host.job_records import JobRecords
-from gangsched.host.jobs import JobIndex
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.job_records import JobRecords
+from gangsched.host.jobs.owners import belongs_to_node
+from gangsched.host.jobs.submitted_job import COMPLETED
+from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.loops import Loops
+from gangsched.host.losses.pod_failure import EXIT, POD_DEADLINE, PodFailure
+from gangsched.host.losses.stopped_gangs import finished_children
+from gangsched.host.losses.victims import Outcome, Victims, has_controller
 from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
-from gangsched.host.owners import belongs_to_node
-from gangsched.host.pod_failure import EXIT, POD_DEADLINE, PodFailure
-from gangsched.host.stopped_gangs import finished_children
-from gangsched.host.submitted_job import COMPLETED
-from gangsched.host.victims import Outcome, Victims, has_controller
-from gangsched.host.workloads import Workloads
+from gangsched.host.time.clock import Clock, Departure
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.own_annotations import time_to_stop_of

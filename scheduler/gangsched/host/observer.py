@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 from gangsched.engine.model.report import CycleReport
-from gangsched.host.submitted_job import SubmittedJob
+from gangsched.host.jobs.submitted_job import SubmittedJob
 from gangsched_framework.objects import ClusterObject, Node, Pod
 
 

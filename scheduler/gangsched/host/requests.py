@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from gangsched.host.admission import Admission
-from gangsched.host.jobs import JobIndex
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.provisioning import ProvisioningRequests
-from gangsched.host.workloads import Workloads
 from gangsched_framework.objects import ClusterObject, EntityKey, Node, Pod
 
 

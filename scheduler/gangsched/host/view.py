@@ -14,8 +14,8 @@ from gangsched.documents.errors import describe
 from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
-from gangsched.host.jobs import JobIndex, state_of
-from gangsched.host.workloads import Workloads
+from gangsched.host.jobs.index import JobIndex, state_of
+from gangsched.host.jobs.workloads import Workloads
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.expansion import Expansion
 from gangsched_framework.durations import go_duration

@@ -17,8 +17,8 @@ from gangsched.documents.errors import invalid
 from gangsched.documents.notebook import ShownAsText
 from gangsched.engine.inspection import Inspector
 from gangsched.host.options import Routing
-from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.host.pools.members import grown_to
+from gangsched.host.time.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, note_kueue
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning

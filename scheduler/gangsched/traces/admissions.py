@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from attrs import evolve
 
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.marks import KUEUE_QUEUE

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gangsched.documents.errors import describe, found, invalid, printable, unknown_field
-from gangsched.host.names import VOLCANO_JOB, Name, allows_kind, readings
+from gangsched.host.server.names import VOLCANO_JOB, Name, allows_kind, readings
 from gangsched.manifests.reading.kinds import kind_names
 from gangsched.manifests.workloads.keys import JOB
 from gangsched.manifests.workloads.registry import WorkloadKinds

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import accumulate
 
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS

@@ -17,7 +17,7 @@ from attrs import evolve
 
 from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.engine.model.group_gate import refuse_group
-from gangsched.host.names import means_volcano_job
+from gangsched.host.server.names import means_volcano_job
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.store import READERS, is_of_kueue

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.common_fields import condition_of, controller_of
 from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.workload import WorkloadView

@@ -10,7 +10,7 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.engine.model.stage_log import unlogged
-from gangsched.host.sources import Source, flat
+from gangsched.host.server.sources import Source, flat
 from gangsched.manifests.dumps.facts import text_at
 from gangsched.whatif.result import WhatIf
 from gangsched.whatif.trial import Trial, run_trial

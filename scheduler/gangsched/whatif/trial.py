@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from attrs import frozen
 
 from gangsched.host.pools.members import grown_to
-from gangsched.host.sources import Source
+from gangsched.host.server.sources import Source
 from gangsched.queue_check import QueueCheck, QueueSet, check_queues, failing_on_refusal
 from gangsched.whatif.result import WhatIf
 from gangsched.why.caveats import Caveats

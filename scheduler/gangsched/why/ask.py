@@ -8,9 +8,9 @@ from typing import NamedTuple
 from attrs import evolve
 
 from gangsched.engine.model.stage_log import unlogged
-from gangsched.host.lookup import name_of_client_object
-from gangsched.host.names import VCJOB, Name, means, means_other_job
-from gangsched.host.targets import Target
+from gangsched.host.server.lookup import name_of_client_object
+from gangsched.host.server.names import VCJOB, Name, means, means_other_job
+from gangsched.host.server.targets import Target
 from gangsched.manifests.dumps.facts import dig, keys_of, text_at, workload_key
 from gangsched.manifests.workloads.keys import JOB
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless

@@ -9,10 +9,10 @@ from attrs import evolve
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
-from gangsched.host.eviction_effects import holder_of
+from gangsched.host.jobs.owners import belongs_to_node
+from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
-from gangsched.host.owners import belongs_to_node
-from gangsched.host.playback import Playback
+from gangsched.host.time.playback import Playback
 from gangsched.manifests.dumps.facts import dig, has_server_uid, keys_of, workload_key
 from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.reading.fields import Raw

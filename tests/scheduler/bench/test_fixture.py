@@ -15,7 +15,7 @@ from gangsched.bench.outcome import Outcome
 from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.testing import make_node, make_pod, make_pods
 from tests.docs.pages import follow
-from tests.scheduler.host.test_custom_kinds import Bans, ban
+from tests.scheduler.host.server.test_custom_kinds import Bans, ban
 
 
 @pytest.fixture(autouse=True)

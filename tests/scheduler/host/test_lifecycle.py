@@ -456,7 +456,7 @@ def test_why_has_a_cause_for_a_loop_and_a_remedy_that_ends_it():
 
 
 def test_a_replay_jumps_over_a_long_loop_and_says_so(monkeypatch):
-    monkeypatch.setattr("gangsched.host.playback.LOOP_EVICTIONS_PLAYED", 5)
+    monkeypatch.setattr("gangsched.host.time.playback.LOOP_EVICTIONS_PLAYED", 5)
     arrivals = (0, "a", 8), (10, "b", 8), (10**7, "a", 0)
     rows = [{"submit": at, "duration": 100, "gpus": gpus, "cpu": 1, "queue": name} for at, name, gpus in arrivals]
     replay = replay_trace(rows, "1x8gpu", config=LOOPING, quiet=True)

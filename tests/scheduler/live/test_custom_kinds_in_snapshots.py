@@ -8,7 +8,7 @@ from gangsched.controllers import Controller
 from gangsched.live.recording.record import Recorder
 from tests.claim_manifests import manifest
 from tests.scheduler.cli.command import gangsched, gangsched_json
-from tests.scheduler.host.test_custom_kinds import Bans, ban
+from tests.scheduler.host.server.test_custom_kinds import Bans, ban
 from tests.scheduler.live.objects import COSCHEDULING, nodes, pod
 from tests.scheduler.live.scripted import changed, stored
 

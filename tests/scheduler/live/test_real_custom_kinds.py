@@ -7,7 +7,7 @@ import pytest
 
 from gangsched import replay_trace
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.host.test_custom_kinds import BAN, Bans, ban
+from tests.scheduler.host.server.test_custom_kinds import BAN, Bans, ban
 from tests.scheduler.live.control_plane import eventually
 from tests.scheduler.live.objects import crd, pod
 from tests.scheduler.live.test_real_server import READY, command

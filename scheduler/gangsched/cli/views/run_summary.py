@@ -10,7 +10,7 @@ from gangsched.api import Engine
 from gangsched.cli.views.run_view import evictions, is_shown
 from gangsched.documents.columns import fitted_columns
 from gangsched.documents.errors import printable
-from gangsched.host.jobs import PARTLY_RUNNING, RUNNING, WAITING, state_of
+from gangsched.host.jobs.index import PARTLY_RUNNING, RUNNING, WAITING, state_of
 from gangsched.why.answers.waiting_jobs import waiting_jobs
 from gangsched.why.ask import waiting_without_pods
 from gangsched.why.model import Answer

@@ -36,10 +36,10 @@ from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.topology.newer_rules import newer_rules
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
+from gangsched.host.losses.victims import has_controller
 from gangsched.host.options import KueueOptions
 from gangsched.host.pools.members import grown_to
 from gangsched.host.requests import Requests
-from gangsched.host.victims import has_controller
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, workload_key
 from gangsched.manifests.kueue.objects import CHECKS
 from gangsched.manifests.reading.context import Context

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable, Iterator
 from attrs import asdict, evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
-from gangsched.host.jobs import JobIndex
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.owners import belongs_to_node, owner_keys
 from gangsched.host.kueue import dumps, elastic
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.flavors import with_flavors
@@ -25,7 +26,6 @@ from gangsched.host.kueue.pod_sets import (
 from gangsched.host.kueue.topology.pins import with_leaf
 from gangsched.host.kueue.trees import loss_of_tree
 from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload, placement_of
-from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.objects import Flavor

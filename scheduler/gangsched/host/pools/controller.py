@@ -15,7 +15,7 @@ from attrs import evolve
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.controller import Controller
 from gangsched.host.daemon_sets import DaemonSets
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.pools import scale_up
 from gangsched.host.pools.behind_topology import cannot_grow, waiting_for_place
 from gangsched.host.pools.members import new_nodes, pool_of

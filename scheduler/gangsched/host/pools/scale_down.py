@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gangsched.engine.cluster.world import World
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.pools.scale_up import is_gpu
 from gangsched.host.pools.simulation import Simulation
 from gangsched.manifests.reading.own_annotations import ROW

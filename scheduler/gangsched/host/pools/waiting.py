@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from gangsched.engine.model.conditions import POD_SCHEDULED, UNSCHEDULABLE
 from gangsched.engine.model.decisions import SetCondition
 from gangsched.engine.model.report import CycleReport
-from gangsched.host.jobs import JobIndex
+from gangsched.host.jobs.index import JobIndex
 from gangsched.host.pools.simulation import LOWEST_PRIORITY
 from gangsched_framework.objects import Pod
 

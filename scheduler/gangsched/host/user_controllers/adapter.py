@@ -15,7 +15,7 @@ from gangsched.engine.model.report import CycleReport
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.controller import Gate, Obstacle
-from gangsched.host.sources import Source
+from gangsched.host.server.sources import Source
 from gangsched.host.user_controllers.contract import Controller
 from gangsched.host.view import ClusterView
 from gangsched_framework.durations import SECOND

@@ -10,7 +10,7 @@ from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.registry import ControllerPlugin
 
 if TYPE_CHECKING:
-    from gangsched.host.sources import Source
+    from gangsched.host.server.sources import Source
     from gangsched.host.view import ClusterView
 
 

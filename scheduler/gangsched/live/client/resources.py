@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from attrs import evolve, frozen
 
-from gangsched.host.reactions import has_rule
+from gangsched.host.losses.reactions import has_rule
 from gangsched.live.client.api import Manifest
 from gangsched.manifests.dumps.autoscalers import (
     KARPENTER_GROUP,

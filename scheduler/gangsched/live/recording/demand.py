@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from attrs import define, field
 
-from gangsched.host.updates import merged
+from gangsched.host.server.updates import merged
 from gangsched.live.client.api import Manifest
 from gangsched.live.client.redact import failure_rules
 from gangsched.live.client.reflector import Change

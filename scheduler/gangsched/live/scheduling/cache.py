@@ -10,7 +10,7 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.api import Engine
-from gangsched.host.updates import sharing_equal_parts
+from gangsched.host.server.updates import sharing_equal_parts
 from gangsched.live.client.api import Manifest
 from gangsched.live.client.reflector import Change
 from gangsched.live.client.resources import Key, Ref

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from attrs import evolve
 
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.reading.names import LABEL_VALUE, require_qualified
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod

@@ -10,11 +10,11 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.documents.errors import invalid
-from gangsched.host.batches import Batch
-from gangsched.host.eviction_effects import holder_of
-from gangsched.host.job_ends import TTL
+from gangsched.host.jobs.job_ends import TTL
+from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
-from gangsched.host.targets import Deletion
+from gangsched.host.server.batches import Batch
+from gangsched.host.server.targets import Deletion
 from gangsched.manifests.dumps.facts import has_server_uid, key_of_manifest, workload_key
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.fields import Raw

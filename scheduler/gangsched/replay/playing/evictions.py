@@ -10,7 +10,7 @@ from attrs import define, field, frozen
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
 from gangsched.engine.model.report import CycleReport
-from gangsched.host.eviction_effects import holder_of
+from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.replay.playing.gpu_time import GpuMeter, Loss
 from gangsched.replay.playing.ledger import Ledger, PodRecord

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
-from gangsched.host.clock import Progress, Work
-from gangsched.host.submitted_job import SubmittedJob
+from gangsched.host.jobs.submitted_job import SubmittedJob
+from gangsched.host.time.clock import Progress, Work
 from gangsched.replay.playing.ledger import Integrals, Ledger, PodRecord, milli_gpus_in
 from gangsched.traces.times import seconds
 from gangsched_framework.gpus import WHOLE_GPU

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import evolve
 
+from gangsched.host.jobs.owners import belongs_to_node, owner_keys
 from gangsched.host.kueue.pod_sets import kind_of, workload_key_of
-from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE
 from gangsched.manifests.workloads.registry import WorkloadKinds

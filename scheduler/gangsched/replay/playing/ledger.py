@@ -12,9 +12,9 @@ from functools import lru_cache
 from attrs import define, field, frozen
 
 from gangsched.host.controller import GateQueue
-from gangsched.host.needs import meets_needs
-from gangsched.host.owners import top_owner_key
-from gangsched.host.submitted_job import Member, SubmittedJob
+from gangsched.host.jobs.needs import meets_needs
+from gangsched.host.jobs.owners import top_owner_key
+from gangsched.host.jobs.submitted_job import Member, SubmittedJob
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
 from gangsched.traces.owners import submission_of

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
 from gangsched.host.api_server import ApiServer
+from gangsched.host.jobs.submitted_job import Member
 from gangsched.host.observer import Observer
-from gangsched.host.submitted_job import Member
 from gangsched.replay.playing.check import check_bindings, members_bind_alone
 from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord

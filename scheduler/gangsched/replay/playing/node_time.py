@@ -10,8 +10,8 @@ from typing import Any
 
 from attrs import define, frozen
 
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.observer import Observer
-from gangsched.host.owners import belongs_to_node
 from gangsched.host.pools.members import pool_of
 from gangsched.replay.playing.ledger import Ledger
 from gangsched.traces.times import seconds

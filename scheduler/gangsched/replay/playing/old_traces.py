@@ -19,9 +19,9 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.documents.errors import found, invalid
-from gangsched.host.batches import Batch
-from gangsched.host.owners import node_of_daemon, owner_keys
-from gangsched.host.targets import Deletion
+from gangsched.host.jobs.owners import node_of_daemon, owner_keys
+from gangsched.host.server.batches import Batch
+from gangsched.host.server.targets import Deletion
 from gangsched.manifests.dumps.facts import key_of_manifest
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.skipped import skip

@@ -10,7 +10,7 @@ from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions
-from gangsched.host.playback import Playback
+from gangsched.host.time.playback import Playback
 from gangsched.replay.playing.client import Client
 from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.playing.evictions import Evictions, Fate

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.jobs.submitted_job import SubmittedJob
 from gangsched.host.observer import Observer
-from gangsched.host.submitted_job import SubmittedJob
 from gangsched.manifests.reading.own_annotations import STARTS_JOB, WHOLE_JOB
 from gangsched.replay.playing.ledger import PodRecord
 from gangsched.replay.playing.player import Player

@@ -9,7 +9,7 @@ from typing import Any
 from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
-from gangsched.host.names import Name, means, names_of
+from gangsched.host.server.names import Name, means, names_of
 from gangsched.replay.playing.player import Player, ReadOnlyHook
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 
 from attrs import evolve
 
+from gangsched.host.jobs.owners import belongs_to_node, owner_keys
 from gangsched.host.kueue.pod_sets import kind_of, workload_key_of
-from gangsched.host.owners import belongs_to_node, owner_keys
 from gangsched.manifests.reading.own_annotations import SHOWN_QUEUE, STARTS_JOB, WHOLE_JOB
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.replay.playing.kueue_jobs import first_pods, parents_in, root_of

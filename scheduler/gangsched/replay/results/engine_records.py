@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from attrs import frozen
 
 from gangsched.host.controller import GateQueue
-from gangsched.host.jobs import workload_name
+from gangsched.host.jobs.index import workload_name
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.playing.player import ReplayResult

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 from attrs import define, field, frozen
 
-from gangsched.host.submitted_job import COMPLETED, DELETED, POD_LOST, JobEnd, SubmittedJob
-from gangsched.host.submitted_job import Span as Span
+from gangsched.host.jobs.submitted_job import COMPLETED, DELETED, POD_LOST, JobEnd, SubmittedJob
+from gangsched.host.jobs.submitted_job import Span as Span
 from gangsched.replay.playing.gpu_time import GpuTime
 from gangsched.replay.playing.ledger import Integrals
 from gangsched.replay.playing.node_time import PoolSummary

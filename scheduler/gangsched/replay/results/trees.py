@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from attrs import evolve
 
-from gangsched.host.submitted_job import SubmittedJob
+from gangsched.host.jobs.submitted_job import SubmittedJob
 from gangsched.replay.playing.ledger import GangRecord, Ledger
 from gangsched.replay.results.records import JobRecord
 

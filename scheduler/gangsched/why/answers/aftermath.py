@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.host.eviction_effects import holder_of
-from gangsched.host.owners import owner_chain
+from gangsched.host.jobs.owners import owner_chain
+from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.podless import ended_text

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from gangsched.host.jobs import state_of
-from gangsched.host.owners import top_owner_key
+from gangsched.host.jobs.index import state_of
+from gangsched.host.jobs.owners import top_owner_key
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.dumps.observations import SKIPPED_RUN
 from gangsched.manifests.workloads.cron_job import CRON_JOB

@@ -8,7 +8,7 @@ from functools import cache, cached_property
 from itertools import chain
 from typing import NamedTuple
 
-from gangsched.host.owners import owner_chain, owner_keys
+from gangsched.host.jobs.owners import owner_chain, owner_keys
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.reading.fields import Raw

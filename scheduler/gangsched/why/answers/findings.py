@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from gangsched.host.jobs import PARTLY_RUNNING, state_of
+from gangsched.host.jobs.index import PARTLY_RUNNING, state_of
 from gangsched.why.causes.members import lost_minimum
 from gangsched.why.causes.preemption import why_no_preemption
 from gangsched.why.model import Answer, Forecast, Remedy

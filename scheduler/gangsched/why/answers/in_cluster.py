@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import filterfalse
 
-from gangsched.host.jobs import PARTLY_RUNNING
+from gangsched.host.jobs.index import PARTLY_RUNNING
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.dumps.server import wants_pods
 from gangsched.why.answers.case import Case

@@ -7,7 +7,7 @@ from functools import cached_property
 from itertools import islice
 from typing import Literal, NamedTuple
 
-from gangsched.host.owners import owner_chain
+from gangsched.host.jobs.owners import owner_chain
 from gangsched.manifests.dumps.common_fields import condition_of, conditions
 from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
 from gangsched.manifests.dumps.progress import has_completed_container, open_states, quoted, times_of_changes, why_down

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.host.jobs import state_of
+from gangsched.host.jobs.index import state_of
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.walk import Walk

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.host.controller import Obstacle
-from gangsched.host.names import Name, means
+from gangsched.host.server.names import Name, means
 from gangsched.manifests.dumps.facts import text_at
 from gangsched.why.causes.creation import holding
 from gangsched.why.causes.kueue_topology import without_place

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from gangsched.host.owners import owner_keys
+from gangsched.host.jobs.owners import owner_keys
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import pod_group_of_kueue
 from gangsched.why.state.cluster import Cluster, Finding

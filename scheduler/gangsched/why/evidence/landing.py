@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.workloads.editing import templates_in
 from gangsched.why.explain import NodeExplanation, explain

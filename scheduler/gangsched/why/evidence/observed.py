@@ -8,7 +8,7 @@ from functools import cache
 
 from attrs import evolve
 
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
 from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
 from gangsched.manifests.dumps.server import is_from_server

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from attrs import evolve, frozen
 
-from gangsched.host.jobs import workload_name
+from gangsched.host.jobs.index import workload_name
 from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.losses import DESCHEDULED
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT

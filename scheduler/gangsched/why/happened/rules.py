@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from attrs import evolve
 
-from gangsched.host.reactions import has_rule
+from gangsched.host.losses.reactions import has_rule
 from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from gangsched.host.eviction_effects import EVICTION_API, Removal
-from gangsched.host.pod_failure import EXIT, JOB_DEADLINE, POD_DEADLINE
-from gangsched.host.workloads import End
+from gangsched.host.jobs.workloads import End
+from gangsched.host.losses.eviction_effects import EVICTION_API, Removal
+from gangsched.host.losses.pod_failure import EXIT, JOB_DEADLINE, POD_DEADLINE
 from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED
 from gangsched.why.happened.kueue import SUSPENDS
 from gangsched.why.model import Happened, Loss, LossCause

@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import define, evolve, field
 
-from gangsched.host.owners import owner_chain
+from gangsched.host.jobs.owners import owner_chain
 from gangsched.manifests.dumps.common_fields import controller_of
 from gangsched.manifests.dumps.facts import key_of_manifest, text_at
 from gangsched.manifests.dumps.losses import Event

@@ -10,7 +10,7 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.config.scheduler_plugins import COSCHEDULING
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.manifests.objects.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.reading.marks import missing_for

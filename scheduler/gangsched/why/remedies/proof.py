@@ -10,8 +10,8 @@ from math import ceil
 from attrs import evolve, frozen
 
 from gangsched.engine.inspection import Inspector
-from gangsched.host.eviction_effects import EvictionEffects, holder_of
-from gangsched.host.owners import belongs_to_node, owner_chain
+from gangsched.host.jobs.owners import belongs_to_node, owner_chain
+from gangsched.host.losses.eviction_effects import EvictionEffects, holder_of
 from gangsched.why.model import Change, Remedy, S, Simulator
 from gangsched.why.remedies.arrival import (
     apply_with_job_last,

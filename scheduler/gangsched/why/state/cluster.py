@@ -11,7 +11,7 @@ from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.tasks import is_preemptable
-from gangsched.host.owners import belongs_to_node, owner_chain
+from gangsched.host.jobs.owners import belongs_to_node, owner_chain
 from gangsched.manifests.dumps.facts import Facts, has_server_uid, keys_of
 from gangsched.manifests.dumps.losses import LossRecords
 from gangsched.manifests.dumps.present import newest_time

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from attrs import evolve
 
 from gangsched.host.daemon_sets import runs_on
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import broken_rules
 from gangsched_framework.objects import Node, Pod, PodStatus

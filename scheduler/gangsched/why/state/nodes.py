@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
 from gangsched_framework.columns import Mask
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any

@@ -11,8 +11,8 @@ from functools import partial
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
-from gangsched.host.lookup import named_node
-from gangsched.host.sources import Source
+from gangsched.host.server.lookup import named_node
+from gangsched.host.server.sources import Source
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Simulator

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched.documents.columns import fitted_columns
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.queue_check import QueueCheck
 from gangsched.why.model import Simulator
 from gangsched.why.state.cluster import Cluster

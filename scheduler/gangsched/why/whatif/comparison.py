@@ -8,7 +8,7 @@ from typing import Any
 from attrs import evolve, frozen
 
 from gangsched.documents.columns import fitted_columns
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs

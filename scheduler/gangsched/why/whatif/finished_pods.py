@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from gangsched.host.owners import owner_chain, top_owner_key
+from gangsched.host.jobs.owners import owner_chain, top_owner_key
 from gangsched.why.model import Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod

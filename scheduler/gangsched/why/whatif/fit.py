@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from gangsched.host.sources import Source, texts_of
+from gangsched.host.server.sources import Source, texts_of
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.reading.lists import flattened, list_item
 from gangsched.manifests.reading.sources import STDIN

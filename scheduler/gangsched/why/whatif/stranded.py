@@ -9,7 +9,7 @@ from typing import NamedTuple
 from attrs import define, evolve, field
 
 from gangsched.engine.inspection import Inspector
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.facts import Facts, stands_for_dumped, workload_key
 from gangsched.manifests.objects.limit_range import KIND as LIMIT_RANGE
 from gangsched.manifests.objects.limit_range import with_default_resources

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from gangsched.engine.inspection import Inspector
-from gangsched.host.owners import belongs_to_node, owner_chain
+from gangsched.host.jobs.owners import belongs_to_node, owner_chain
 from gangsched.manifests.dumps.facts import items_at
 from gangsched.manifests.objects.templates import toleration
 from gangsched.manifests.workloads.editing import templates_in

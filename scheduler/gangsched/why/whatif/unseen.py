@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from gangsched.engine.inspection import Inspector
-from gangsched.host.owners import owner_chain
-from gangsched.host.victims import has_controller
+from gangsched.host.jobs.owners import owner_chain
+from gangsched.host.losses.victims import has_controller
 from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.objects.limit_range import KIND as LIMIT_RANGE

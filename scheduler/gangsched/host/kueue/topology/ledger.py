@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.kueue.topology.domains import Counts, Domains, host_of
 from gangsched.host.kueue.workload import Leaf, Placement, Workload
-from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.kueue.objects import Flavor
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources

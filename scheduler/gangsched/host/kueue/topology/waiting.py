@@ -9,13 +9,13 @@ from itertools import islice, product
 import numpy as np
 from attrs import evolve, frozen
 
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.kueue.flavors import Assigner, Chosen
 from gangsched.host.kueue.quota import Queue
 from gangsched.host.kueue.topology.domains import Counts
 from gangsched.host.kueue.topology.ledger import Ledger, counted_leaves
 from gangsched.host.kueue.topology.placing import Ask, Misfit, place_one
 from gangsched.host.kueue.workload import Together, Usage, Workload
-from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.kueue.objects import FlavorResource
 from gangsched_framework.objects import Node, Pod
 

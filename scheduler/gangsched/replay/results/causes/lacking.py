@@ -10,7 +10,7 @@ from typing import NamedTuple
 from attrs import evolve, frozen
 
 from gangsched.api import Engine
-from gangsched.host.submitted_job import Member
+from gangsched.host.jobs.submitted_job import Member
 from gangsched.manifests.kueue.topology import REQUIRED
 from gangsched.replay.results.causes.model import Shape
 from gangsched_framework.backfill import Need, need_of

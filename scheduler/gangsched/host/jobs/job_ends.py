@@ -1,0 +1,252 @@
+"""Judges each workload after every change, ends it, and deletes a Job after its ``ttlSecondsAfterFinished``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Literal
+
+from gangsched.host.controller import Controller
+from gangsched.host.default import Host
+from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.server.targets import Deletion
+from gangsched.host.time.timers import Timers
+from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.dumps.server import failure_of, final_status
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.deadlines import ttl_of
+from gangsched.manifests.workloads.job import Job
+from gangsched.manifests.workloads.job.failure import INDEXES_FAILED
+from gangsched.manifests.workloads.job.status import (
+    COMPLETED,
+    DEADLINE_EXCEEDED,
+    FAILED_INDEXES,
+    Ending,
+    JobStatus,
+    count_within,
+    intervals_in,
+    judge_job,
+    reported_status,
+)
+from gangsched.manifests.workloads.lost_pods import RETRIES, number_at
+from gangsched_framework.durations import SECOND
+from gangsched_framework.objects import Pod
+from gangsched_framework.saved_state import State
+
+JobState = Literal["active", "complete", "failed"]
+TTL = "ttlSecondsAfterFinished"
+_MOST_INDEXES = 100_000
+"""Of each interval in a dump's ``completedIndexes``, only so many are read."""
+
+
+class JobEnds(Controller):
+    """Workloads are keyed by ``Kind/namespace/name``. ``delete`` carries out a deletion, as for a user."""
+
+    name = "job_ends"
+
+    def __init__(
+        self, host: Host, lifecycle: Lifecycle, delete: Callable[[Deletion], None], warn: Callable[[str], None]
+    ) -> None:
+        self._warn = warn
+        self._host, self._core, self._lifecycle, self._delete = host, host.core, lifecycle, delete
+        self._workloads, self._victims = lifecycle.workloads, lifecycle.victims
+        self._ttls = Timers()
+        self.keeps_run_times = False
+        """True if the run times were recorded. The cluster's own rules have ended those runs already."""
+
+    def may_stop_pods(self) -> bool:
+        return self._host.controllers.enabled and not self.keeps_run_times
+
+    # --- the state of a workload --------------------------------------------------------------------------------------
+
+    def state(self, key: str) -> JobState:
+        workloads = self._workloads
+        if (end := workloads.ends.get(key)) is not None:
+            return end.how.state
+        # A manifest that is applied over a finished workload of a dump is not kept, so the dump still tells.
+        applied = workloads.applied.get(key)
+        dumped = None if applied is not None and applied.manifest else workloads.manifest(key)
+        if dumped is not None and failure_of(dumped):
+            return "failed"
+        if dumped is not None and final_status(dumped)[0]:
+            return "complete"
+        if not self.is_over(key):
+            return "active"
+        return "failed" if key in self._victims.effects.failed else "complete"
+
+    def is_over(self, key: str) -> bool:
+        """Whether the workload has ended. One that is no Job is also over when all its pods have done their work."""
+        workloads = self._workloads
+        if key in workloads.ends:
+            return True
+        if not workloads.has_succeeded_pods(key) or self._is_job(key) or self._has_pods(key):
+            return False
+        if key not in workloads.applied:
+            return not workloads.is_finished(key) and self._ended_here(key) > 0
+        return all(pod.name in workloads.done(key) for pod in workloads.applied[key].pods)
+
+    def _is_job(self, key: str) -> bool:
+        return isinstance(self._workloads.kinds.of_key(key), Job)
+
+    def _has_pods(self, key: str) -> bool:
+        workloads = self._workloads
+        if (applied := workloads.applied.get(key)) is None:
+            return self._lifecycle.jobs.is_owner_of_pods(key)
+        newest_first = reversed(tuple(applied.objects))  # those tend to end last
+        find = self._lifecycle.admission.pod  # a cheap test first, since most of the pods are gone
+        return any(isinstance(obj, Pod) and find(obj.key) and workloads.existing([obj]) for obj in newest_first)
+
+    def _ended_here(self, key: str) -> int:
+        """Count the pods of a dumped workload that have ended for good since the dump."""
+        namespace = key.split("/")[1]
+        return sum(f"{namespace}/{name}" not in self._workloads.finished_pods for name in self._workloads.done(key))
+
+    def _status(self, key: str, manifest: Raw, *, is_past_deadline: bool) -> JobStatus:
+        """Return the Job's counts: those that a dump reports, and what has happened since."""
+        workloads, spec, is_applied = self._workloads, manifest.get("spec"), key in self._workloads.applied
+        done, used = workloads.done(key), self._victims.used_by(key)
+        reported = JobStatus() if is_applied else reported_status(manifest.get("status"))
+        failed_indexes = used.get(INDEXES_FAILED, 0)
+        if not self._victims.jobs_may_fail:  # an index then runs again after an eviction, although it was counted
+            failed_indexes = min(failed_indexes, len(done.abandoned))
+        ended = len(done) if is_applied else self._ended_here(key)
+        succeeded = reported.succeeded + ended - max(len(done.abandoned), failed_indexes)
+        completions = number_at(spec, 1, "completions")
+        if is_applied and succeeded >= completions and dig(spec, "completionMode") == "Indexed":
+            succeeded -= count_within([range(completions, 2**31)], done.indexes())  # it was scaled down since
+        return JobStatus(
+            failed=reported.failed + used.get(RETRIES, 0),
+            failed_indexes=reported.failed_indexes + failed_indexes,
+            succeeded=succeeded,
+            is_past_deadline=is_past_deadline,
+            succeeded_indexes=self._succeeded_indexes(key, manifest) if dig(spec, "successPolicy") else (),
+            # Looking for a pod takes time, and matters only once enough of them have succeeded.
+            has_pods=succeeded < completions or (key not in workloads.suspended and self._has_pods(key)),
+        )
+
+    def _succeeded_indexes(self, key: str, manifest: Raw) -> set[int]:
+        indexes = self._workloads.done(key).indexes()
+        if key in self._workloads.applied:
+            return indexes
+        reported = intervals_in(text_at(manifest, "status", "completedIndexes"))
+        return indexes.union(*(each[:_MOST_INDEXES] for each in reported))
+
+    # --- judging ------------------------------------------------------------------------------------------------------
+
+    def workload_applied(self, key: str) -> None:
+        workloads = self._workloads
+        if key in workloads.ends and (key not in workloads.applied or workloads.removed_by.get(key) == TTL):
+            # This is a new Job of the name, or a cluster says what has really become of the old one.
+            workloads.forget_end(key)
+            self._victims.forget_workload(key)
+        if (applied := workloads.applied.get(key)) is not None:
+            has_history = key in workloads.ends or workloads.has_succeeded_pods(key) or self._victims.used_by(key)
+            if has_history or dig(applied.manifest, "spec", "completions") == 0:  # else no rule can hold yet
+                workloads.to_judge[key] = None
+
+    def workload_deleted(self, key: str) -> None:
+        self._ttls.cancel(key)
+
+    def reconcile(self) -> None:
+        workloads = self._workloads
+        while workloads.to_judge:
+            changed, workloads.to_judge = workloads.to_judge, {}
+            for key in changed:
+                self.judge(key)
+        while self._ttls.times and (expired := self._ttls.take_due(self._core.now)) is not None:
+            self._delete_after_ttl(expired)
+
+    def judge(self, key: str, *, is_past_deadline: bool = False) -> None:
+        """End the workload if one of its rules says so."""
+        workloads = self._workloads
+        if key in workloads.ends:
+            self._start_ttl(key)
+        elif not self._is_job(key):
+            if is_past_deadline:
+                self.end(key, DEADLINE_EXCEEDED)
+            elif key in workloads.starts.times and self.is_over(key):
+                workloads.starts.changed[key] = None
+        elif not workloads.is_finished(key) and (manifest := workloads.manifest(key)) is not None:
+            status = self._status(key, manifest, is_past_deadline=is_past_deadline)
+            ending = judge_job(manifest.get("spec"), status)
+            if ending is not None and (self.may_stop_pods() or not self._has_pods(key)):
+                self.end(key, ending)
+
+    def end(self, key: str, ending: Ending) -> None:
+        """End the workload for good, and stop the pods that it has left."""
+        workloads = self._workloads
+        # A Job that has all its completions can only have the pods that a suspension holds.
+        has_pods = (ending is not COMPLETED or key in workloads.suspended) and self._has_pods(key)
+        if ending.state == "complete":
+            self._victims.effects.failed.pop(key, None)
+            if ending.rule:
+                self._victims.effects.caveats.pop(key, None)  # it no longer matters that an index has failed
+        if ending.state == "complete" and not has_pods:
+            workloads.note_end(key, ending)
+            return
+        pods = self._lifecycle.jobs.pods_of_owner(key)
+        workloads.note_removal(key, ending.rule or "completions", pods, workloads.applied.get(key))
+        self._lifecycle.end_workload(key, ending)
+
+    def finish(self, key: str) -> None:
+        """End a workload whose remaining pods have all succeeded. A Job with a failed index still fails."""
+        if key not in self._workloads.ends and self._workloads.done(key).abandoned and self._has_lost_an_index(key):
+            self._lifecycle.end_workload(key, FAILED_INDEXES)
+        self._workloads.finished(key)
+
+    def _has_lost_an_index(self, key: str) -> bool:
+        return any(name.endswith(INDEXES_FAILED) for name in self._victims.used_by(key))
+
+    # --- ttlSecondsAfterFinished --------------------------------------------------------------------------------------
+
+    def next_cleanup(self) -> int | None:
+        return self._ttls.next_due() if self._ttls.times else None
+
+    def _start_ttl(self, key: str) -> None:
+        applied = self._workloads.applied.get(key)
+        seconds = dig(applied.manifest, "spec", TTL) if applied is not None else None
+        if isinstance(seconds, int) and self._is_job(key) and self.may_stop_pods():
+            self._ttls.set(key, self._workloads.ends[key].time + seconds * SECOND)
+        else:
+            self._ttls.cancel(key)
+            may_keep_pods = not self._is_job(key) and self.may_stop_pods()
+            if may_keep_pods and (ttl := ttl_of(self._workloads.manifest(key))) and self._has_pods(key):
+                self._warn(f"{key}: its {ttl.field} is not modelled, so its remaining pods stay")
+
+    def warn_of_idle_ttl(self, key: str) -> None:
+        """Warn if a workload is about to be applied again that a cluster may have deleted after its TTL."""
+        ttl, end = ttl_of(self._workloads.manifest(key)), self._workloads.ends.get(key)
+        if ttl is None or self.state(key) == "active":
+            return
+        if end is None or end.time + ttl.seconds * SECOND <= self._core.now:
+            where = "for a cluster's Job" if self._is_job(key) else "for this kind"
+            self._warn(f"{key}: {ttl.field} is not modelled {where}, so it still exists and does not run again")
+
+    def _delete_after_ttl(self, key: str) -> None:
+        """Delete the Job with its groups. Only the note of how it has ended stays."""
+        workloads, failed = self._workloads, self._victims.effects.failed
+        workloads.note_removal(key, TTL, applied=workloads.applied[key])
+        end, failure, names = workloads.ends[key], failed.get(key), workloads.removed_names.patterns_of(key)
+        self._delete(Deletion(workloads.existing(workloads.applied[key].objects)[::-1], [key]))
+        workloads.ends[key], workloads.removed_by[key] = end, TTL
+        workloads.removed_names.add_patterns(key, names)
+        if failure is not None:
+            failed[key] = failure
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {"ttls": self._ttls.times.copy(), "keeps_run_times": self.keeps_run_times}
+
+    def restore_state(self, state: State | None) -> None:
+        if state is not None:
+            self._ttls, self.keeps_run_times = Timers(state["ttls"]), state["keeps_run_times"]
+            return
+        # A checkpoint of 0.6.0 or earlier does not say when a workload has ended, so a TTL counts from now.
+        workloads, effects = self._workloads, self._victims.effects
+        for key in effects.failed:
+            if workloads.is_finished(key) or not self._has_lost_an_index(key):
+                workloads.note_end(key, Ending("failed", text=effects.explanations.get(key, "")))
+        for key in workloads.applied:
+            if workloads.is_finished(key):
+                workloads.note_end(key, COMPLETED)
+            workloads.to_judge[key] = None

@@ -1,0 +1,353 @@
+"""Keeps one record for each submitted job, and tells the observers when a job gains or loses its minimum, or ends.
+
+Pods and groups name their parents, and may come and go in any order. A group joins the job of its parent, and never
+leaves it. A record is dropped with the job's last pod and group, so whoever needs it later must hold on to it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from attrs import fields
+
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.submitted_job import POD_LOST, JobEnd, JobOutcome, Member, Span, SubmittedJob
+from gangsched.host.observer import Observer, Observers
+from gangsched_framework.durations import FOREVER, duration_of
+from gangsched_framework.job_rules import queue_of
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Pod, PodGroup
+from gangsched_framework.saved_state import State
+
+_NOT_PLAIN = ("root", "end", "queued_again", "has_waiting_pods")
+_PLAIN_FIELDS = [each.name for each in fields(SubmittedJob) if each.name not in _NOT_PLAIN]
+
+
+class JobRecords(Observer):
+    """The records of the jobs that exist. Like the clock, it is off by default, and then costs nothing.
+
+    It hears of each change before the other observers. ``settle`` then judges the changed jobs, before time moves.
+    """
+
+    def __init__(self, jobs: JobIndex, observers: Observers) -> None:
+        self._jobs, self._observers = jobs, observers
+        self._clock, self._forest = jobs.core.clock, jobs.core.world.forest
+        self.enabled = False
+        self._count = 0
+        self._members: dict[EntityKey, Member] = {}
+        self._member_of_pod: dict[str, Member] = {}
+        self._changed: dict[Member, None] = {}
+
+    def switch_on(self) -> None:
+        """Start to keep records. The jobs that exist already arrive now."""
+        if self.enabled:
+            return
+        self._listen()
+        for group in self._forest.groups():
+            self._group_applied(group)
+        for pod in self._jobs.pods():
+            self._pod_applied(pod)
+        self.settle()
+
+    def _listen(self) -> None:
+        self.enabled = True
+        self._observers.prepend(self)
+
+    # --- reading and ending -------------------------------------------------------------------------------------------
+
+    def member(self, key: EntityKey) -> Member | None:
+        """Return the group, or the pod without a group, that has this key now. Its ``job`` is the record."""
+        return self._members.get(key)
+
+    def of_pod(self, pod: Pod) -> SubmittedJob | None:
+        """Return the record of the pod's job. A pod that has just ended has one until ``settle``."""
+        member = self._members.get(pod.group_key or pod.entity_key)
+        return None if member is None else member.job
+
+    def end(self, pods: Iterable[Pod], outcome: JobOutcome, reason: str) -> None:
+        """End the jobs of these pods for good, whatever becomes of the pods. Only a job's first such end counts."""
+        for job in map(self.of_pod, pods):
+            if job is not None and not job.is_end_final:
+                job.end, job.is_end_final = JobEnd(self._clock.time, outcome, reason), True
+                self._changed[job.root] = None
+                for observer in self._observers:
+                    observer.job_ended(job)
+
+    # --- what the host tells ------------------------------------------------------------------------------------------
+
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self._pod_applied(obj)
+        elif isinstance(obj, Group):
+            self._group_applied(obj)
+
+    def deleted(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self._remove_early(obj.key)
+        elif isinstance(obj, Group) and (member := self._members.get(obj.key)) is not None:
+            member.is_deleted = True
+            self._changed[member] = None
+
+    def bound(self, pod: Pod) -> None:
+        if (member := self._member_of_pod.get(pod.key)) is not None:
+            self._put_pod(member, pod)
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        if (member := self._member_of_pod.get(old.key)) is not None:
+            self._put_pod(member, new)
+        else:
+            self._pod_applied(new)
+
+    def succeeded(self, pod: Pod) -> None:
+        if (member := self._take_pod(pod.key)) is not None:
+            member.note_success(pod)
+            member.job.last_success = self._clock.time
+
+    def unneeded(self, pod: Pod) -> None:
+        if (member := self._take_pod(pod.key)) is not None:
+            member.job.last_removal = self._clock.time
+
+    def lost(self, pod: Pod) -> None:
+        if (member := self._remove_early(pod.key)) is not None:
+            member.job.lost += 1
+
+    def failed(self, pods: Sequence[Pod]) -> None:
+        self.end(pods, "failed", POD_LOST)
+
+    # --- pods ---------------------------------------------------------------------------------------------------------
+
+    def _pod_applied(self, pod: Pod) -> None:
+        key, member = pod.group_key or pod.entity_key, self._member_of_pod.get(pod.key)
+        if member is not None and (member.pods[pod.key].uid != pod.uid or member.key != key):
+            self._remove_early(pod.key)
+            member = None
+        if pod.terminal:
+            if member is not None and pod.group_key is None and pod.status.phase == "Failed":
+                self.end([pod], "failed", "PodFailed")
+            self.succeeded(pod) if pod.status.phase == "Succeeded" else self.lost(pod)
+            return
+        member = member or self._named(key)
+        self._put_pod(member, pod)
+        if pod.group_key is None and member.job.arrived is None:
+            member.job.arrived = self._clock.time
+        _note_duration(member.job, duration_of(pod))
+
+    def _put_pod(self, member: Member, pod: Pod) -> None:
+        key, job = pod.key, member.job
+        started = 1 if pod.node_name else 0
+        if (old := member.pods.get(key)) is None:
+            self._member_of_pod[key] = member
+            member.succeeded.pop(key, None)  # it runs again
+            job.pods += 1
+        elif old.node_name:
+            started -= 1
+        member.pods[key] = pod
+        member.running += started
+        job.running += started
+        self._changed[member] = None
+
+    def _take_pod(self, key: str) -> Member | None:
+        if (member := self._member_of_pod.pop(key, None)) is not None:
+            member.job.pods -= 1
+            if member.pods.pop(key).node_name:
+                member.running -= 1
+                member.job.running -= 1
+            self._changed[member] = None
+        return member
+
+    def _remove_early(self, key: str) -> Member | None:
+        """Take out a pod that has not done its work."""
+        if (member := self._member_of_pod.get(key)) is not None:
+            member.job.last_removal = self._clock.time
+            if member.running or member.succeeded:
+                member.job.last_cancellation = self._clock.time
+        return self._take_pod(key)
+
+    # --- groups -------------------------------------------------------------------------------------------------------
+
+    def _named(self, key: EntityKey) -> Member:
+        """Return the member that a new pod or group means by this key. If there is none, it begins a new job."""
+        member = self._members.get(key)
+        if member is not None and not member.pods and (member.is_deleted or member.group is None):
+            self.settle()  # the same request may have deleted an earlier job of this name
+            member = self._members.get(key)
+        return member or self._new_job(key)
+
+    def _new_job(self, key: EntityKey) -> Member:
+        self._count += 1
+        job = SubmittedJob(self._count)
+        job.root = self._members[key] = Member(key, job)
+        return job.root
+
+    def _group_applied(self, group: Group) -> None:
+        member = self._named(group.key)
+        is_created_again = member.group is not None and (member.is_deleted or member.group.uid != group.uid)
+        # A tree whose root alone is replaced, which is how an immutable field is changed, stays the same job.
+        if is_created_again and member.parent is None and (isinstance(group, PodGroup) or not member.job.pods):
+            self._submit_again(member, group)
+            return
+        member.group, member.is_deleted = group, False
+        self._changed[member] = None
+        if member.job.arrived is None and isinstance(group, PodGroup):
+            member.job.arrived = self._clock.time
+        if member.parent is not None:
+            return
+        if group.parent_key is None or self._forest.root(group.key) == group.key:  # trees may be switched off
+            _note_duration(member.job, duration_of(group))
+        else:
+            del self._changed[member]  # it must not be judged as a job of its own
+            self._join(member, self._named(group.parent_key))
+            self._changed[member] = None
+
+    def _submit_again(self, old_root: Member, group: Group) -> None:
+        """End the job of ``old_root``, and begin one with ``group``. It takes over the groups and pods that remain."""
+        _, *below = old_root.walk()
+        groups = [member.group for member in below if member.group is not None and not member.is_deleted]
+        remaining: list[ClusterObject] = [group, *groups, *old_root.pods.values()]
+        for obj in remaining:
+            self.deleted(obj)
+        self.settle()
+        for obj in remaining:
+            self.applied(obj)
+
+    def _join(self, child: Member, parent: Member) -> None:
+        """Make ``child``, which was the top of a job so far, a part of its parent's job."""
+        part, job = child.job, parent.job
+        if part is job:  # the parents form a cycle
+            return
+        child.parent, parent.children[child.key] = parent, child
+        for member in child.walk():
+            member.job = job
+        job.pods += part.pods
+        job.running += part.running
+        if part.arrived is not None and (job.arrived is None or part.arrived < job.arrived):
+            job.arrived = part.arrived
+        if part.duration is not None:
+            _note_duration(job, part.duration)
+
+    # --- judging ------------------------------------------------------------------------------------------------------
+
+    def settle(self) -> None:
+        """Judge the jobs that have changed, tell the observers, and drop what is gone."""
+        if not self._changed:
+            return
+        changed, self._changed = self._changed, {}
+        jobs: dict[SubmittedJob, Member] = {}
+        for member in changed:
+            _recount(member)
+            if member.pods or member.job not in jobs:
+                jobs[member.job] = member
+        for job, member in jobs.items():
+            if job.arrived is not None:
+                self._judge(job, member)
+        for member in changed:
+            if not member.pods:
+                self._drop_if_gone(member)
+
+    def _judge(self, job: SubmittedJob, changed: Member) -> None:
+        if job.started is None:
+            self._read_queue_and_priority(job, changed)
+        had_minimum, earlier_end = job.has_minimum, job.end
+        job.update(self._clock.time)
+        if job.has_minimum and not had_minimum:
+            for observer in self._observers.of(Observer.job_gained_minimum):
+                observer.job_gained_minimum(job)
+        elif had_minimum and not job.has_minimum and job.end is None:
+            for observer in self._observers.of(Observer.job_lost_minimum):
+                observer.job_lost_minimum(job)
+        if job.end is not None and job.end != earlier_end:
+            for observer in self._observers.of(Observer.job_ended):
+                observer.job_ended(job)
+
+    def _read_queue_and_priority(self, job: SubmittedJob, changed: Member) -> None:
+        """Read them from the root group. For a lone pod and in Volcano's sessions, the job index reads a pod too."""
+        pod = next(iter(changed.pods.values()), None)
+        if pod is not None and (pod.group_key is None or self._jobs.in_sessions(pod)):
+            if not changed.is_deleted:
+                job.queue, job.priority = self._jobs.scheduler_queue_of(pod), self._jobs.priority_of(pod)
+        elif pod is not None or job.last_removal < 0 or job.root.children:
+            # The forest has the priority that the group's pods may have raised.
+            if (head := self._forest.group(job.root.key) or job.root.group or changed.group) is not None:
+                job.queue, job.priority = queue_of(head), head.effective_priority
+
+    def _drop_if_gone(self, member: Member | None) -> None:
+        """Free the name of a member that has no object, pod or child left, and then those of its ancestors."""
+        while member is not None and (member.is_deleted or member.group is None):
+            if member.pods or member.children or self._members.pop(member.key, None) is None:
+                return
+            member.group = None  # a replay holds on to each record, so keep it small
+            member.pods.clear()
+            member.succeeded.clear()
+            if member.parent is not None:
+                del member.parent.children[member.key]
+            member = member.parent
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State | None:
+        if not self.enabled:
+            return None
+        self.settle()
+        jobs = sorted((each.job for each in self._members.values() if each.parent is None), key=lambda job: job.number)
+        return {"count": self._count, "jobs": [_exported(job) for job in jobs]}
+
+    def restore_state(self, state: State) -> None:
+        self._listen()
+        self._count = state["count"]
+        for saved in state["jobs"]:
+            job = SubmittedJob(**{name: saved[name] for name in _PLAIN_FIELDS})
+            job.has_waiting_pods = job.pods > job.running
+            job.end = saved["end"] and JobEnd(*saved["end"])
+            job.queued_again = [Span(*span) for span in saved["queued_again"]]
+            for member in saved["members"]:
+                self._restore_member(job, member)
+
+    def _restore_member(self, job: SubmittedJob, saved: State) -> None:
+        member = self._members[saved["key"]] = Member(saved["key"], job, saved["group"], saved["is_deleted"])
+        member.children_with_minimum = dict.fromkeys(saved["children_with_minimum"])
+        member.pods, member.succeeded = ({pod.key: pod for pod in saved[name]} for name in ("pods", "succeeded"))
+        member.running = sum(bool(pod.node_name) for pod in saved["pods"])
+        member.has_minimum = member.meets_minimum()
+        self._member_of_pod.update(dict.fromkeys(member.pods, member))
+        if saved["parent"] is None:
+            job.root = member
+        else:
+            member.parent = self._members[saved["parent"]]
+            member.parent.children[member.key] = member
+
+
+def _note_duration(job: SubmittedJob, duration: int) -> None:
+    if duration != FOREVER and (job.duration is None or duration > job.duration):
+        job.duration = duration
+
+
+def _recount(member: Member) -> None:
+    """Update whether the member has its minimum, and then its ancestors as far as that changes anything."""
+    member.has_minimum = member.meets_minimum()
+    while (parent := member.parent) is not None and member.has_minimum != (member.key in parent.children_with_minimum):
+        if member.has_minimum:
+            parent.children_with_minimum[member.key] = None
+        else:
+            del parent.children_with_minimum[member.key]
+        parent.has_minimum = parent.meets_minimum()
+        member = parent
+
+
+def _exported(job: SubmittedJob) -> State:
+    members = [
+        {
+            "key": member.key,
+            "group": member.group,
+            "is_deleted": member.is_deleted,
+            "parent": member.parent and member.parent.key,
+            "children_with_minimum": list(member.children_with_minimum),
+            "pods": list(member.pods.values()),
+            "succeeded": list(member.succeeded.values()),
+        }
+        for member in job.root.walk()
+    ]
+    return {
+        **{name: getattr(job, name) for name in _PLAIN_FIELDS},
+        "end": job.end and tuple(job.end),
+        "queued_again": [tuple(span) for span in job.queued_again],
+        "members": members,
+    }

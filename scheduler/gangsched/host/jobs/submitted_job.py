@@ -1,0 +1,199 @@
+"""The record of one submitted job, and the rules for when it is queued and when it has ended.
+
+A job is a tree of groups, a PodGroup or a pod without a group. Times are in nanoseconds. ``JobRecords`` writes the
+records, and all other code only reads them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal, NamedTuple
+
+from attrs import define, field
+
+from gangsched.host.jobs.needs import meets_needs
+from gangsched_framework.job_rules import count_with_tasks
+from gangsched_framework.needs import NEEDS
+from gangsched_framework.objects import DEFAULT_QUEUE, EntityKey, Group, Pod
+
+JobOutcome = Literal["succeeded", "failed", "deleted"]
+COMPLETED, DELETED, POD_LOST = "Completed", "Deleted", "PodLost"
+"""The reasons of the ends that follow from a job's pods. A controller that ends a job gives its own reason."""
+_NEVER = -1
+
+
+class JobEnd(NamedTuple):
+    """When and how a job ended. ``reason`` is one word in the style of a condition's, such as ``DeadlineExceeded``."""
+
+    time: int
+    outcome: JobOutcome
+    reason: str
+
+
+class Span(NamedTuple):
+    """A period of time."""
+
+    start: int
+    end: int
+
+
+@define(eq=False, weakref_slot=False)
+class Member:
+    """One group of a job, or the pod of a job that has no group."""
+
+    key: EntityKey
+    job: SubmittedJob
+    group: Group | None = None
+    """Its latest object. It is None for a pod, and for a group that has only been named so far."""
+    is_deleted: bool = False
+    parent: Member | None = None
+    children: dict[EntityKey, Member] = field(factory=dict)
+    children_with_minimum: dict[EntityKey, None] = field(factory=dict)
+    """A child that has succeeded stays here after its deletion."""
+    pods: dict[str, Pod] = field(factory=dict)
+    """The pods that wait or run, with those that admission holds."""
+    running: int = 0
+    succeeded: dict[str, Pod] = field(factory=dict)
+    """As many of the pods that have succeeded as the minimum can use."""
+    has_minimum: bool = False
+
+    def walk(self) -> Iterator[Member]:
+        """Yield this member and all below it, each parent before its children."""
+        members = [self]
+        for member in members:
+            yield member
+            members.extend(member.children.values())
+
+    def any_pod(self) -> Pod | None:
+        """Return a pod at or below this member that waits or runs."""
+        for member in (self,) if self.pods else self.walk():
+            for pod in member.pods.values():
+                return pod
+        return None
+
+    def note_success(self, pod: Pod) -> None:
+        group = self.group
+        if group is None or len(self.succeeded) < group.required or _has_minimum_by_task(group):
+            self.succeeded[pod.key] = pod
+
+    def meets_minimum(self) -> bool:
+        """Return whether enough of its pods run or have succeeded, or enough of its children have their minimum."""
+        group, count = self.group, self.running + len(self.succeeded) + len(self.children_with_minimum)
+        if group is None:
+            return count > 0
+        if count < group.required:
+            return False
+        if self.children_with_minimum or not _has_minimum_by_task(group):
+            return True
+        pods = [*(pod for pod in self.pods.values() if pod.node_name), *self.succeeded.values()]
+        return count_with_tasks(group, pods) >= group.required and meets_needs(group, pods)
+
+
+def _has_minimum_by_task(group: Group) -> bool:
+    return bool(group.min_task_member) or NEEDS in group.annotations
+
+
+@define(eq=False, weakref_slot=False)
+class SubmittedJob:
+    """One submission of a job. A later job of the same name has another record, with another ``number``."""
+
+    number: int
+    root: Member = field(init=False)
+    queue: str = DEFAULT_QUEUE
+    priority: int = 0
+    """This and ``queue`` are those that its scheduler used until the job started."""
+    duration: int | None = None
+    """The longest duration that its root or one of its pods has."""
+    arrived: int | None = None
+    """When its first PodGroup came, or its pod if it has no group."""
+    started: int | None = None
+    """When it first had its minimum."""
+    has_minimum: bool = False
+    has_waiting_pods: bool = False
+    end: JobEnd | None = None
+    is_end_final: bool = False
+    """An end that only follows from the job's pods is taken back if the job gets more work, such as a completion."""
+
+    pods: int = 0
+    """How many of its pods wait or run."""
+    running: int = 0
+    lost: int = 0
+    last_success: int = _NEVER
+    last_removal: int = _NEVER
+    """When a pod was last deleted or lost before its end."""
+    last_cancellation: int = _NEVER
+    """Like ``last_removal``, but without the pods of a PodGroup in which nothing ran or had succeeded."""
+
+    queued_again: list[Span] = field(factory=list)
+    queued_since: int | None = None
+    """Since when it lacks its minimum again. That time counts as queued only if a pod waits now, or comes later."""
+    below_full_size: int = 0
+    below_full_size_since: int | None = None
+
+    def time_of(self, outcome: JobOutcome) -> int | None:
+        """Return when the job ended with this outcome, or None if it has not."""
+        return self.end.time if self.end is not None and self.end.outcome == outcome else None
+
+    def spans_queued(self, now: int) -> list[Span]:
+        """Return when the job waited for its minimum, up to ``now``.
+
+        The first span is the wait for its first start, and may be empty. Each later one follows the loss of a pod.
+        """
+        assert self.arrived is not None
+        if self.started is None:
+            return [Span(self.arrived, max(self.arrived, now if self.end is None else self.end.time))]
+        spans = [Span(self.arrived, self.started), *self.queued_again]
+        if self.queued_since is not None and self.queued_since < now and self.has_waiting_pods:
+            spans.append(Span(self.queued_since, now))
+        return spans
+
+    def time_below_full_size(self, now: int) -> int:
+        """Return how long the job has had its minimum while another of its pods waited or was lost, up to ``now``."""
+        since = self.below_full_size_since
+        return self.below_full_size + (0 if since is None else max(0, now - since))
+
+    def update(self, now: int) -> None:
+        """Bring the job's start, end and spans up to date with its pods."""
+        self.has_minimum = self.root.has_minimum
+        if self.started is None and self.has_minimum and not self.is_end_final:
+            self.started = now
+        if not self.is_end_final:
+            end = None if self.running else self._end_by_pods(now)
+            if end is None or self.end is None or end.outcome != self.end.outcome or self.last_success == now:
+                self.end = end
+        if self.started is not None:
+            self._update_spans(now)
+        self.has_waiting_pods = self.pods > self.running
+
+    def _update_spans(self, now: int) -> None:
+        is_active, has_waiting_pods = self.end is None, self.pods > self.running
+        is_short = is_active and not self.has_minimum
+        if self.queued_since is not None and (not is_short or (self.has_waiting_pods and not has_waiting_pods)):
+            if self.queued_since < now and (self.has_waiting_pods or self.has_minimum):
+                self.queued_again.append(Span(self.queued_since, now))
+            self.queued_since = None
+        if is_short and self.queued_since is None:
+            self.queued_since = now
+        if self.below_full_size_since is not None:
+            self.below_full_size += now - self.below_full_size_since
+        is_below_full_size = is_active and self.has_minimum and (has_waiting_pods or self.lost > 0)
+        self.below_full_size_since = now if is_below_full_size else None
+
+    def _end_by_pods(self, now: int) -> JobEnd | None:
+        """Return the end of a job in which no pod runs, or None if the job still waits."""
+        if self.last_success != _NEVER and self._has_done_its_work():
+            return JobEnd(now, "succeeded", COMPLETED)
+        has_no_pods_left = not self.pods and self.last_removal != _NEVER
+        if has_no_pods_left and self.lost and self.last_success >= self.last_removal:
+            return JobEnd(now, "failed", POD_LOST)
+        if has_no_pods_left or self.root.is_deleted:
+            return JobEnd(now, "deleted", POD_LOST if self.lost and not self.root.is_deleted else DELETED)
+        return None
+
+    def _has_done_its_work(self) -> bool:
+        """Return whether a job in which no pod runs has succeeded. An optional child that waits does not matter."""
+        if self.started is None or self.last_success < self.last_cancellation:
+            return False
+        if not self.has_minimum:  # it was scaled down, and the rest has succeeded
+            return not self.pods and not self.lost and self.last_success >= self.last_removal
+        return not self.pods or not any(member.pods and member.succeeded for member in self.root.walk())

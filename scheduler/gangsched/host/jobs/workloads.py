@@ -1,0 +1,288 @@
+"""Remembers the workloads of an engine: what each was expanded to, and how much of its work is done."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from attrs import evolve
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.admission import Admission
+from gangsched.host.jobs.owners import owner_keys
+from gangsched.host.jobs.removed_names import RemovedNames
+from gangsched.host.jobs.rollout import Plan, Rollout
+from gangsched.host.jobs.start_times import StartTimes
+from gangsched.manifests.dumps.facts import Facts, dig, has_server_uid, workload_key
+from gangsched.manifests.reading.context import Context
+from gangsched.manifests.reading.expansion import Earlier, Expansion, identity_of
+from gangsched.manifests.reading.succeeded import Succeeded
+from gangsched.manifests.workloads.job.status import COMPLETED, Ending
+from gangsched.manifests.workloads.keys import JOB
+from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched_framework.objects import ClusterObject, Group, Pod
+from gangsched_framework.saved_state import State
+
+_WHOLE_JOB = "*"
+"""A marker in the set of a job's succeeded pod names. It means that the whole job has finished."""
+
+
+class End(NamedTuple):
+    """When and how a workload has ended."""
+
+    time: int
+    how: Ending
+
+
+class Workloads:
+    """The workloads of one engine."""
+
+    def __init__(self, core: Scheduler, admission: Admission, context: Context) -> None:
+        self._core, self._admission, self._context = core, admission, context
+        self.kinds = context.kinds
+        self.applied: dict[str, Expansion] = {}
+        self._succeeded: dict[str, Succeeded] = {}
+        self.finished_pods: dict[str, Pod] = {}
+        """The pods of a dump that had ended already, by key. The core stores none, but a drain deletes them."""
+        self.suspended: dict[str, None] = {}
+        """The applied workloads whose pods are stopped and held."""
+        self.with_ended_pods: dict[str, None] = {}
+        """The jobs that may start another completion at the end of the current request."""
+        self.to_judge: dict[str, None] = {}
+        """The workloads that have changed, and may have ended."""
+        self.starts = StartTimes()
+        self.ends: dict[str, End] = {}
+        """An end is final. Its note outlives a Job that its TTL deletes, until the user deletes or applies the Job."""
+        self.removed_by: dict[str, str] = {}
+        """For each workload or bare pod of which a deadline, a TTL or a Job's rule has removed objects: that field."""
+        self.removed_names = RemovedNames()
+
+    def manifest(self, key: str) -> Mapping[str, Any] | None:
+        """The manifest of the applied or dumped workload ``Kind/namespace/name``. Do not change it."""
+        known = self.applied.get(key)
+        if known is not None and known.manifest:
+            return known.manifest
+        return Facts(self._context.facts).manifest(key)
+
+    def users_kinds(self) -> list[WorkloadKind]:
+        """The plugins' kinds of which there is an applied or dumped workload."""
+        if not self.kinds.of_users:
+            return []
+        applied, facts = {each.kind for each in self.applied.values()}, Facts(self._context.facts)
+        return [kind for kind in self.kinds.of_users if kind.name in applied or facts.keys(kind.name)]
+
+    def is_listed(self, pod: Pod) -> bool:
+        """Whether the input lists the pod itself, and no applied workload that creates it."""
+        return workload_key(pod) not in self.applied
+
+    def adopted(self) -> dict[str, Expansion]:
+        """The workloads that are known only from a dump or from their pods and groups. This reads every pod."""
+        world = self._core.world
+        objects: list[Pod | Group] = [*world.forest.groups(), *world.pods.values(), *self._admission.held.values()]
+        owned: dict[str, list[ClusterObject]] = {key: [] for key in self._succeeded}
+        for owner in world.selector_owners.values():
+            if not self.kinds.of_key(owner.kind).is_expanded:
+                owned[f"{owner.kind}/{owner.namespace}/{owner.name}"] = [owner]
+        for obj in objects:
+            for key in owner_keys(obj):
+                owned.setdefault(key, []).append(obj)
+        return {
+            key: Expansion(key, objects=tuple(members)) for key, members in owned.items() if key not in self.applied
+        }
+
+    def existing(self, objects: Iterable[ClusterObject]) -> list[ClusterObject]:
+        """The core's copies of a workload's objects. An object is left out if another owner has taken its name."""
+        pairs = ((obj, self._admission.known(obj)) for obj in objects)
+        return [now for obj, now in pairs if now and _same_owner(now, obj)]
+
+    def earlier(self, workload: Expansion) -> Earlier:
+        """The workload's current state, with its pods in the order to keep them.
+
+        As with upstream's ActivePods, scaling down removes pending pods first, then those that started last.
+        """
+        pods = [pod for pod in self.existing(workload.pods) if isinstance(pod, Pod)]
+        pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.status.start_time or 0, pod.creation_timestamp))
+        running: dict[str, list[Pod]] = {}
+        for pod in pods:
+            if pod.node_name and pod.owner:
+                running.setdefault(pod.owner[1], []).append(pod)
+        group = self._core.world.forest.group
+        dumped = {pod.name: pod for pod in pods if pod.group_key and has_server_uid(group(pod.group_key) or pod)}
+        return Earlier(workload, [pod.name for pod in pods], self.done(workload.key), dumped, running=running)
+
+    @property
+    def with_progress(self) -> Collection[str]:
+        """The keys of the workloads whose ended pods are counted."""
+        return self._succeeded.keys()
+
+    def done(self, key: str) -> Succeeded:
+        """The names of the workload's pods that have succeeded."""
+        return self._succeeded[key] if key in self._succeeded else Succeeded()
+
+    def _record_of(self, key: str) -> Succeeded:
+        return self._succeeded.setdefault(key, self.done(key))
+
+    def succeeded(self, pod: Pod) -> None:
+        """Remember that the pod's work is done, so that applying its job again does not repeat it."""
+        for done in self._records_of_ended(pod):
+            done.add(pod.name)
+
+    def abandon(self, pod: Pod) -> None:
+        """Remember that the pod is not created again, although its work is not done."""
+        for done in self._records_of_ended(pod):
+            done.abandon(pod.name)
+
+    def _records_of_ended(self, pod: Pod) -> Iterator[Succeeded]:
+        """Yield the record of each job of a pod that has ended for good, and mark those jobs as changed."""
+        for key in owner_keys(pod):
+            if (key in self.applied or key in self._succeeded) and not self.kinds.of_key(key).is_service:
+                self.with_ended_pods[key] = None
+                if key in self.applied or pod.key not in self.finished_pods:  # else its real controller judges
+                    self.to_judge[key] = None
+                yield self._record_of(key)
+
+    def note_loss(self, pod: Pod, *, is_replaced: bool) -> None:
+        """Mark the applied workload of a pod that has gone before its work was done."""
+        if (workload := self.applied.get(workload_key(pod))) is not None:
+            self.to_judge[workload.key] = None
+            if is_replaced and workload.skips_indexes:  # the new pod takes the lowest open index
+                self.with_ended_pods[workload.key] = None
+
+    def forget_success(self, pod: Pod) -> None:
+        """The pod's work has to be done again."""
+        for key in filter(self._succeeded.__contains__, owner_keys(pod)):
+            done = self._succeeded[key]
+            names, abandoned = ([name for name in each if name != pod.name] for each in (done, done.abandoned))
+            self._succeeded[key] = Succeeded(names, abandoned)
+
+    def note_dump(self, workloads: Mapping[str, bool], pods: Iterable[Pod]) -> None:
+        """Record the finished workloads and succeeded pods of a dump. ``workloads`` says whether each has finished."""
+        for key, finished in workloads.items():
+            if key not in self.applied and not self.kinds.of_key(key).is_service:
+                self._succeeded[key] = Succeeded([_WHOLE_JOB] if finished else [])
+        for pod in pods:
+            if pod.terminal:
+                self.finished_pods[pod.key] = pod
+            elif self.finished_pods:
+                self.finished_pods.pop(pod.key, None)
+            for key in owner_keys(pod):
+                if not self.kinds.of_key(key).is_service:
+                    done = self._record_of(key)
+                    if pod.status.phase == "Succeeded":
+                        done.add(pod.name)
+
+    def note_end(self, key: str, ending: Ending) -> None:
+        """Remember how the workload has ended, unless it had ended before. Applying it again then creates nothing."""
+        if key not in self.ends:
+            self.ends[key] = End(self._core.now, ending)
+            self.to_judge[key] = self.starts.changed[key] = None
+            self.with_ended_pods.pop(key, None)
+            self.suspended.pop(key, None)
+
+    def forget_end(self, key: str) -> None:
+        self.ends.pop(key, None)
+        if self.removed_by.pop(key, None):
+            self.removed_names.forget(key)
+
+    def note_removal(self, key: str, field: str, pods: Iterable[Pod] = (), applied: Expansion | None = None) -> None:
+        """Remember that ``field`` removes these pods with their groups, and the objects of ``applied``."""
+        self.removed_by[key] = field
+        forest = self._core.world.forest
+        for pod in pods:
+            groups = (pod.group_key, forest.root(pod.group_key)) if pod.group_key and pod.workload else ()
+            self.removed_names.add(key, (pod, *filter(None, map(forest.group, filter(None, groups)))))
+        if applied is not None:
+            self.removed_names.add(key, applied.objects)
+            if applied.kind == JOB:
+                is_indexed = dig(applied.manifest, "spec", "completionMode") == "Indexed"
+                self.removed_names.add_pods_of_job(key, is_indexed=is_indexed)
+
+    def why_removed(self, remover: str) -> str:
+        return f"it is gone already, after the {self.removed_by[remover]} of {remover}"
+
+    def finished(self, key: str, ending: Ending = COMPLETED) -> None:
+        """Remember that the job is over, and that none of its objects is left."""
+        if not self.kinds.of_key(key).is_service:
+            self.note_end(key, ending)
+            self.with_ended_pods.pop(key, None)
+            self._succeeded[key] = Succeeded([_WHOLE_JOB])
+            if key in self.applied:
+                self.applied[key] = evolve(self.applied[key], objects=())
+
+    def is_finished(self, key: str) -> bool:
+        return _WHOLE_JOB in self._succeeded.get(key, ())
+
+    def has_succeeded_pods(self, key: str) -> bool:
+        return bool(self._succeeded.get(key))
+
+    def forget(self, key: str) -> None:
+        self.applied.pop(key, None)
+        self._succeeded.pop(key, None)
+        self.forget_end(key)
+        self.suspended.pop(key, None)
+
+    def plan(self, old: Expansion, new: Expansion, plan: Plan) -> None:
+        """Add the update of one workload to ``plan``. Changes nothing. Raises InputError for a forbidden update."""
+        done = self.done(new.key)
+        if _WHOLE_JOB in done or new.key in self.ends:
+            plan.kept.update(dict.fromkeys(map(identity_of, new.objects)))
+            plan.records[new.key] = evolve(old, manifest=old.manifest and new.manifest)  # its TTL may still change
+            plan.warnings.append(f"{new.key}: it has finished; delete it first to run it again")
+        else:
+            is_suspended = self.is_or_was_suspended(new.key)
+            existing, held = self.existing(old.objects), self._admission.held
+            kind = self.kinds.of_key(new.key)
+            Rollout(kind, old, new, existing, done, held, plan, is_suspended=is_suspended).add_to_plan()
+
+    def is_or_was_suspended(self, key: str) -> bool:
+        """Whether the workload is suspended before or after the update that has just been read."""
+        return key in self.suspended or key in self._context.holds.suspended
+
+    def clashes(self, new: Expansion, plan: Plan) -> Iterator[str]:
+        """Warn about object names that another owner already uses.
+
+        A real controller would fail, or choose another name.
+        """
+        deleted = set(map(identity_of, plan.deleted))
+        for obj in new.objects:
+            now = self._admission.known(obj) if identity_of(obj) not in deleted else None
+            if isinstance(now, Pod) or (isinstance(now, Group) and now.workload):
+                if set(owner_keys(now)).isdisjoint(owner_keys(obj)):
+                    owner = workload_key(now) or "another manifest"
+                    yield f"{new.key}: it takes over {type(obj).__name__} {obj.name} from {owner}; rename one of them"
+
+    def export_state(self) -> State:
+        return {
+            "applied": {key: _fixed(workload) for key, workload in self.applied.items()},
+            "held": self._admission.held.copy(),
+            "finished_pods": self.finished_pods.copy(),
+            "first_pods": self._admission.first_pods.copy(),
+            "succeeded": {key: done.names.copy() for key, done in self._succeeded.items()},
+            "abandoned": {key: done.abandoned.copy() for key, done in self._succeeded.items() if done.abandoned},
+            "ends": {key: (end.time, *end.how) for key, end in self.ends.items()},
+            "removed_by": self.removed_by.copy(),
+            "removed_names": self.removed_names.export_state(),
+            "to_judge": self.to_judge.copy(),
+        }
+
+    def restore_state(self, state: State | None) -> None:
+        """Restore the workloads. If a checkpoint has none, they are rebuilt from the owners of its pods."""
+        self.applied.update(self.adopted() if state is None else state["applied"])
+        state = state or {}
+        succeeded, abandoned = state.get("succeeded", {}), state.get("abandoned", {})
+        self._succeeded = {key: Succeeded(names, abandoned.get(key, ())) for key, names in succeeded.items()}
+        self.ends = {key: End(time, Ending(*how)) for key, (time, *how) in state.get("ends", {}).items()}
+        self.removed_by, self.to_judge = dict(state.get("removed_by", {})), dict(state.get("to_judge", {}))
+        self.removed_names = RemovedNames(state.get("removed_names"))
+        self.finished_pods = dict(state.get("finished_pods", {}))
+        self._admission.restore(state.get("held", {}), state.get("first_pods", {}))
+
+
+def _fixed(workload: Expansion) -> Expansion:
+    """The objects of a Job that starts later completions are a view, which changes with them."""
+    return workload if isinstance(workload.objects, tuple) else evolve(workload, objects=tuple(workload.objects))
+
+
+def _same_owner(now: ClusterObject, made: ClusterObject) -> bool:
+    same = getattr(now, "workload", None) == getattr(made, "workload", None)
+    return same or not set(owner_keys(now)).isdisjoint(owner_keys(made))

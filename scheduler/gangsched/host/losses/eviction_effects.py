@@ -1,0 +1,91 @@
+"""What the simulation's evictions have done to pods and workloads. ``Victims`` writes it, and answers read it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from gangsched.host.jobs.owners import owner_chain, top_owner_key
+from gangsched.host.jobs.workloads import Workloads
+from gangsched.host.losses.reactions import caveat_line
+from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.saved_state import State
+
+EVICTION_API = EntityKey("api/eviction")
+"""Stands for the preemptor of a pod that the user has evicted."""
+
+
+class Removal(NamedTuple):
+    """The latest time that the simulation has taken a pod from its node."""
+
+    time: int
+    node: str
+    by: str
+    """The preemptor, ``node/NAME`` for a drain, ``EVICTION_API``, or a LocalQueue.
+
+    It is ``exit/CODE`` if the pod has failed, and '' if its node has.
+    """
+    is_suspended: bool
+    rule: str = ""
+    reaction: str = ""
+    group: str = ""
+    """The key of the pod's group, if it had one."""
+
+
+class EvictionEffects:
+    """Workloads are keyed by ``Kind/namespace/name``."""
+
+    def __init__(self, workloads: Workloads) -> None:
+        self._workloads = workloads
+        self.failed: dict[str, str] = {}
+        """The workloads that an eviction has ended, each with a sentence that says why."""
+        self.restarted: dict[str, str] = {}
+        """The workloads that have restarted more than a victim, each with a sentence on the latest time."""
+        self.explanations: dict[str, str] = {}
+        """For the workloads of ``failed`` and ``restarted``, what their rule says."""
+        self.caveats: dict[str, str] = {}
+        """The workloads that have lost a pod and may really react in another way, each with the reason."""
+        self.removals: dict[str, dict[str, Removal]] = {}
+        """By ``holder_of`` the pod, and then by the pod's key. ``why`` tells from them what happened."""
+
+    def forget_workload(self, key: str) -> None:
+        for table in (self.failed, self.restarted, self.explanations, self.caveats):
+            table.pop(key, None)
+        self.removals.pop(key, None)
+
+    def keys_of(self, pods: Iterable[Pod]) -> list[str]:
+        """The keys under which ``failed``, ``restarted`` and ``caveats`` may have the workloads of these pods."""
+        has_any = self.failed or self.restarted or self.caveats
+        return list(dict.fromkeys(key for pod in pods for key in owner_chain(pod))) if has_any else []
+
+    def has_ended(self, pod: Pod) -> bool:
+        """Whether the pod's workload has failed, and starts no more pods."""
+        return any(key in self.failed and self._workloads.is_finished(key) for key in self.keys_of([pod]))
+
+    def caveat_lines(self, pods: Iterable[Pod] | None = None) -> list[str]:
+        """One line for each caveat, with the workloads that it is about. ``pods`` limits it to their workloads."""
+        keys_by_caveat: dict[str, list[str]] = {}
+        for key in self.caveats if pods is None else filter(self.caveats.__contains__, self.keys_of(pods)):
+            keys_by_caveat.setdefault(self.caveats[key], []).append(key)
+        return [caveat_line(keys, caveat) for caveat, keys in keys_by_caveat.items()]
+
+    def export_state(self) -> State:
+        return {
+            "failed": self.failed.copy(),
+            "restarted": self.restarted.copy(),
+            "explanations": self.explanations.copy(),
+            "caveats": self.caveats.copy(),
+            "removals": [(key, pod, *each) for key, pods in self.removals.items() for pod, each in pods.items()],
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.failed, self.restarted = dict(state["failed"]), dict(state.get("restarted", {}))
+        self.explanations, self.caveats = dict(state.get("explanations", {})), dict(state.get("caveats", {}))
+        self.removals = {}
+        for key, pod, *fields in state.get("removals", ()):
+            self.removals.setdefault(key, {})[pod] = Removal(*fields)
+
+
+def holder_of(pod: Pod) -> str:
+    """The key of the pod's highest owner, or its own key ``Pod/namespace/name``."""
+    return top_owner_key(pod) or f"Pod/{pod.key}"

@@ -1,0 +1,422 @@
+"""Decides what becomes of the scheduler's victims once they have left their nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from attrs import evolve, frozen
+
+from gangsched.host.daemon_sets import pinned
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.job_records import JobRecords
+from gangsched.host.jobs.needs import meets_needs
+from gangsched.host.jobs.owners import owner_chain, top_owner_key
+from gangsched.host.jobs.submitted_job import POD_LOST
+from gangsched.host.jobs.workloads import Workloads
+from gangsched.host.losses.eviction_effects import EvictionEffects, Removal, holder_of
+from gangsched.host.losses.pod_failure import JOB_DEADLINE, PodFailure
+from gangsched.host.losses.reactions import Reactions
+from gangsched.host.losses.stopped_gangs import highest_stopped_group
+from gangsched.host.options import Returning
+from gangsched.manifests.dumps.facts import OF_DUMPED, stands_for_dumped
+from gangsched.manifests.workloads.daemon_set import is_daemon
+from gangsched.manifests.workloads.deadlines import caveat_on_deadline
+from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED, Ending
+from gangsched.manifests.workloads.lost_pods import RETRIES, SIGTERM_EXIT, Reaction
+from gangsched_framework.durations import DURATION
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import EntityKey, Group, Pod, PodStatus
+from gangsched_framework.saved_state import State
+
+_REPEATS_FINISHED_PODS = (
+    "its pods that had succeeded do not run again in the simulation, but a real restart may repeat them"
+)
+
+
+@frozen
+class Outcome:
+    """The effects of one eviction.
+
+    The victim, and the pods that restart or fail with it, are in ``replaced`` or ``lost``.
+    """
+
+    replaced: Sequence[Pod] = ()
+    lost: Sequence[Pod] = ()
+    readmitted: EntityKey | None = None
+    """The PodGroup of a Volcano Job that restarts as a whole, and so must be admitted again."""
+    ends_job: bool = False
+    ended_roots: Sequence[EntityKey] = ()
+    had_failed: bool = False
+    """Whether the job had failed before, and only kept its pods."""
+    reason: str = POD_LOST
+    """With ``ends_job``: the reason for the job's record."""
+
+
+class _Timeout(NamedTuple):
+    """The time at which a workload reacts again, if the replacement of its lost pod still has no node."""
+
+    time: int
+    uid: str
+    """The uid of the replacement."""
+    node_failed: bool
+    failure: tuple[int, bool, bool] | None = None
+    """The fields of a ``PodFailure``, if the pod has failed."""
+
+
+class Victims:
+    """Tracks each victim from the eviction until it has left its node, which a custom ``Host.evict`` may delay."""
+
+    def __init__(self, jobs: JobIndex, workloads: Workloads, records: JobRecords) -> None:
+        self._jobs, self._workloads, self._records = jobs, workloads, records
+        self.returning: Returning = "controlled"
+        self.jobs_may_fail = True
+        self.count = 0
+        self.effects = EvictionEffects(workloads)
+        self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # by pod key: the victim and its preemptor
+        self._gone: dict[str, None] = {}
+        self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
+        self._reactions = Reactions(workloads, self._pods_of)
+        self._timeouts: dict[str, _Timeout] = {}  # by pod key
+
+    def __contains__(self, key: str) -> bool:
+        return key in self._leaving
+
+    def add(self, victim: Pod, by: EntityKey, *, is_suspended: bool = False) -> None:
+        """Record an eviction. ``is_suspended`` means that the job was suspended, which does not count as a failure."""
+        if is_suspended:
+            self._suspended[victim.key] = victim.uid
+        self.count += 1
+        self._leaving[victim.key] = victim, by
+        self._note_removal(victim, str(by), is_suspended=is_suspended)
+
+    def add_finished(self, pod: Pod, by: EntityKey) -> None:
+        """Record the deletion of a finished pod that its controller creates again. It has left its node already."""
+        self._workloads.forget_success(pod)
+        self.add(pod, by)
+        self.note_left(pod.key)
+
+    def _note_removal(self, pod: Pod, by: str, *, is_suspended: bool = False) -> None:
+        removal = Removal(self._jobs.core.now, pod.node_name, by, is_suspended, group=str(pod.group_key or ""))
+        self.effects.removals.setdefault(holder_of(pod), {})[pod.key] = removal
+
+    def note_left(self, key: str) -> None:
+        """Note that a pod has left its node. It need not be a victim."""
+        if key in self._leaving:
+            self._gone[key] = None
+
+    def forget(self, key: str) -> None:
+        """The pod must not come back: it has ended, or its job is deleted."""
+        self._leaving.pop(key, None)
+        self._gone.pop(key, None)
+
+    def forget_workload(self, key: str) -> None:
+        self._reactions.used.pop(key, None)
+        self.effects.forget_workload(key)
+
+    def used_by(self, key: str) -> Mapping[str, int]:
+        """The workload's counters, as ``LostPod.used``."""
+        return self._reactions.used.get(key, {})
+
+    def note_stopped(self, pod: Pod) -> None:
+        """Note that the pod's own controller has stopped it."""
+        self._reactions.forget_failures_of_index(pod)
+
+    @property
+    def awaits_reaction(self) -> bool:
+        """Whether ``take_gone`` or ``take_timed_out`` may have anything to yield."""
+        return bool(self._gone or self._timeouts)
+
+    def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
+        """Yield the victims that have left their nodes, sorted by name, each with its preemptor."""
+        for key in sorted(self._gone):
+            if key in self._gone:  # an earlier victim's restart may have removed it
+                victim = self._leaving[key]
+                self.forget(key)
+                yield victim
+
+    def outcome_of(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
+        """What the eviction of ``victim`` causes.
+
+        ``timed_root`` is the root of the victim's job, if the clock runs that job as a whole.
+        """
+        is_suspended = self._suspended.pop(victim.key, None) == victim.uid
+        if self.returning == "none":
+            return self._without_return(victim, timed_root)
+        if self.returning == "controlled" and not has_controller(victim):
+            return Outcome(lost=[victim])
+        if is_suspended:
+            self.note_stopped(victim)
+            return self._abandon(victim) if self._is_winding_down(victim) else Outcome(replaced=[victim])
+        return self._by_rules(victim, runs_as_a_whole=timed_root is not None)
+
+    def outcome_of_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome when the pod has failed. It is no victim, so a replay's options for victims do not apply."""
+        if not has_controller(pod):
+            return self._without_return(pod, None)
+        return self._by_rules(pod, PodFailure.of(pod), runs_as_a_whole=timed_root is not None)
+
+    def _is_winding_down(self, pod: Pod) -> bool:
+        """Whether the pod's workload has had the success after which it creates no pod."""
+        key, workloads = top_owner_key(pod), self._workloads
+        manifest = workloads.manifest(key) if self.jobs_may_fail and workloads.done(key).has_success else None
+        return manifest is not None and workloads.kinds.of_key(key).stops_at_first_success(manifest)
+
+    def _abandon(self, pod: Pod) -> Outcome:
+        self._workloads.abandon(pod)
+        return Outcome(lost=[pod])
+
+    def outcome_of_pod_deadline(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome when a pod fails at its own deadline. Only an active workload of the input replaces it."""
+        workloads = self._workloads
+        owner = next(filter(workloads.manifest, owner_chain(pod)), "")
+        if owner and owner not in workloads.ends and not workloads.is_finished(owner):
+            outcome = self.outcome_of_failure(pod, timed_root)
+        else:
+            outcome = self._without_return(pod, timed_root)
+        return evolve(outcome, reason=DEADLINE_EXCEEDED.reason)
+
+    def outcome_of_job_deadline(self, pod: Pod) -> Outcome:
+        """The outcome for the workload that has created the pod's Job, when that Job fails at its deadline."""
+        self.count += 1  # the count makes the replacements' uids unique
+        self._note_removal(pod, JOB_DEADLINE)
+        failure = PodFailure(SIGTERM_EXIT, is_disrupted=False, is_deleted=True, is_past_deadline=True)
+        return evolve(self._by_rules(pod, failure, runs_as_a_whole=False), reason=DEADLINE_EXCEEDED.reason)
+
+    def outcome_of_end(self, key: str, ending: Ending) -> Outcome:
+        """Record that one of the workload's own rules ends it now. The pods that it has left are ``lost``."""
+        workloads, effects, had_failed = self._workloads, self.effects, key in self.effects.failed
+        manifest = workloads.manifest(key)
+        keeps_pods = workloads.kinds.of_key(key).keeps_pods_after_end(manifest)
+        if ending.state == "failed":
+            effect = "but its pods stay" if keeps_pods else "so no pod of it returns"
+            effects.failed[key] = f"{key}: it has failed ({ending.rule}), {effect}"
+            effects.explanations[key] = ending.text
+            effects.restarted.pop(key, None)
+        if keeps_pods:
+            workloads.note_end(key, ending)
+            return Outcome(had_failed=had_failed)
+        if caveat := caveat_on_deadline(manifest):
+            effects.caveats[key] = caveat
+        # A pod that somebody else has deleted leaves in its own time.
+        pods = [pod for pod in self._jobs.pods_of_owner(key) if not pod.deleting or pod.key in self]
+        roots = self._groups_to_remove(key, pods)
+        workloads.finished(key, ending)
+        return Outcome(lost=pods, ends_job=bool(pods), ended_roots=roots, had_failed=had_failed, reason=ending.reason)
+
+    def _groups_to_remove(self, key: str, pods: Iterable[Pod]) -> list[EntityKey]:
+        """The root groups of the workload's last pods, and the groups that it has created for earlier ones."""
+        applied = self._workloads.applied.get(key)
+        own = (
+            obj.key for obj in self._workloads.existing(applied.objects if applied else ()) if isinstance(obj, Group)
+        )
+        return list(dict.fromkeys((*filter(None, map(self._jobs.root_of, pods)), *own)))
+
+    def outcome_of_node_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome when the pod's node fails.
+
+        Its workload's rules come first. Then its gang stops, and each group above that falls below its minimum.
+        """
+        self.count += 1  # the count makes the replacements' uids unique
+        self._note_removal(pod, "")
+        if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
+            top, gang = self._stopping_with(pod, ())
+            if top != self._jobs.root_of(pod):
+                return Outcome(lost=gang)
+            return Outcome(lost=gang, ends_job=True, ended_roots=[] if top is None else [top])
+        outcome = self._by_rules(pod, runs_as_a_whole=timed_root is not None, node_failed=True)
+        _, gang = self._stopping_with(pod, (*outcome.replaced, *outcome.lost))
+        lost = {each.key for each in outcome.lost}
+        running = (each for each in gang if each.node_name and each.key not in lost)
+        replaced = {each.key: each for each in (*running, *outcome.replaced)}  # the gang's pods keep their order
+        return evolve(outcome, replaced=list(replaced.values()))
+
+    def _stopping_with(self, pod: Pod, by_rules: Iterable[Pod]) -> tuple[EntityKey | None, list[Pod]]:
+        """Return the highest group that stops with the pod's node, and the pods that stop."""
+        if (root := self._jobs.root_of(pod)) is None:
+            return None, [pod]
+        pods = self._jobs.by_job().pods(str(root))
+        if root == pod.group_key:
+            return root, pods
+        forest = self._jobs.core.world.forest
+        top = highest_stopped_group(forest, self._records, pod, {each.key for each in by_rules})
+        leaves = {top, *forest.leaves_below(top)}
+        return top, [each for each in pods if each.group_key in leaves]
+
+    def _by_rules(
+        self,
+        victim: Pod,
+        failure: PodFailure | None = None,
+        *,
+        runs_as_a_whole: bool,
+        node_failed: bool = False,
+        timed_out: bool = False,
+    ) -> Outcome:
+        """The outcome that the rules of the victim's workload give."""
+        key, reaction = self._reactions.ask(victim, failure, node_failed=node_failed, timed_out=timed_out)
+        may_fail = self.jobs_may_fail or failure is not None
+        self._note_reaction(victim, key, reaction, may_fail=may_fail)
+        cause = f"{key}: the {'loss' if node_failed else 'failure' if failure else 'eviction'} of {victim.name}"
+        if reaction.fails and may_fail:
+            # A job that runs as a whole would never end without its lost pod.
+            if reaction.keeps_pods and not runs_as_a_whole:
+                return self._failure_of_one_pod(victim, key, reaction, cause)
+            return self._failure(victim, key, reaction, cause)
+        if reaction.abandons_pod and may_fail:
+            if runs_as_a_whole and reaction.keeps_pods:
+                return self._failure(victim, key, reaction, cause)
+            return self._abandon(victim)
+        if reaction.timeout and not timed_out:
+            time = self._jobs.core.now + reaction.timeout
+            saved = None if failure is None else (failure.exit_code, failure.is_disrupted, failure.is_deleted)
+            self._timeouts[victim.key] = _Timeout(time, self._next_uid(victim), node_failed, saved)
+        return self._restart(victim, key, reaction, cause)
+
+    def _note_reaction(self, victim: Pod, key: str, reaction: Reaction, *, may_fail: bool) -> None:
+        """Record for the report which rule of the workload ``key`` applies to the victim, and that rule's caveats."""
+        removals = self.effects.removals.get(holder_of(victim), {})
+        if victim.key in removals and (may_fail or not (reaction.fails or reaction.abandons_pod)):
+            removals[victim.key] = removals[victim.key]._replace(rule=reaction.rule, reaction=reaction.text)
+        if self.returning == "controlled":  # a trace need not hold the workloads of its pods
+            self.effects.caveats.update(self._reactions.unread(victim, key))
+        if reaction.caveat and may_fail:
+            self.effects.caveats[key] = reaction.caveat
+
+    def _restart(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
+        """Return the outcome in which the workload ``key`` replaces the victim and the pods that restart with it."""
+        others = [pod for pod in reaction.restarts if pod.key != victim.key]
+        if reaction.restarts:
+            now = self._jobs.core.now
+            self._workloads.starts.restart(key, reaction.restarts, now, children_only=not reaction.resets_deadline)
+        if others:
+            self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
+            self.effects.explanations[key] = reaction.text
+            if self._workloads.has_succeeded_pods(key):
+                self.effects.caveats.setdefault(key, _REPEATS_FINISHED_PODS)
+        return Outcome(replaced=[victim, *others], readmitted=victim.group_key if reaction.recreates_group else None)
+
+    def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
+        """The outcome if victims are not replaced.
+
+        A job that runs as a whole ends below its minimum, or it would hold its nodes for ever. In any other job that
+        fails, the remaining pods run on.
+        """
+        forest, root_key = self._jobs.core.world.forest, timed_root or self._jobs.root_of(victim)
+        root = None if root_key is None else forest.group(root_key)
+        is_short = root is not None and not (
+            has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key)))
+            and meets_needs(root, forest.pods(root.key).values())
+        )
+        if timed_root is None:
+            is_alone = victim.group_key is None and victim.workload is None
+            leaves_work_undone = DURATION in victim.annotations
+            if leaves_work_undone:
+                self._workloads.abandon(victim)  # or its Job would create it again, with its next completion
+            return Outcome(lost=[victim], ends_job=is_short or is_alone or leaves_work_undone)
+        if not is_short:
+            return Outcome(lost=[victim])
+        return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[timed_root])
+
+    def _failure(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
+        pods, had_failed = self._pods_of(victim, key), key in self.effects.failed
+        roots, ending = self._groups_to_remove(key, pods), Ending("failed", reaction.rule, reaction.text)
+        self._workloads.note_end(key, ending)
+        self._workloads.finished(key, ending)
+        self.effects.failed[key] = f"{cause} ends it ({reaction.rule}), so no pod of it returns"
+        self.effects.explanations[key] = reaction.text
+        self.effects.restarted.pop(key, None)
+        return Outcome(lost=pods, ends_job=True, ended_roots=roots, had_failed=had_failed)
+
+    def _failure_of_one_pod(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
+        had_failed = key in self.effects.failed
+        self._workloads.abandon(victim)
+        if not reaction.abandons_pod:
+            self._workloads.note_end(key, Ending("failed", reaction.rule, reaction.text))
+        self.effects.failed[key] = f"{cause} fails it ({reaction.rule}); that pod does not return, and the others stay"
+        self.effects.explanations[key] = reaction.text
+        return Outcome(lost=[victim], ends_job=True, had_failed=had_failed)
+
+    def _pods_of(self, victim: Pod, key: str) -> list[Pod]:
+        """The pods of the victim's owner ``key``, with the victims that have left."""
+        top = top_owner_key(victim)
+        pods = self._with_victims(victim, top_owner_key, self._jobs.by_top_owner().pods(top))
+        return pods if key == top else [pod for pod in pods if key in owner_chain(pod)]
+
+    def _pods_of_workload(self, victim: Pod) -> list[Pod]:
+        """The pods of the victim's workload or tree, with the victims that have left."""
+        name_of = self._jobs.workload_name_of
+        return self._with_victims(victim, name_of, self._jobs.by_workload().pods(name_of(victim)))
+
+    def _with_victims(self, victim: Pod, name_of: Callable[[Pod], str], remaining: Iterable[Pod]) -> list[Pod]:
+        """The victim, the other victims of the same ``name_of`` that have left, and the ``remaining`` pods."""
+        name, gone = name_of(victim), (self._leaving[key][0] for key in sorted(self._gone))
+        others = [pod for pod in gone if name_of(pod) == name]
+        return [victim, *others, *(pod for pod in remaining if pod.key != victim.key)]
+
+    def replacement(self, old: Pod) -> Pod:
+        """A pending copy of ``old`` with a new uid. It keeps the name, so that users can follow it."""
+        new = evolve(
+            old,
+            uid=self._next_uid(old),
+            creation_timestamp=max(self._jobs.core.now, old.creation_timestamp),
+            deletion_timestamp=None,
+            generation=1,
+            node_name="",
+            status=PodStatus(),
+        )
+        return pinned(new, old.node_name) if is_daemon(old) and old.node_name else new
+
+    def _next_uid(self, old: Pod) -> str:
+        return f"Pod|{old.key}#restart-{self.count}{OF_DUMPED if stands_for_dumped(old) else ''}"
+
+    # --- timeouts -----------------------------------------------------------------------------------------------------
+
+    def next_timeout(self) -> int | None:
+        """The time at which the next timeout fires. A timeout ends when its pod is bound, replaced or deleted."""
+        if not self._timeouts:
+            return None
+        for key, timeout in list(self._timeouts.items()):
+            if (pod := self._jobs.pod(key)) is None or pod.uid != timeout.uid or pod.node_name:
+                del self._timeouts[key]
+        return min((timeout.time for timeout in self._timeouts.values()), default=None)
+
+    def take_timed_out(self) -> Iterator[tuple[Pod, Outcome]]:
+        """Yield each replacement whose timeout has passed, with what that causes. Carry it out before the next."""
+        while (time := self.next_timeout()) is not None and time <= self._jobs.core.now:
+            key = min(key for key, timeout in self._timeouts.items() if timeout.time == time)
+            timeout, pod = self._timeouts.pop(key), self._jobs.pod(key)
+            assert pod is not None
+            self.count += 1  # the count makes the replacements' uids unique
+            failure, node_failed = timeout.failure and PodFailure(*timeout.failure), timeout.node_failed
+            yield pod, self._by_rules(pod, failure, runs_as_a_whole=False, node_failed=node_failed, timed_out=True)
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {
+            "returning": self.returning,
+            "jobs_may_fail": self.jobs_may_fail,
+            "count": self.count,
+            "leaving": self._leaving.copy(),
+            "gone": self._gone.copy(),
+            "suspended": self._suspended.copy(),
+            "evictions": self._reactions.used.copy(),
+            **self.effects.export_state(),
+            "timeouts": {key: tuple(timeout) for key, timeout in self._timeouts.items()},
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.returning, self.count = state["returning"], state["count"]
+        self.effects.restore_state(state)
+        # A checkpoint of 0.3.0 has one count for each workload.
+        counts = state["evictions"].items()
+        self._reactions.used = {key: {RETRIES: used} if isinstance(used, int) else used for key, used in counts}
+        self._timeouts = {key: _Timeout(*fields) for key, fields in state.get("timeouts", {}).items()}
+        self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
+        self._suspended, self.jobs_may_fail = dict(state.get("suspended", {})), state.get("jobs_may_fail", True)
+
+
+def has_controller(pod: Pod) -> bool:
+    """Whether a controller would replace the pod. A mirror pod is owned by its Node, which does not count."""
+    owner = pod.owner or pod.workload
+    return owner is not None and owner[0] != "Node"

@@ -1,0 +1,1 @@
+"""How the ``ApiServer`` reads a request, finds its objects and works out what it changes."""

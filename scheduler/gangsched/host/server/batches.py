@@ -1,0 +1,135 @@
+"""Works out what applying some objects and workloads together changes, before the ``ApiServer`` changes anything."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Container, Iterable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from itertools import islice
+
+from attrs import Factory, define
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.jobs.owners import owner_keys
+from gangsched.host.jobs.rollout import Plan
+from gangsched.host.jobs.workloads import Workloads
+from gangsched.host.server.server_objects import as_reported, displaces, uid_on_server
+from gangsched.host.server.sources import collecting
+from gangsched.host.server.updates import merged
+from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
+from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Identity, identity_of
+from gangsched_framework.objects import ClusterObject, Pod
+
+
+@define
+class Batch:
+    """Objects to apply together. Each has a flag: True replaces the known object whole, False updates it."""
+
+    plan: Plan
+    """What becomes of the objects of the workloads that exist already."""
+    read: Expansions
+    """The workloads that were read for this batch."""
+    entries: list[tuple[ClusterObject, bool]] = Factory(list)
+    is_resubmission: bool = False
+    """Whether a workload that exists is deleted and created again."""
+    watched: Container[Identity] = ()
+    """The objects that came as events of a watch."""
+
+    def add(self, objects: Iterable[ClusterObject], *, replace: bool = False) -> None:
+        self.entries += ((obj, replace) for obj in objects)
+
+    def is_reported(self, obj: ClusterObject) -> bool:
+        """Whether an API server reports the object. What a user resubmits is a manifest, even if it has a uid."""
+        return not self.is_resubmission and (bool(uid_on_server(obj)) or identity_of(obj) in self.watched)
+
+    def is_kept(self, obj: ClusterObject) -> bool:
+        """Whether the plan leaves this expanded object unapplied.
+
+        A pod or group with its own manifest is always applied.
+        """
+        kept = self.plan.kept
+        return bool(kept) and getattr(obj, "workload", None) is not None and identity_of(obj) in kept
+
+
+@contextmanager
+def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmit: bool) -> Iterator[Batch]:
+    """Yield an empty batch, and complete its plan when the block ends. Raises InputError if an update is refused."""
+    adopted, context = cache(workloads.adopted), decoder.context
+
+    def known(key: str) -> Expansion | None:
+        return workloads.applied.get(key) or (
+            adopted().get(key) if context.has_cluster_pods or Facts(context.facts).is_dump else None
+        )
+
+    def earlier(key: str) -> Earlier:
+        return workloads.earlier(old) if not resubmit and (old := known(key)) else Earlier()
+
+    plan, read = Plan(), Expansions(earlier)
+    batch = Batch(plan, read, is_resubmission=resubmit)
+    with decoder.reverting_classes() as earlier_facts:
+        with collecting(decoder, read):
+            yield batch
+        for key, new in read.latest.items():
+            plan.records[key] = new
+            if (old := known(key)) and resubmit:
+                plan.deleted += workloads.existing(old.objects)
+            elif old:
+                with read.locating(new.objects):
+                    workloads.plan(old, new, plan)
+                if plan.records[key].manifest is None:  # it has finished, so the dump still describes it
+                    Facts(context.facts).restore_object(key, earlier_facts.get(key, {}))
+            plan.warnings += islice(workloads.clashes(new, plan), 1)
+        batch.entries = _without_superseded(batch.entries, read)
+        _plan_updates(core, batch)
+    plan.warnings += _also_dumped(batch.entries, read)
+
+
+def _plan_updates(core: Scheduler, batch: Batch) -> None:
+    """Work out what each known object becomes that its server reports again.
+
+    Raises InputError if the API server would refuse one of the updates.
+    """
+    entries, plan, read = batch.entries, batch.plan, batch.read
+    latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))
+    for index, (obj, replace) in enumerate(() if all(replace for _, replace in entries) else entries):
+        if not batch.is_kept(obj):
+            known = None if replace else latest.get(identity_of(obj), core.known(obj))
+            new = obj
+            if known is not None:
+                with read.locating([obj]):
+                    if batch.is_reported(obj):
+                        new = as_reported(core, known, obj)
+                        entries[index] = new, True
+                        if displaces(known, obj):
+                            plan.deleted.append(known)
+                    else:
+                        new = merged(known, obj)
+            latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
+
+
+def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) -> list[str]:
+    """Warn about workloads whose dumped pods are in the same batch. Such a workload does not adopt those pods."""
+    pods = (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)) if read.latest else ()
+    keys = dict.fromkeys(key for pod in pods if not pod.terminal for key in owner_keys(pod) if key in read.latest)
+    return [
+        f"{key}: its pods in the dump stay beside the new ones; "
+        "apply it afterwards in a separate call, or use whatif --add"
+        for key in keys
+    ]
+
+
+def _without_superseded(
+    entries: list[tuple[ClusterObject, bool]], read: Expansions
+) -> list[tuple[ClusterObject, bool]]:
+    """``entries`` without the objects of workloads that occur again later in the same batch."""
+    surplus = Counter(identity_of(obj) for each in read.superseded for obj in each.objects)
+    if not surplus:
+        return entries
+    left = []
+    for entry in entries:
+        surplus[identity_of(entry[0])] -= 1
+        if surplus[identity_of(entry[0])] < 0:
+            left.append(entry)
+    return left

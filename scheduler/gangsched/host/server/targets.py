@@ -1,0 +1,155 @@
+"""Finds the objects and workloads that a request to delete, finish, fail or evict means."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+
+from attrs import Factory, define
+
+from gangsched.documents.errors import invalid
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.admission import Admission
+from gangsched.host.jobs.workloads import Workloads
+from gangsched.host.server.lookup import Found, find, find_of_kueue, name_of_client_object, suggestion, with_dependents
+from gangsched.host.server.names import allows_kind, readings
+from gangsched.host.server.sources import ClientObject, Source, collecting, flat, read_sources
+from gangsched.manifests import Decoder
+from gangsched.manifests.kueue import store as kueue_store
+from gangsched.manifests.reading.expansion import Expansion, Expansions
+from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched_framework.errors import GangschedError, InputError
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+Target = str | Pod | Group | ClientObject
+"""A pod or a job, or its name ``[KIND/][NAMESPACE/]NAME``."""
+
+
+@define
+class Deletion:
+    """The objects and the workloads that a request to delete names."""
+
+    objects: list[ClusterObject] = Factory(list)
+    workloads: list[str] = Factory(list)
+    """Their keys."""
+    of_kueue: list[str] = Factory(list)
+    """The keys of Kueue's objects."""
+    finds_any: bool = False
+    """Whether the cluster has any of what the request names."""
+
+
+class AlreadyRemoved(InputError):
+    """The name is that of an object which a deadline, a TTL or a Job's rule has removed."""
+
+    key = ""
+    """If the name is that of the workload or the bare pod itself: its key."""
+    remover = ""
+    """The key of the workload or bare pod whose field has removed the object."""
+
+
+class Targets:
+    """Resolves names, manifests and objects to what the cluster has, with its dependents."""
+
+    def __init__(self, core: Scheduler, decoder: Decoder, workloads: Workloads, admission: Admission) -> None:
+        self._core, self._decoder, self._workloads, self._admission = core, decoder, workloads, admission
+
+    def deletion_of(self, sources: Iterable[Source | Iterable[Source]], namespace: str | None = "default") -> Deletion:
+        """Resolve ``sources``. Reading a manifest makes the decoder forget it, so delete the result.
+
+        ``namespace`` applies to a name without one. None means ``default``, or else any other.
+        """
+        deletion = Deletion()
+        with self._decoder.reverting_classes():
+            for source in flat(sources):
+                if isinstance(source, ClusterObject):
+                    deletion.objects += read_sources(self._decoder, self._core, "delete", [source])
+                elif isinstance(source, str) and source != "-" and not os.path.exists(source):
+                    self._add_named(deletion, source, namespace)
+                else:
+                    self._add_manifests(deletion, source)
+        deletion.finds_any |= bool(deletion.of_kueue)
+        deletion.finds_any |= any(map(self._admission.known, deletion.objects))
+        return deletion
+
+    def _add_named(self, deletion: Deletion, name: str, namespace: str | None) -> None:
+        context = self._decoder.context
+        if key := find_of_kueue(context.facts.get(KUEUE_OBJECTS, ()), name, namespace):
+            kueue_store.forget(context.facts, key)
+            deletion.of_kueue.append(key)
+            context.forget_object(key)
+            return
+        try:
+            found = self.find(name, "cannot be read: no such file or directory, and no object has this name", namespace)
+        except AlreadyRemoved as removed:
+            deletion.workloads += filter(None, [removed.key])
+            return
+        deletion.objects += self.with_dependents(found)
+        deletion.workloads += [found.key] if isinstance(found, Expansion) else []
+        deletion.finds_any = True
+
+    def _add_manifests(self, deletion: Deletion, source: Source) -> None:
+        with collecting(self._decoder, Expansions(names_only=True)) as read:
+            deletion.objects += read_sources(self._decoder, self._core, "delete", [source])
+        adopted = {} if read.latest.keys() <= self._workloads.applied.keys() else self._workloads.adopted()
+        for key in read.latest:
+            if workload := self._workloads.applied.get(key) or adopted.get(key):
+                deletion.objects += self.with_dependents(workload)
+                deletion.finds_any = True
+        deletion.workloads += read.latest
+        deletion.of_kueue += read.of_kueue
+
+    def find(self, name: str, problem: str, namespace: str | None = "default") -> Found:
+        """The thing of this name. If there is none, raises InputError with the text ``problem``."""
+        found = find(self._core, self._workloads, self._admission.held, name, namespace)
+        if found is None:
+            if removed := self.removal_of(name, namespace or "default"):
+                raise removed
+            raise invalid(problem + suggestion(self._core, self._workloads, name), where=name)
+        return found
+
+    def removal_of(self, name: str, default_namespace: str) -> AlreadyRemoved | None:
+        """Return what has removed the workload, pod or group of this name, or None if no rule has."""
+        workloads = self._workloads
+        for reading in readings(workloads.kinds.spelt_out(name)) if workloads.removed_by else ():
+            namespace = reading.namespace or default_namespace
+            kinds = ("Pod", *(kind.name for kind in workloads.kinds))
+            keys = (f"{kind}/{namespace}/{reading.name}" for kind in kinds if allows_kind(reading, kind.lower()))
+            itself = key = next(filter(workloads.removed_by.__contains__, keys), "")
+            if not key and any(allows_kind(reading, kind) for kind in ("pod", "podgroup", "compositepodgroup")):
+                key = workloads.removed_names.workload_of(namespace, reading.name)
+            if key:
+                error = AlreadyRemoved(name, None, workloads.why_removed(key))
+                error.key, error.remover = itself, key
+                return error
+        return None
+
+    def key_of_workload(self, call: str, target: Target) -> str:
+        """The key of the workload that ``target`` means, even if its TTL has deleted it. Raises GangschedError."""
+        try:
+            name, found = self.pod_or_job(call, target)
+        except AlreadyRemoved as removed:
+            if removed.key not in self._workloads.ends:
+                raise
+            return removed.key
+        if not isinstance(found, Expansion):
+            raise GangschedError(
+                f"{call}: {name} is a {type(found).__name__}, but expected a workload such as job/NAME"
+            )
+        return found.key
+
+    def pod_or_job(self, call: str, target: Target) -> tuple[str, Pod | Group | Expansion]:
+        """The name of ``target``, and the pod, group or workload that it means. Raises GangschedError."""
+        target = name_of_client_object(target) or target
+        if not isinstance(target, str | Pod | Group):
+            raise GangschedError(f"{call} takes a pod, a group or a name, not a {type(target).__name__}")
+        name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
+        # If ``name`` is a pod's ``namespace/name``, as in ``Engine.bindings``, it means that pod and never a job.
+        problem = "no pod or job has this name, or it has already ended"
+        found = self._admission.pod(name) or self.find(name, problem)
+        if not isinstance(found, Pod | Group | Expansion):
+            verb = {"evict": "be evicted", "job_state": "be active, complete or failed"}.get(call, call)
+            raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can {verb}")
+        return name, found
+
+    def with_dependents(self, found: Found) -> list[ClusterObject]:
+        return with_dependents(self._core, self._workloads, self._admission.held, found)

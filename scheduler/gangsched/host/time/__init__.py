@@ -1,0 +1,1 @@
+"""Simulated time: how far work has progressed, which instant comes next, and when a run is over."""

@@ -1,0 +1,426 @@
+"""Tracks how far each running job has progressed, and when it will end. It is off by default.
+
+A job whose root group has a duration runs as a whole, and progresses only while it has its minimum. Its rate is the
+fraction of its pods that run, times the speed of its slowest node, divided by any slowdown. Any other pod with a
+duration has a timer of its own, which runs at the speed of the slowest node that its gang has when the pod starts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from fractions import Fraction
+from heapq import heappop, heappush
+from typing import NamedTuple, Protocol
+
+from attrs import asdict, define, evolve, field
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.jobs.needs import meets_needs
+from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LEFT, TIME_LIMIT, duration_of, estimate_of
+from gangsched_framework.job_rules import count_with_tasks, has_minimum
+from gangsched_framework.job_times import JobProgress, is_planned_as_whole
+from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.saved_state import State
+from gangsched_framework.speeds import NORMAL, runs_with
+
+
+@define(eq=False)
+class Work:
+    """Pods that run and end together. All times are in nanoseconds, and the progress is as of ``since``."""
+
+    root: EntityKey | None
+    """The job's root group; None for a pod with a timer of its own."""
+    duration: int
+    """How long the work takes at full size."""
+    members: dict[str, int] = field(factory=dict)
+    """The time limit of each pod by its key. A victim stays a member, and its replacement takes its place."""
+    running: dict[str, None] = field(factory=dict)
+    succeeded: list[Pod] = field(factory=list)
+    """The pods of the job that ended before it. They still count towards its minimum."""
+    done: int = 0
+    setup: int = 0
+    """The remaining restart cost. This time must pass before the work progresses again."""
+    since: int = 0
+    rate: tuple[int, int] = (0, 1)
+    """Progress per time, as a fraction."""
+    end: int | None = None
+    slowdown: tuple[int, int] = (1, 1)
+    """The factor by which its current nodes slow the work, as a fraction. ``rate`` includes it."""
+    speed: Fraction = NORMAL
+    """That of its slowest node. ``rate`` includes it."""
+
+    def progress_to(self, time: int) -> None:
+        numerator, denominator = self.rate
+        elapsed, self.since = time - self.since, time
+        if numerator:
+            spent_on_setup = min(self.setup, elapsed)
+            self.setup -= spent_on_setup
+            self.done += (elapsed - spent_on_setup) * numerator // denominator
+
+    def time_left(self) -> int:
+        """The time until the work ends at its current rate, rounded up. The rate must not be 0."""
+        numerator, denominator = self.rate
+        return self.setup - (-max(0, self.duration - self.done) * denominator // numerator)
+
+
+class Departure(NamedTuple):
+    """Pods that end now. ``root`` is set if they are a whole job, and ``victim_uid`` if a grace period has ended."""
+
+    keys: list[str]
+    victim_uid: str = ""
+    root: EntityKey | None = None
+
+
+class Progress(Protocol):
+    """What code outside the host may read of the ``Clock``."""
+
+    @property
+    def enabled(self) -> bool: ...
+    @property
+    def resumes(self) -> bool: ...
+    @property
+    def on_settled(self) -> list[Callable[[Work, int], None]]: ...
+    def settle(self) -> None: ...
+    def work_of(self, key: str) -> Work | None: ...
+    def job_of(self, key: str) -> EntityKey | None: ...
+    def end_of(self, key: str) -> int: ...
+    def next_due(self) -> int | None: ...
+
+
+class Clock:
+    """Tracks the progress of work. ``Lifecycle`` tells it when pods are added, start and stop.
+
+    ``settle`` then computes the new end times, before time moves.
+    """
+
+    def __init__(self, core: Scheduler, finished_children: Callable[[Group], int]) -> None:
+        """``finished_children`` counts the children of a group that have succeeded and are deleted."""
+        self._finished_children = finished_children
+        self._core, self._forest = core, core.world.forest
+        core.world.job_progress = self.progress_of
+        self.enabled = False
+        self.resumes = False
+        """This and the next three are described in ``HostOptions``."""
+        self.restart_cost = 0
+        self.checkpoint = 0
+        self.slowdowns: dict[str, tuple[int, int]] = {}
+        self.on_settled: list[Callable[[Work, int], None]] = []
+        """Callbacks that get each changed or ended ``Work``, and the nanoseconds of progress that it just lost."""
+        self._works: dict[str, Work] = {}  # by the key of the root group or of the pod
+        self._work_of: dict[str, Work] = {}  # by the key of each member
+        self._changed: dict[Work, None] = {}
+        # A heap of (end time, key in `_works`, ''). The end of a grace period is (time, victim's key, victim's uid).
+        self._due: list[tuple[int, str, str]] = []
+
+    def switch_on(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
+        """Start the clock with these pods. ``start_of`` gives the start time of a bound pod, which defaults to now."""
+        if self.enabled:
+            return
+        self.enabled = True
+        latest_start: dict[Work, int] = {}
+        for pod in pods:
+            self.add(pod)
+            if start_of is not None and pod.node_name and (work := self._work_of.get(pod.key)) is not None:
+                latest_start[work] = max(start_of(pod), latest_start.get(work, -FOREVER))
+        self.settle()
+        for work, start in latest_start.items():
+            work.since = min(start, work.since)
+            self._changed[work] = None
+        self.settle()
+
+    def switch_off(self) -> None:
+        self.enabled = False
+        self._works, self._work_of, self._changed, self._due = {}, {}, {}, []
+
+    # --- pods ---------------------------------------------------------------------------------------------------------
+
+    def add(self, pod: Pod) -> None:
+        """Register a new pod, or a waiting pod whose annotations have changed."""
+        work = self._job_work(pod) or self._own_work(pod)
+        if work is not self._work_of.get(pod.key):
+            self.forget(pod.key)
+        if work is not None:
+            self._works[work.root or pod.key] = self._work_of[pod.key] = work
+            work.members[pod.key] = estimate_of(pod)
+            if work.running:  # work that waits has no rate to correct
+                self._changed[work] = None
+        if pod.node_name:
+            self.started(pod)
+
+    def _job_work(self, pod: Pod) -> Work | None:
+        key = None if pod.group_key is None else self._forest.root(pod.group_key)
+        root = None if key is None else self._forest.group(key)
+        if root is None or (duration := duration_of(root)) == FOREVER:
+            return None
+        # A pod whose duration differs from its job's gets a timer of its own. A pod with the same duration runs with
+        # the job: a job table copies the duration to each pod, for backfill.
+        if duration_of(pod) not in (FOREVER, duration):
+            return None
+        return self._works.get(root.key) or Work(root.key, duration)
+
+    def _own_work(self, pod: Pod) -> Work | None:
+        if (duration := duration_of(pod)) == FOREVER:
+            return None
+        work = self._works.get(pod.key) or Work(None, duration)
+        work.duration = duration
+        return work
+
+    def started(self, pod: Pod) -> None:
+        if (work := self._work_of.get(pod.key)) is not None:
+            work.running[pod.key] = None
+            self._changed[work] = None
+        if work is None or work.root is None:
+            self.recount_job_of(pod)
+
+    def stopped(self, key: str) -> None:
+        """The pod has left its node, for whatever reason."""
+        if (work := self._work_of.get(key)) is not None:
+            work.running.pop(key, None)
+            self._changed[work] = None
+
+    def succeeded(self, pod: Pod) -> None:
+        self.forget(pod.key)
+        if (job := self.recount_job_of(pod)) is not None:
+            job.succeeded.append(pod)
+
+    def recount_job_of(self, pod: Pod) -> Work | None:
+        """Mark the pod's job, so that ``settle`` checks again whether it has its minimum.
+
+        Returns the job's ``Work``, or None if it has none. The pod may have a timer of its own.
+        """
+        root = None if pod.group_key is None else self._forest.root(pod.group_key)
+        job = None if root is None else self._works.get(root)
+        if job is not None:
+            self._changed[job] = None
+        return job
+
+    def forget(self, key: str) -> None:
+        """The pod is no longer a part of any work."""
+        if (work := self._work_of.pop(key, None)) is None:
+            return
+        del work.members[key]
+        work.running.pop(key, None)
+        if work.members:
+            self._changed[work] = None
+        else:
+            del self._works[work.root or key]
+            self._changed.pop(work, None)
+            self._tell(work)
+
+    def _tell(self, work: Work, progress_lost: int = 0) -> None:
+        for listener in self.on_settled:
+            listener(work, progress_lost)
+
+    def work_of(self, key: str) -> Work | None:
+        return self._work_of.get(key)
+
+    def job_of(self, key: str) -> EntityKey | None:
+        """The root group of the job whose end also ends the pod. None if the pod has its own timer, or no timer."""
+        work = self._work_of.get(key)
+        return None if work is None else work.root
+
+    def as_resumed(self, pod: Pod) -> Pod:
+        """The pod as the scheduler should see it.
+
+        If its work resumes, its duration and time limit are reduced to the time left.
+        """
+        work = self._work_of.get(pod.key)
+        if work is None or not self.resumes or not (work.done or work.setup):
+            return pod
+        setup = work.setup
+        if setup and (by_speed := self._core.speeds.slowest_first(pod)):
+            setup = int(setup * by_speed[0][0])  # plugins divide the sum by the speed, but no node shortens a restart
+        root = None if work.root is None else self._forest.group(work.root)
+        times = {DURATION: work.duration, TIME_LIMIT: work.members[pod.key]}
+        times = {name: whole for name, whole in times.items() if name in pod.annotations}
+        if root is not None and is_planned_as_whole(root):
+            times[TIME_LEFT] = work.duration
+        left = {name: f"{min(LATEST, max(0, whole - work.done) + setup)}ns" for name, whole in times.items()}
+        return evolve(pod, annotations={**pod.annotations, **left})
+
+    def progress_of(self, root: EntityKey) -> JobProgress | None:
+        """Return the progress of a running job, for the policies. They know of no slowdown, so the rate leaves it out.
+
+        It settles only a copy of the job's work, because a question must not change when an interruption counts.
+        """
+        work = self._works.get(root)
+        if work is None or not work.running:
+            return None
+        if work in self._changed:
+            work = evolve(work)
+            work.progress_to(self._core.now)
+            if self._core.speeds:
+                work.speed = self._speed(work, {})
+            work.rate = self._rate(work)
+        if not work.rate[0]:
+            return None
+        rate = Fraction(work.rate[0] * work.slowdown[0], work.rate[1] * work.slowdown[1])
+        return JobProgress(work.duration, work.done, work.since + work.setup, rate, work.members)
+
+    # --- ends ---------------------------------------------------------------------------------------------------------
+
+    def end_of(self, key: str) -> int:
+        """When the pod will end if nothing changes, or FOREVER."""
+        self.settle()
+        work = self._work_of.get(key)
+        return FOREVER if work is None or work.end is None else work.end
+
+    def end_at(self, pod: Pod, time: int) -> None:
+        """Give a running pod a timer of its own that expires at ``time``, or never."""
+        self.forget(pod.key)
+        if time == FOREVER:
+            return
+        left = max(0, time - self._core.now)
+        duration = left if duration_of(pod) == FOREVER else max(left, duration_of(pod))
+        work = Work(None, duration, {pod.key: estimate_of(pod)}, {pod.key: None}, done=duration - left)
+        self._works[pod.key] = self._work_of[pod.key] = work
+        self._changed[work] = None
+
+    def end_grace_at(self, victim: Pod, time: int) -> None:
+        heappush(self._due, (time, victim.key, victim.uid))
+
+    def settle(self) -> None:
+        """Count the progress of the changed work up to now, and plan its end."""
+        if not self._changed:
+            return
+        changed, self._changed = self._changed, {}
+        now = self._core.now
+        has_speeds = bool(self._core.speeds)
+        of_gangs: dict[EntityKey, Fraction | None] = {}
+        for work in changed:
+            work.progress_to(now)
+            was_running = work.rate[0] > 0
+            work.slowdown = self._slowdown(work)
+            if has_speeds and work.running:
+                work.speed = self._speed(work, of_gangs)
+            work.rate = self._rate(work)
+            progress_lost = 0
+            if work.rate[0]:
+                self._plan_end(work, now + work.time_left())
+            elif was_running:
+                progress_lost = self._interrupt(work)
+            self._tell(work, progress_lost)
+
+    def _interrupt(self, work: Work) -> int:
+        """Reset the work to the point from which it will restart. Returns the progress that is lost."""
+        work.end = None
+        if self.resumes:
+            work.setup = self.restart_cost
+            lost = work.done % self.checkpoint if self.checkpoint else 0
+        else:
+            lost = work.done
+        work.done -= lost
+        return lost
+
+    def _slowdown(self, work: Work) -> tuple[int, int]:
+        if not self.slowdowns:
+            return 1, 1
+        names = dict.fromkeys(pod.node_name for pod in map(self._core.pod, work.running) if pod is not None)
+        nodes = [node for node in map(self._core.world.nodes.get, names) if node is not None]
+        factor = Fraction(1)
+        for label, slowdown in self.slowdowns.items():
+            if len({node.labels.get(label) for node in nodes}) > 1:
+                factor *= Fraction(*slowdown)
+        return factor.as_integer_ratio()
+
+    def _speed(self, work: Work, of_gangs: dict[EntityKey, Fraction | None]) -> Fraction:
+        """``of_gangs`` has the speeds found so far, since many timers may belong to one gang."""
+        pod, nodes = self._core.pod(next(iter(work.running))), self._core.world.nodes
+        if pod is None:
+            return work.speed
+        gang = runs_with(pod, self._forest)
+        if gang is None:
+            return self._core.speeds.on(pod, nodes[pod.node_name]) if pod.node_name in nodes else work.speed
+        if gang not in of_gangs:
+            of_gangs[gang] = self._core.speeds.of_gang(gang, self._forest, nodes.get)
+        return of_gangs[gang] or work.speed
+
+    def _rate(self, work: Work) -> tuple[int, int]:
+        if not work.running or (work.root is not None and not self._has_minimum(work, work.root)):
+            return 0, 1
+        slower, faster = work.slowdown
+        speed = work.speed
+        return len(work.running) * faster * speed.numerator, len(work.members) * slower * speed.denominator
+
+    def _has_minimum(self, work: Work, key: EntityKey) -> bool:
+        def count(leaf: Group) -> int:
+            if not work.succeeded and not leaf.min_task_member:
+                return len(self._forest.scheduled_nodes(leaf.key))
+            succeeded = (pod for pod in work.succeeded if pod.group_key == leaf.key)
+            return count_with_tasks(leaf, [*self._forest.scheduled_pods(leaf.key).values(), *succeeded])
+
+        root = self._forest.group(key)
+        if root is None or self._forest.root(key) is None:
+            return True  # pods whose group is deleted run on
+        running = filter(None, map(self._core.pod, work.running))
+        return has_minimum(root, self._forest.child_groups, count, self._finished_children) and meets_needs(
+            root, running
+        )
+
+    def _plan_end(self, work: Work, end: int) -> None:
+        if end != work.end:
+            work.end = end
+            heappush(self._due, (end, work.root or next(iter(work.members)), ""))
+
+    def next_due(self) -> int | None:
+        """The time of the next departure."""
+        if self._changed:
+            self.settle()
+        while self._due and not self._stands(*self._due[0]):
+            heappop(self._due)
+        return self._due[0][0] if self._due else None
+
+    def _stands(self, time: int, key: str, victim_uid: str) -> bool:
+        """Whether a heap entry is still valid. It goes stale if its work is replanned or its victim leaves early."""
+        if victim_uid:
+            return (pod := self._core.pod(key)) is not None and pod.uid == victim_uid
+        return (work := self._works.get(key)) is not None and work.end == time
+
+    def take_due(self) -> list[Departure]:
+        """Remove and return the departures that are due now, sorted by pod name.
+
+        A victim whose work ends at the same time as its grace period counts as succeeded.
+        """
+        departures = []
+        while (time := self.next_due()) is not None and time <= self._core.now:
+            _, key, victim_uid = heappop(self._due)
+            if victim_uid:
+                departures.append(Departure([key], victim_uid))
+                continue
+            work = self._works.pop(key)
+            for member in work.members:
+                del self._work_of[member]
+            departures.append(Departure(sorted(work.members), root=work.root))
+            work.running.clear()
+            self._tell(work)
+        return sorted(departures, key=lambda each: (each.keys[0], each.victim_uid))
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        self.settle()
+        return {
+            "enabled": self.enabled,
+            "resumes": self.resumes,
+            "restart_cost": self.restart_cost,
+            "checkpoint": self.checkpoint,
+            "slowdowns": self.slowdowns.copy(),
+            "works": [
+                asdict(_copy(work), recurse=False) | {"speed": work.speed.as_integer_ratio()}
+                for work in self._works.values()
+            ],
+            "due": sorted(entry for entry in set(self._due) if self._stands(*entry)),
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.enabled, self.resumes, self.restart_cost = state["enabled"], state["resumes"], state["restart_cost"]
+        self.checkpoint, self.slowdowns = state.get("checkpoint", 0), dict(state.get("slowdowns", {}))
+        for fields in state["works"]:
+            work = _copy(Work(**fields | {"speed": Fraction(*fields.get("speed", (1, 1)))}))
+            self._works[work.root or next(iter(work.members))] = work
+            self._work_of.update(dict.fromkeys(work.members, work))
+        self._due = list(state["due"])
+
+
+def _copy(work: Work) -> Work:
+    return evolve(work, members=dict(work.members), running=dict(work.running), succeeded=list(work.succeeded))

@@ -1,0 +1,273 @@
+"""Moves an engine's time, and runs the cycles on the way.
+
+An *instant* sets the clock, ends the work that is due, delivers events, fires the queue's timers and runs the ready
+cycles. The callers differ in when they stop:
+
+- ``run_until`` stops at a given time.
+- Replays, forecasts and ``run`` with durations stop when their ``Playback`` has no further instant.
+- ``run`` without durations stops when each waiting job has been tried. It waits for no deadline.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from contextlib import closing
+from itertools import takewhile
+from typing import Protocol
+
+from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
+from gangsched.engine.model.report import SESSION, CycleReport, changes
+from gangsched.host.default import Host
+from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.time.playback import Playback, PlayedEngine
+from gangsched.host.time.tried import Tried, wait_of
+from gangsched_framework.durations import SECOND
+from gangsched_framework.objects import EntityKey
+from gangsched_framework.queue_state import QueueState
+
+EVICTIONS_AT_ONE_INSTANT = 100
+"""The cycles stop when pods of one name have been evicted this often while the clock stood still.
+
+``Loops`` notices most loops sooner. It misses those in which the user's own code creates the victim again.
+"""
+_LONGEST_WAIT_FOR_FLUSH = 330 * SECOND
+"""The queue retries a job that has been unschedulable for five minutes, and looks for such jobs every 30 seconds."""
+
+
+class _Engine(PlayedEngine, Protocol):
+    host: Host
+    lifecycle: Lifecycle
+
+    def step(self) -> CycleReport | None: ...
+    def run_ready(self) -> list[CycleReport]: ...
+    def next_due(self) -> int | None: ...
+    def queue_state(self) -> QueueState: ...
+
+
+class Driver:
+    """Drives one engine. It keeps none of the engine's parts, because a callback may reconfigure the engine."""
+
+    def __init__(self, engine: _Engine) -> None:
+        self._engine = engine
+
+    # --- time ---------------------------------------------------------------------------------------------------------
+
+    def advance_to(self, time: int) -> None:
+        """Move the clock. Timers fire on the way, but no cycle runs."""
+        engine = self._engine
+        engine.lifecycle.reconcile()
+        while (end := engine.lifecycle.next_due()) is not None and end <= time:
+            engine.core.advance(max(0, end - engine.core.now))
+            engine.api_server.end_due_work()
+        engine.core.advance(time - engine.core.now)
+
+    def run_until(self, time: int, events: Callable[[], object] | None) -> None:
+        """Play every instant up to ``time``, and call ``events`` in the one at ``time``."""
+        engine = self._engine
+        if engine.core.now < time:
+            engine.run_ready()
+        while (due := engine.next_due()) is not None and due < time:
+            self.play_instant(due)
+        self.play_instant(time, events)
+        # Work with a duration of zero has just started, and ends now.
+        while engine.lifecycle.clock.next_due() == time:
+            self.play_instant(time)
+
+    def play_instant(self, time: int, events: Callable[[], object] | None = None) -> None:
+        self._begin_instant(time, events)
+        self._engine.run_ready()
+
+    def _begin_instant(self, time: int, events: Callable[[], object] | None) -> None:
+        engine = self._engine
+        engine.lifecycle.reconcile()
+        engine.core.jump(time)
+        self.report_skipped()
+        engine.api_server.end_due_work()
+        if events is not None:
+            events()
+        engine.lifecycle.reconcile()
+        engine.core.flush()
+
+    def run(self, max_cycles: int | None) -> list[CycleReport]:
+        """Run until nothing more can change, or ``max_cycles`` have run."""
+        reports: list[CycleReport] = []
+        if self._engine.lifecycle.clock.enabled:
+            self._run_to_the_end(reports, max_cycles)
+        else:
+            self._run_until_settled(reports, max_cycles)
+        return reports
+
+    def _run_to_the_end(self, reports: list[CycleReport], max_cycles: int | None) -> None:
+        """Play each instant that a replay would play, up to an eviction loop."""
+        with closing(Playback(self._engine)) as playback:
+            while self.run_cycles(reports, max_cycles, wait=False) and (time := playback.next_instant()) is not None:
+                playback.pass_time(time)
+                self._begin_instant(max(time, self._engine.core.now), None)
+
+    def _run_until_settled(self, reports: list[CycleReport], max_cycles: int | None) -> None:
+        """Run until each job is tried, the pools have settled and each workload has reacted to its victims."""
+        engine = self._engine
+        engine.lifecycle.check_timers(has_end=True)
+        while self.run_cycles(reports, max_cycles, wait=True) and engine.lifecycle.loops.current is None:
+            if (time := engine.lifecycle.next_timer(awaited_only=True)) is None:
+                break
+            engine.lifecycle.check_timers(has_end=False)
+            self.advance_to(max(time, engine.core.now))
+
+    def _wait_for_retry(self, tried: Tried) -> bool:
+        """Move towards the next retry. False if there is none, or if a timer that ``run`` waits for comes first.
+
+        The clock stops at a deadline on the way. Kueue's timers fire only at the retry, because a job that never gets
+        ready would otherwise keep the run going.
+        """
+        core, lifecycle = self._engine.core, self._engine.lifecycle
+        due, awaited = core.next_due(), lifecycle.next_timer(awaited_only=True)
+        if due is None or (awaited is not None and awaited <= due) or self._flush_may_pass_a_deadline(tried):
+            return False
+        timer = lifecycle.next_timer()
+        of_gates = [gate.next_due() for gate in lifecycle.admission.gates]
+        if timer is not None and core.now < timer <= due and timer not in of_gates:
+            due = timer
+            tried.clear()  # the timer may free a node
+        core.advance(due - core.now)
+        if lifecycle.next_due() is not None:
+            self._engine.api_server.end_due_work()
+        return True
+
+    def _flush_may_pass_a_deadline(self, tried: Tried) -> bool:
+        """Whether only the periodic retry of unschedulable jobs is left, and a deadline or a TTL may come before it."""
+        engine, deadlines = self._engine, self._engine.api_server.deadlines
+        times = () if deadlines.is_paused else (deadlines.next_due(), engine.lifecycle.next_cleanup())
+        if not any(time is not None and time - engine.core.now <= _LONGEST_WAIT_FOR_FLUSH for time in times):
+            return False
+        return not engine.has_untried({*tried, *(entity.key for entity in engine.queue_state().parked)})
+
+    # --- cycles -------------------------------------------------------------------------------------------------------
+
+    def run_cycles(self, reports: list[CycleReport], max_cycles: int | None, *, wait: bool) -> bool:
+        """Run cycles until each ready job has been tried since the cluster last changed, and add them to ``reports``.
+
+        With ``wait``, the clock moves on to the jobs in backoff too. Returns False if ``max_cycles`` or an eviction
+        loop has cut the cycles short.
+        """
+        engine = self._engine
+        tried, waiting = Tried(waits=1), engine.core.waiting_pods
+        in_front: set[EntityKey | None] = set()
+        evictions: dict[tuple[int, str], int] = {}
+        retried_at = 0
+        engine.lifecycle.reconcile()
+        if wait:  # a pod whose retry was skipped would count as untried, and the clock would move on for it
+            engine.core.retries.try_every_pod()
+            tried.count_present_waits(waiting)
+        while len(reports) != max_cycles:
+            head = engine.core.peek()
+            if head is None or (head in tried and head not in in_front and not self._needs_no_pop(head)):
+                if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
+                    engine.core.queue.resume_all()
+                if not wait or not engine.has_untried(tried):
+                    return True
+                in_front = set() if head is None else self._in_front_of_untried(tried)
+                if not in_front:
+                    if self._wait_for_retry(tried):
+                        continue
+                    return True
+                # Stop if no new entity was tried since the last time here. Without backoff, the same entities stay in
+                # front for ever.
+                if retried_at == len(tried):
+                    return True
+                retried_at = len(tried)
+            in_front.discard(head)
+            report = engine.step()
+            if report is None:
+                return True
+            reports.append(report)
+            if self._continues_loop(report, evictions):
+                break
+            if self._made_progress(report, tried):
+                tried.clear()
+                in_front.clear()
+                retried_at = 0
+            else:
+                tried.add(report.entity)
+            tried.note_waits(report, waiting)
+        return False
+
+    def _needs_no_pop(self, head: EntityKey) -> bool:
+        """Whether the next step is a session or the end of a wait at Permit. Neither repeats an earlier attempt."""
+        return head == SESSION or self._engine.core.permits.has_work
+
+    def _in_front_of_untried(self, tried: Tried) -> set[EntityKey | None]:
+        """Tried entities that must be popped again, because all untried ones are behind them in the active queue."""
+        active = [entity.key for entity in self._engine.queue_state().active if not entity.reason]
+        if self._engine.has_untried({*tried, *active}):
+            return set()
+        return set(takewhile(tried.__contains__, active))
+
+    def _continues_loop(self, report: CycleReport, evictions: dict[tuple[int, str], int]) -> bool:
+        """Whether the cycle evicted a pod as a part of a loop. ``evictions`` counts them by time and victim."""
+        lifecycle = self._engine.lifecycle
+        if not lifecycle.victims.count or Evict not in map(type, report.decisions):
+            return False
+        if lifecycle.loops.current is not None:
+            return True
+        for victim in (each.pod for each in report.decisions if isinstance(each, Evict) and self._took_effect(each)):
+            count = evictions[report.time, victim] = evictions.get((report.time, victim), 0) + 1
+            if count == EVICTIONS_AT_ONE_INSTANT:
+                self._warn_of_loop(f"{report.entity} evicts pod/{victim} again and again while the clock stands still")
+                return True
+        return False
+
+    def _made_progress(self, report: CycleReport, tried: Tried) -> bool:
+        """Whether the cycle changed the cluster, so that the other jobs need another attempt.
+
+        A binding that failed at once did not. Nor did an eviction without effect, or a nomination in a loop.
+        """
+        if not any(map(self._took_effect, filter(changes, report.decisions))):
+            return False
+        if tried.count_nomination(report):
+            return True
+        self._warn_of_loop(f"{report.entity} is nominated for a node again and again, but is never bound")
+        return False
+
+    def _took_effect(self, decision: Decision) -> bool:
+        host = self._engine.host
+        if isinstance(decision, Bind):
+            if decision.pod in host.bindings:
+                return True
+        elif isinstance(decision, DeallocateClaim):
+            return host.controllers.enabled
+        elif not isinstance(decision, Evict):
+            return True
+        pod = host.core.pod(decision.pod)
+        return pod is None or pod.uid != decision.uid or pod.deleting  # deleted, replaced or terminating
+
+    def _warn_of_loop(self, what: str) -> None:
+        self._engine.api_server.warn(f"scheduling loop: {what}; the simulation leaves out the rest of the loop")
+
+    def has_untried(self, tried: Container[EntityKey]) -> bool:
+        """Whether the queue holds a pod or group that is not in ``tried`` and could still be popped as time passes."""
+        core = self._engine.core
+        if core.volcano is not None and core.volcano.has_work and SESSION not in tried:
+            return True
+        at_permit = core.waiting_pods.by_uid.values()
+        if core.permits.has_work or any(wait_of(each.pod.key) not in tried for each in at_permit):
+            return True
+        core.retries.queue_read()
+        core.queue.resume_all()
+        self.settle()  # this reports the skipped retries, which may add to ``tried``
+        return core.queue.waits_for_time(ignoring=tried)
+
+    # --- skipped retries ----------------------------------------------------------------------------------------------
+
+    def settle(self) -> tuple[Decision, ...]:
+        """Write the conditions that the skipped retries would have written, and return those decisions."""
+        if decisions := self._engine.core.settle():
+            self._engine.host.carry_out(decisions)
+        self.report_skipped()
+        return decisions
+
+    def report_skipped(self) -> None:
+        listeners = self._engine.on_skipped
+        for retries in self._engine.core.take_skipped() if listeners else ():
+            for listener in listeners:
+                listener(retries)

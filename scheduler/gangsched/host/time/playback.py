@@ -1,0 +1,219 @@
+"""Chooses the instants at which a simulation stops, and knows when it is over.
+
+Replays, forecasts and ``Engine.run`` with the clock on all move time by this rule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from typing import Protocol
+
+from gangsched.engine.kube.expiry import next_expiry
+from gangsched.engine.model.decisions import Bind, Evict
+from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.model.settings import SECOND
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.api_server import ApiServer
+from gangsched.host.observer import Observer
+from gangsched.host.time.tried import Tried
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod
+
+LOOP_EVICTIONS_PLAYED = 1000
+"""This many evictions in loops are simulated before time skips ahead.
+
+Most loops end sooner, when a job ends or arrives.
+"""
+
+PERMIT_WAITS_PLAYED = 10
+"""When nothing else is ahead, each pod may wait at Permit so often before the simulation ends.
+
+Gangs that block each other's nodes time out, and may find all their nodes in a later round.
+"""
+
+LONGEST_REFUSAL_PLAYED = 24 * 3600 * SECOND
+"""If only the expiry of a refusal or a deadline is ahead, further away than this, time skips the retries."""
+
+
+class PlayedEngine(Protocol):
+    core: Scheduler
+    api_server: ApiServer
+    on_skipped: list[Callable[[SkippedRetries], None]]
+
+    def has_untried(self, tried: Container[EntityKey]) -> bool: ...
+
+
+class Playback(Observer):
+    """Chooses the instants of a simulation, which the ``Driver`` plays.
+
+    It is over when no arrival or end is ahead, no plugin's refusal has yet to expire, and each waiting job was tried
+    since the last change.
+    """
+
+    def __init__(self, engine: PlayedEngine, *, has_end: bool = False) -> None:
+        """``has_end`` is True if the caller stops at a time of its own."""
+        self._has_end = has_end
+        self._engine, self._core, self._lifecycle = engine, engine.core, engine.api_server.lifecycle
+        self._lifecycle.check_timers(has_end=True)
+        self.last_change = engine.core.now
+        self.skipped_loops = False
+        """Whether time has jumped over a part of an eviction loop, or the simulation has ended in one."""
+        self._tried = Tried(waits=PERMIT_WAITS_PLAYED)
+        # The number of retries that the core had skipped at the time of the last change.
+        self._retries_before = engine.core.idle_retries
+        self._tried_since = engine.core.now
+        self._expiry: int | None = None  # when a refusal expires; looked up only once every job has been tried
+        self._loop_evictions = 0
+        self._skips_to_deadline = False
+        self._has_just_looped = False
+        self._is_only_retrying = False  # whether `try_again` was called since the last change
+        engine.api_server.watch(self)
+        engine.on_skipped.append(self._note_skipped)
+
+    def close(self) -> None:
+        self._lifecycle.observers.remove(self)
+        self._engine.on_skipped.remove(self._note_skipped)
+
+    def changed(self) -> None:
+        """The cluster has changed, so every waiting job may fit now."""
+        self._tried.forget_waits()
+        self._note_change()
+
+    def _note_change(self) -> None:
+        self._retry_refused()
+        self.last_change, self._is_only_retrying = self._core.now, False
+
+    def try_again(self) -> None:
+        """Like ``changed``, but without moving ``last_change``, so that the simulation does not count as longer."""
+        self._tried.forget_waits()
+        self._retry_refused()
+
+    def _retry_refused(self) -> None:
+        self._tried.clear()
+        self._tried_since, self._expiry = self._core.now, None
+        self._is_only_retrying = True
+        self._retries_before = self._core.idle_retries
+
+    def next_instant(self, arrival: int | None = None) -> int | None:
+        """The time of the next arrival, end or retry. None if nothing more can change."""
+        deadline = self._engine.api_server.deadlines.next_due()
+        time = self._next_change(arrival, None if deadline is None else max(deadline, self._core.now))
+        # A TTL runs out on the way, but keeps no simulation going.
+        cleanup = self._lifecycle.next_cleanup()
+        return time if time is None or cleanup is None else min(time, max(cleanup, self._core.now))
+
+    def _next_change(self, arrival: int | None, deadline: int | None) -> int | None:
+        coming = [time for time in (arrival, self._lifecycle.clock.next_due(), deadline) if time is not None]
+        if self._is_stuck_in_loop():
+            self.skipped_loops = True
+            return min(coming, default=None)
+        # A job that never gets ready times out again and again. So in a loop, Kueue's timers alone must not keep the
+        # simulation running.
+        timer = self._lifecycle.next_timer()
+        if timer is not None:
+            self._lifecycle.check_timers(has_end=self._has_end or arrival is not None)
+        if timer is not None and (coming or self._lifecycle.loops.current is None):
+            coming.append(max(timer, self._core.now))
+        # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.
+        goes_on = (bool(coming) and not self._is_only_a_far_deadline(coming, deadline)) or self._needs_retries()
+        self._skips_to_deadline = bool(coming) and not goes_on
+        if goes_on and not self._skips_to_expiry() and (due := self._core.next_due()) is not None:
+            coming.append(due)
+        if self._expiry is not None and self._expiry > self._core.now:
+            coming.append(self._expiry)
+        return min(coming, default=None)
+
+    def _is_only_a_far_deadline(self, coming: list[int], deadline: int | None) -> bool:
+        """Whether the retries until then may be left out. A job that never fits may have a deadline of decades."""
+        return deadline is not None and set(coming) == {deadline} and deadline - self._core.now > LONGEST_REFUSAL_PLAYED
+
+    def _needs_retries(self) -> bool:
+        """Whether a retry may still start a job: one is untried, or was refused for a reason that expires."""
+        core = self._core
+        if self._expiry is None:
+            if self._has_untried():
+                return True
+            if core.queue.waiting.backlog is not None:  # under on-release, `ExpiringRefusals` has a timer for that
+                return False
+            self._expiry = next_expiry(core.frameworks, core.world.pods.values(), self._tried_since)
+        if self._expiry is not None and self._expiry <= core.now:
+            self.try_again()
+            return self._needs_retries()
+        return self._expiry is not None
+
+    def _skips_to_expiry(self) -> bool:
+        return self._expiry is not None and self._expiry - self._core.now > LONGEST_REFUSAL_PLAYED
+
+    def awaits_timer(self) -> bool:
+        """Whether a timer is ahead that the simulation must not end before, such as a node's boot."""
+        expires = self._expiry is not None or self._engine.api_server.expiring_refusals.next_due() is not None
+        return expires or self._lifecycle.next_timer(awaited_only=True) is not None
+
+    def timer_may_start_a_job(self) -> bool:
+        """Whether any timer is ahead, Kueue's included. Those of an eviction loop lead nowhere."""
+        return self._lifecycle.next_timer() is not None and self._lifecycle.loops.current is None
+
+    def pass_time(self, time: int) -> None:
+        """Call this before the instant at ``time``. If time skips over retries, the timers in between fire."""
+        if self._is_stuck_in_loop() or self._skips_to_expiry() or self._skips_to_deadline:
+            self._core.advance(time - self._core.now)
+        self._has_just_looped = False
+
+    def _is_stuck_in_loop(self) -> bool:
+        """Whether time should jump over the rest of an eviction loop.
+
+        Time jumps only right after an eviction, so that the victim makes no progress in the skipped time.
+        """
+        return self._has_just_looped and self._loop_evictions > LOOP_EVICTIONS_PLAYED
+
+    def _has_untried(self) -> bool:
+        """Whether a waiting job has not been tried since the last change.
+
+        Right after a change, ``has_retry_to_run`` may already say yes. That is cheaper than ``has_untried``, which
+        catches up on the skipped retries of the whole backlog.
+        """
+        just_changed = not self._tried and self._core.idle_retries == self._retries_before
+        if self._is_queue_blocked():
+            return False
+        return (just_changed and self._core.has_retry_to_run) or self._engine.has_untried(self._tried)
+
+    def _is_queue_blocked(self) -> bool:
+        """Whether pods that fail at Permit keep activating each other, so that no job behind them is ever popped.
+
+        Such a pod is back at the head of activeQ when the instant ends, although it has used up its waits.
+        """
+        if not self._tried.out_of_waits:
+            return False
+        head = next((each.key for each in self._core.queue_state().active if not each.reason), None)
+        return head in self._tried.out_of_waits
+
+    def _note_skipped(self, retries: SkippedRetries) -> None:
+        if retries.serial > self._retries_before:
+            self._tried.add(retries.entity)
+
+    def applied(self, obj: ClusterObject) -> None:
+        if self._lifecycle.acting is not None:  # the caller reports its own requests
+            self.changed()
+
+    deleted = applied
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        if not report.changed or not self._tried.count_nomination(report):
+            self._tried.add(report.entity)
+        elif self._is_only_retrying and not any(isinstance(each, Bind | Evict) for each in report.decisions):
+            self._retry_refused()  # after a repair, Volcano may admit a job that still finds no node
+        else:
+            self._note_change()
+        self._tried.note_waits(report, self._core.waiting_pods)
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        # Requeueing a pod that never ran changes nothing for any other, so it does not make the simulation longer.
+        self.changed() if old.node_name else self.try_again()
+        if self._lifecycle.loops.current is not None:
+            self._loop_evictions += 1
+            self._has_just_looped = True
+
+    def lost(self, pod: Pod) -> None:
+        self.changed()
+
+    def succeeded(self, pod: Pod) -> None:
+        self.changed()
