@@ -13,7 +13,7 @@ import pytest
 
 from gangsched import compare
 from gangsched.live.client.redact import redacted
-from gangsched.traces.nodes import nodes_of
+from gangsched.traces.cluster.nodes import nodes_of
 from tests.docs.pages import ROOT, assert_shown, blocks, follow, text_of
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.replay.play import moments, play

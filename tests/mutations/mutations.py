@@ -1141,7 +1141,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "",
     ),
     _product(
-        "traces/deletions",
+        "traces/native/deletions",
         "a name that a gang shares with one of its pods is not ambiguous",
         " and len(self._members[group]) == 1",
         "",

@@ -15,9 +15,9 @@ from attrs import evolve
 from gangsched.api import Engine
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.player import Player
+from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from gangsched.traces.nodes import nodes_of
 from tests.budget import first
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
 

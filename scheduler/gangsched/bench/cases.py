@@ -12,7 +12,7 @@ from gangsched.bench.case import Case
 from gangsched.bench.queue_case import QueueCase
 from gangsched.bench.queue_operations import OPERATIONS
 from gangsched.bench.sizes import MAX_PODS, Sizes
-from gangsched.traces.nodes import MOST_NODES
+from gangsched.traces.cluster.nodes import MOST_NODES
 from gangsched_framework.errors import GangschedError, did_you_mean
 
 AnyCase = Case | QueueCase

@@ -19,7 +19,7 @@ from gangsched.cli.options import Words, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.documents.columns import columns
 from gangsched.notes import as_warning, print_note
-from gangsched.traces.nodes import MOST_NODES
+from gangsched.traces.cluster.nodes import MOST_NODES
 from gangsched_framework.errors import GangschedError, on_one_line
 
 _OUTPUTS = ("table", "json", "dataitems")

@@ -126,7 +126,7 @@ def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None, le
     from gangsched.host.kueue import by_weight
     from gangsched.host.kueue.catalog import Catalog
     from gangsched.replay.queues import OtherObjects, closed_with_parents
-    from gangsched.traces.nodes import named_nodes, read_queues
+    from gangsched.traces.cluster.nodes import named_nodes, read_queues
 
     decoder = Decoder()
     others = OtherObjects(decoder, in_kueue=False)

@@ -42,7 +42,7 @@ def apply_files(
     decoder.context.operator_gangs = gangs
     made: Sequence[ClusterObject] = ()
     if nodes is not None:
-        from gangsched.traces.nodes import named_nodes
+        from gangsched.traces.cluster.nodes import named_nodes
 
         made = named_nodes(nodes, decoder, print_note)
     first = [] if cluster is None else [cluster]

@@ -16,7 +16,7 @@ from gangsched.experiments.inputs import is_path
 from gangsched.experiments.policies import listed
 from gangsched.replay.options import ReplayOptions
 from gangsched.replay.results.tables import Row
-from gangsched.traces.added_nodes import added_nodes
+from gangsched.traces.cluster.added_nodes import added_nodes
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.objects import Node
 

@@ -28,9 +28,9 @@ from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
 from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds
-from gangsched.traces import pool_option
-from gangsched.traces.by_model import is_inline
-from gangsched.traces.nodes import nodes_of
+from gangsched.traces.cluster import pool_option
+from gangsched.traces.cluster.by_model import is_inline
+from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.tables.node_list import files_in
 from gangsched.traces.tables.parquet import parts_in
 from gangsched_framework.errors import GangschedError, InputError, unreadable

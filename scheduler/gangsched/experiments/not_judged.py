@@ -12,8 +12,8 @@ from gangsched.experiments.metrics import shown
 from gangsched.experiments.run import Run
 from gangsched.replay.results.caveats import FIRST_WAIT_ONLY
 from gangsched.replay.results.estimated import Estimated
+from gangsched.traces.lists.workload_list import CANNOT_SHOW, FORMAT
 from gangsched.traces.times import seconds
-from gangsched.traces.workload_list import CANNOT_SHOW, FORMAT
 
 HEADING = "Not judged"
 _NO_GAPS = ("deadlock", FIRST_WAIT_ONLY.partition(";")[0])  # older run folders end that warning in other words

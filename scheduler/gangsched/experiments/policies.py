@@ -16,9 +16,9 @@ from gangsched.experiments.varied_arguments import with_each_argument
 from gangsched.notes import as_warning
 from gangsched.replay.options import DEFAULTS, ROWS, ReplayOptions
 from gangsched.replay.pools import POOL_TIMES
-from gangsched.traces import pool_option
-from gangsched.traces.by_model import speed_rows
-from gangsched.traces.nodes import nodes_of
+from gangsched.traces.cluster import pool_option
+from gangsched.traces.cluster.by_model import speed_rows
+from gangsched.traces.cluster.nodes import nodes_of
 
 Options = dict[str, Any]
 """Keywords of ``replay_trace``."""

@@ -24,18 +24,18 @@ from gangsched.replay.options import ReplayOptions, nanoseconds
 from gangsched.replay.pools import pools_of
 from gangsched.replay.results.tables import names_in_results
 from gangsched.replay.studies import calendar_of
-from gangsched.traces.cluster import cluster_nodes
+from gangsched.traces.cluster.initial import cluster_nodes
+from gangsched.traces.cluster.outages import read_outages
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.formats import open_trace
-from gangsched.traces.job_list import JobList
-from gangsched.traces.native import NativeTrace
-from gangsched.traces.outages import read_outages
+from gangsched.traces.lists.job_list import JobList
+from gangsched.traces.lists.workload_list import WorkloadList
+from gangsched.traces.native.trace import NativeTrace
+from gangsched.traces.native.varied_events import FIXED_RECORDING, MovableJobs
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import PERIODS, Resample, Variation
-from gangsched.traces.varied_events import FIXED_RECORDING, MovableJobs
-from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import ConfigurationError, InputError
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.objects import Namespace, Node, Pool, Queue

@@ -18,15 +18,16 @@ from gangsched.replay.playing.node_time import Lease, NodeTime
 from gangsched.replay.results.cost import Cost, period_of
 from gangsched.replay.results.records import Records
 from gangsched.replay.results.summary import ReplaySummary
-from gangsched.traces import by_model, ran_on
-from gangsched.traces.added_nodes import added_nodes, doubtful_defaults
-from gangsched.traces.by_model import SpeedRow
+from gangsched.traces.cluster import by_model
+from gangsched.traces.cluster.added_nodes import added_nodes, doubtful_defaults
+from gangsched.traces.cluster.by_model import SpeedRow
 from gangsched.traces.events import EventSource, TraceEvent
-from gangsched.traces.ran_on_flavors import FlavorSpeeds
+from gangsched.traces.history import ran_on
+from gangsched.traces.history.ran_on_flavors import FlavorSpeeds
+from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.tables.columns import normal
 from gangsched.traces.tables.pools import labels_of_model
 from gangsched.traces.tables.trace import TableTrace
-from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.gpus import NO_GPU, UNNAMED_GPU
 from gangsched_framework.objects import Node, Pool
 from gangsched_framework.speeds import NORMAL, SpeedRule, Speeds, models_of

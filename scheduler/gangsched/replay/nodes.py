@@ -1,5 +1,5 @@
-"""A released import path for ``gangsched.traces.nodes``."""
+"""A released import path for ``gangsched.traces.cluster.nodes``."""
 
-from gangsched.traces.nodes import nodes_of
+from gangsched.traces.cluster.nodes import nodes_of
 
 __all__ = ["nodes_of"]

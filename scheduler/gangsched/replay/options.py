@@ -22,7 +22,7 @@ from gangsched.notes import Note, print_note
 from gangsched.replay.option_row import CHECKING, CLUSTER, READING, RESULTS, SCHEDULING, STUDIES, TIME, OptionRow, row
 from gangsched.replay.playing.evictions import Fate
 from gangsched.replay.playing.player import Player
-from gangsched.traces import by_model
+from gangsched.traces.cluster import by_model
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span

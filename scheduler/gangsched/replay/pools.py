@@ -9,8 +9,8 @@ from attrs import evolve
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions, nanoseconds
 from gangsched.replay.playing.failures import OUTAGES_OF
+from gangsched.traces.cluster.pool_option import name_if_alone, named_pools
 from gangsched.traces.events import EventSource
-from gangsched.traces.pool_option import name_if_alone, named_pools
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.objects import Pool
 

@@ -21,10 +21,10 @@ from gangsched.manifests.reading.marks import KUEUE_OBJECTS, KUEUE_QUEUE
 from gangsched.manifests.reading.unread import note_unread
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay.options import ReplayOptions
-from gangsched.traces.cluster import cluster_queues
+from gangsched.traces.cluster.initial import cluster_queues
 from gangsched.traces.events import EventSource, Identity, TraceEvent
+from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.tables.trace import TableTrace
-from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.objects import DEFAULT_QUEUE, Namespace, Pod, Queue
 from gangsched_framework.policies import ROOT_QUEUE

@@ -9,7 +9,7 @@ from typing import Any
 from gangsched.config.plugin_loading import plugin_sources
 from gangsched.replay.options import ROWS, ReplayOptions, nanoseconds, slowdowns
 from gangsched.replay.playing.evictions import Fate
-from gangsched.traces.by_model import is_inline, parts_of
+from gangsched.traces.cluster.by_model import is_inline, parts_of
 from gangsched.traces.times import seconds
 
 _IN_OTHER_FORMS = ("seed", "until", "grace", "restart_cost", "slowdown", "pool")

@@ -47,20 +47,20 @@ from gangsched.replay.results.folder import CsvTable, RunFolder
 from gangsched.replay.results.never_admitted import never_admitted
 from gangsched.replay.results.summary import ReplaySummary, summarise, summarise_records
 from gangsched.replay.results.text import replay_text
-from gangsched.traces.cluster import cluster_nodes
+from gangsched.traces.cluster.initial import cluster_nodes
+from gangsched.traces.cluster.nodes import with_shared_gpus
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.delays import with_delays
 from gangsched.traces.events import EventSource, TraceEvent, TraceHeader
 from gangsched.traces.formats import open_trace
-from gangsched.traces.job_list import JobList
-from gangsched.traces.native import NativeTrace
-from gangsched.traces.nodes import with_shared_gpus
+from gangsched.traces.history.timeline import Assumptions
+from gangsched.traces.lists.job_list import JobList
+from gangsched.traces.lists.workload_list import WorkloadList
+from gangsched.traces.native.trace import NativeTrace
 from gangsched.traces.reading import sha256_of
 from gangsched.traces.tables.node_list import files_in
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import Variation
-from gangsched.traces.timeline import Assumptions
-from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.objects import Node, Pool, Queue
 from gangsched_framework.volcano.tiers import VOLCANO

@@ -18,15 +18,15 @@ from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
 from gangsched.replay.playing.failures import Failures
 from gangsched.replay.playing.player import ReplayResult
 from gangsched.replay.results.records import Records
+from gangsched.traces.cluster.outage_times import Calendar
+from gangsched.traces.cluster.outages import Outage, read_outages
 from gangsched.traces.events import EventSource
-from gangsched.traces.native import NativeTrace
-from gangsched.traces.outage_times import Calendar
-from gangsched.traces.outages import Outage, read_outages
+from gangsched.traces.native.trace import NativeTrace
+from gangsched.traces.native.varied_events import FIXED_RECORDING
 from gangsched.traces.tables.kueue_requests import KueueRequests
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import PERIODS, Variation
 from gangsched.traces.times import SECOND
-from gangsched.traces.varied_events import FIXED_RECORDING
 from gangsched_framework.objects import HyperNode, Node, Queue
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, NETWORK_TOPOLOGY_AWARE, VOLCANO, PluginOption
 

@@ -11,7 +11,7 @@ from attrs import evolve
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.own_annotations import JOB
 from gangsched.traces.events import TraceEvent
-from gangsched.traces.owners import controller_key
+from gangsched.traces.history.owners import controller_key
 from gangsched.traces.times import SECOND
 from gangsched_framework.objects import EntityKey, Group, Pod
 

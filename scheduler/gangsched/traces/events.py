@@ -12,7 +12,7 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched.manifests.reading.expansion import identity_of
 from gangsched.manifests.reading.kinds import KINDS
-from gangsched.traces.later_lines import LaterLines
+from gangsched.traces.native.later_lines import LaterLines
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.values import value
 

@@ -17,12 +17,15 @@ from gangsched.manifests.reading.json_documents import opens_with_items
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.event_forms import is_event_trace
 from gangsched.traces.events import EventSource
 from gangsched.traces.in_memory import GivenObjects, rows_or_stream
-from gangsched.traces.job_list import JobList, has_pods_of_jobs, is_job_list
-from gangsched.traces.list_text import ListText
-from gangsched.traces.native import NativeTrace
+from gangsched.traces.lists.job_list import JobList, has_pods_of_jobs, is_job_list
+from gangsched.traces.lists.list_text import ListText
+from gangsched.traces.lists.watches import is_watch
+from gangsched.traces.lists.workload_list import FORMAT as WORKLOADS
+from gangsched.traces.lists.workload_list import WorkloadList
+from gangsched.traces.native.event_forms import is_event_trace
+from gangsched.traces.native.trace import NativeTrace
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables import batsim, json_records, parquet, philly_log, sacct_json, swf
 from gangsched.traces.tables.columns import count_known, find_columns, normal, parse_columns
@@ -31,9 +34,6 @@ from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
 from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.trace import TableTrace
-from gangsched.traces.watches import is_watch
-from gangsched.traces.workload_list import FORMAT as WORKLOADS
-from gangsched.traces.workload_list import WorkloadList
 from gangsched_framework.errors import InputError
 
 Format = str

@@ -17,8 +17,8 @@ from attrs import fields, has
 from gangsched.documents.errors import invalid
 from gangsched.manifests.reading.files import is_watch_event
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.event_forms import VERBS
 from gangsched.traces.events import Identity
+from gangsched.traces.native.event_forms import VERBS
 from gangsched_framework.client_models import is_client_model
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.plain import plain_document

@@ -10,7 +10,7 @@ from gangsched import GangschedError
 from gangsched.manifests import read_files
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from gangsched.traces.job_list import JobList
+from gangsched.traces.lists.job_list import JobList
 
 TYPE = {"kind": "Pod", "apiVersion": "v1"}
 WRITERS = [json.dumps, lambda value: json.dumps(value, indent=2), lambda value: yaml.dump(value, sort_keys=False)]

@@ -7,7 +7,7 @@ from gangsched.host.kueue.dumps import read_workload
 from gangsched.manifests import Decoder
 from gangsched.manifests.kueue.topology import TopologyRequest, request_in
 from gangsched.manifests.kueue.workload import WorkloadView
-from gangsched.traces.podless import pods_of_workload
+from gangsched.traces.history.podless import pods_of_workload
 from gangsched.traces.tables.workloads import WorkloadReader
 from tests import kueue_manifests as k
 

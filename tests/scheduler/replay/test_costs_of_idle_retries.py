@@ -8,9 +8,9 @@ import pytest
 
 from gangsched.api import Engine
 from gangsched.replay.playing.player import Player
+from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from gangsched.traces.nodes import nodes_of
 from gangsched_framework.queue_state import QueueState
 from gangsched_queue.scheduling_queue import SchedulingQueue
 

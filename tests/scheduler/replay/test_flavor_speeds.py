@@ -7,7 +7,7 @@ import pytest
 from gangsched import replay_trace
 from gangsched_framework.gpus import GPU_MODEL
 from tests import kueue_manifests as kueue
-from tests.scheduler.traces.test_workload_list import as_list, column, pod_set, warnings, workload
+from tests.scheduler.traces.lists.test_workload_list import as_list, column, pod_set, warnings, workload
 
 SPEEDS = {"H100": 2, "A100": 0.5}
 

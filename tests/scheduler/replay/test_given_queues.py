@@ -13,7 +13,7 @@ from gangsched import Engine, GangschedError, compare, replay_trace, sweep
 from gangsched.experiments.page import replay_command
 from gangsched.experiments.run import read_run
 from gangsched.host.kueue.by_weight import queues_by_weight
-from gangsched.traces.nodes import nodes_of
+from gangsched.traces.cluster.nodes import nodes_of
 from gangsched_framework.objects import Queue
 from gangsched_framework.quantity import UNIT
 from tests import kueue_manifests as kueue

@@ -14,9 +14,9 @@ from hypothesis import strategies as st
 from gangsched.api import Engine
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.player import Player
+from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from gangsched.traces.nodes import nodes_of
 from tests.budget import examples, first
 from tests.scheduler.replay.traces import add, composite, delete, group, pod, update, write
 

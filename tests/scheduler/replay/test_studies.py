@@ -9,7 +9,7 @@ from fractions import Fraction
 import pytest
 
 from gangsched import compare, replay_trace, sweep
-from gangsched.traces.nodes import named_nodes
+from gangsched.traces.cluster.nodes import named_nodes
 from gangsched_framework.errors import InputError
 from tests.scheduler.replay.traces import add, write
 

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from gangsched.live.recording.record import Recorder
 from tests.scheduler.live.scripted import changed, deleted
-from tests.scheduler.traces.test_workload_list import as_list, at, condition, pod_set, workload
+from tests.scheduler.traces.lists.test_workload_list import as_list, at, condition, pod_set, workload
 
 FORMS = ("workloads", "dump", "dump without jobs", "recording")
 QUEUE = "kueue.x-k8s.io/queue-name"

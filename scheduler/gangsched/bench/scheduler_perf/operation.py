@@ -17,7 +17,7 @@ from gangsched.config.schema import Text
 from gangsched.documents.strict_yaml import parse, read_text
 from gangsched.documents.yaml_lines import ValuePath
 from gangsched.manifests import Decoder
-from gangsched.traces.nodes import MOST_NODES
+from gangsched.traces.cluster.nodes import MOST_NODES
 from gangsched_framework.errors import InputError, did_you_mean
 from gangsched_framework.objects import ClusterObject, Node
 

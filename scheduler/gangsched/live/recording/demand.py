@@ -34,8 +34,8 @@ from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.annotations import check_group, duration_of
 from gangsched.traces.events import Identity
-from gangsched.traces.lives import EVICTED
-from gangsched.traces.owners import interruption_of
+from gangsched.traces.history.lives import EVICTED
+from gangsched.traces.history.owners import interruption_of
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.volumes import PersistentVolumeClaim, StorageClass

@@ -22,7 +22,7 @@ from gangsched.manifests.dumps.snapshots import dropped_item
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning
-from gangsched.traces.native import VERSION
+from gangsched.traces.native.trace import VERSION
 from gangsched_framework.errors import GangschedError
 
 

@@ -11,7 +11,7 @@ from attrs import Factory, define
 
 from gangsched.host.api_server import ApiServer
 from gangsched.replay.playing.gpu_time import Loss, gpu_seconds
-from gangsched.traces.outages import Outage, drawn_outages
+from gangsched.traces.cluster.outages import Outage, drawn_outages
 from gangsched_framework.objects import Node
 
 MOST_IN_VAIN = 10_000

@@ -17,7 +17,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.events import Identity, TraceEvent
-from gangsched.traces.owners import CONTROLLER_DELAY, is_service, kueues_job_of, submission_of
+from gangsched.traces.history.owners import CONTROLLER_DELAY, is_service, kueues_job_of, submission_of
 from gangsched_framework.objects import EntityKey, Group, Pod
 
 

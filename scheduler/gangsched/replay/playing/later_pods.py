@@ -7,7 +7,7 @@ from collections import deque
 from attrs import evolve
 
 from gangsched.traces.events import TraceEvent
-from gangsched.traces.owners import controller_key
+from gangsched.traces.history.owners import controller_key
 from gangsched_framework.objects import Pod
 
 

@@ -17,8 +17,8 @@ from gangsched.host.jobs.owners import top_owner_key
 from gangsched.host.jobs.submitted_job import Member, SubmittedJob
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
-from gangsched.traces.owners import submission_of
-from gangsched.traces.timeline import Recorded
+from gangsched.traces.history.owners import submission_of
+from gangsched.traces.history.timeline import Recorded
 from gangsched_framework.durations import DURATION
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.gpus import milli_gpus_in as milli_gpus_in

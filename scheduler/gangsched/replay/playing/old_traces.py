@@ -30,7 +30,7 @@ from gangsched.replay.playing.client import Client, exists, missing
 from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, Manifest, TraceEvent
-from gangsched.traces.first_release import as_read, took_any_update, was_created, was_skipped
+from gangsched.traces.native.first_release import as_read, took_any_update, was_created, was_skipped
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 

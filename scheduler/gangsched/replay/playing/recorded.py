@@ -11,11 +11,11 @@ from gangsched.engine.inspection import Inspector
 from gangsched.host.options import Routing
 from gangsched.manifests.objects.groups import VOLCANO_API
 from gangsched.manifests.workloads.gangs import total_requests
-from gangsched.traces.admissions import with_new_pod
 from gangsched.traces.annotations import JOB_NAME
 from gangsched.traces.events import EventSource, Identity, TraceEvent
-from gangsched.traces.owners import OWNERS_MIN_MEMBER, controller_key
-from gangsched.traces.timeline import Recorded, recorded_of_job
+from gangsched.traces.history.admissions import with_new_pod
+from gangsched.traces.history.owners import OWNERS_MIN_MEMBER, controller_key
+from gangsched.traces.history.timeline import Recorded, recorded_of_job
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
 from gangsched_framework.volcano.tiers import VOLCANO

@@ -13,7 +13,7 @@ from gangsched.manifests.reading.own_annotations import SHOWN_QUEUE, STARTS_JOB,
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.replay.playing.kueue_jobs import first_pods, parents_in, root_of
 from gangsched.traces.events import Identity, TraceEvent
-from gangsched.traces.owners import kueues_job_of, kueues_queue_of, submission_of
+from gangsched.traces.history.owners import kueues_job_of, kueues_queue_of, submission_of
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import Pod
 

@@ -18,7 +18,7 @@ from gangsched.replay.results.records import Eviction, JobRecord, NeverPlaced, P
 from gangsched.replay.results.trees import trees_of
 from gangsched.replay.results.unplaced import Reasons
 from gangsched.traces.annotations import JOB_NAME, source_of
-from gangsched.traces.timeline import Recorded
+from gangsched.traces.history.timeline import Recorded
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.job_rules import queue_of
 from gangsched_framework.needs import NEEDS

@@ -11,7 +11,7 @@ from gangsched.replay.playing.ledger import Ledger, PodRecord
 from gangsched.replay.results.records import JobRecord
 from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods
 from gangsched.replay.results.unplaced import Reasons
-from gangsched.traces.timeline import Recorded, recorded_of_job
+from gangsched.traces.history.timeline import Recorded, recorded_of_job
 from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 
 

@@ -13,8 +13,8 @@ from gangsched.replay.results.match import recorded_time_in_line
 from gangsched.replay.results.records import JobRecord, Records, Span
 from gangsched.replay.results.summary import ReplaySummary
 from gangsched.replay.results.trees import numbered
+from gangsched.traces.lists.workload_list import FORMAT as WORKLOADS
 from gangsched.traces.times import seconds
-from gangsched.traces.workload_list import FORMAT as WORKLOADS
 from gangsched_framework.resources import CPU
 
 Row = dict[str, Any]

@@ -16,9 +16,9 @@ from gangsched.manifests.reading.names import LABEL_VALUE
 from gangsched.manifests.reading.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
 from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, ROW
+from gangsched.traces.cluster.nodes import named_nodes
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
-from gangsched.traces.nodes import named_nodes
 from gangsched.traces.tables.gangs import Gang, gang_of
 from gangsched.traces.tables.jobs import MOST_PODS, PARTITION_LIMIT, UNLIMITED, Job, Size
 from gangsched.traces.tables.kueue_requests import KueueRequests

@@ -15,8 +15,8 @@ from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.kueue.topology import ANNOTATIONS
 from gangsched.manifests.kueue.workload import Assignment, PodSetView, WorkloadView
 from gangsched.manifests.reading.fields import Raw
-from gangsched.traces.podless import pod_counts
-from gangsched.traces.workload_timeline import Status, read_status, whole
+from gangsched.traces.history.podless import pod_counts
+from gangsched.traces.history.workload_timeline import Status, read_status, whole
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod, PodSpec
 

@@ -13,7 +13,7 @@ from attrs import evolve
 from gangsched.engine.inspection import Inspector
 from gangsched.host.server.lookup import named_node
 from gangsched.host.server.sources import Source
-from gangsched.traces.nodes import named_nodes
+from gangsched.traces.cluster.nodes import named_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Simulator
 from gangsched.why.remedies.edit_hypernodes import joining

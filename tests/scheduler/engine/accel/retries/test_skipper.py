@@ -12,9 +12,9 @@ from gangsched.engine.accel.retries.skipper import record_retries
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.player import Player
 from gangsched.replay.playing.share_series import ShareSeries
+from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from gangsched.traces.nodes import nodes_of
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.queue.cluster import Cluster, group, key

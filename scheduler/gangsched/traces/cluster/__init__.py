@@ -1,0 +1,1 @@
+"""Reads the cluster of a replay: its nodes and pools, their speeds and prices, and their outages."""

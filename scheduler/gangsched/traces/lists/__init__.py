@@ -1,0 +1,1 @@
+"""Reads the lists and watches that kubectl has saved."""

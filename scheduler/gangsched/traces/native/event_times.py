@@ -1,0 +1,68 @@
+"""Reads the time ``t`` of an event: a number of seconds, a duration or a date."""
+
+from __future__ import annotations
+
+import re
+
+from gangsched.documents.errors import describe, found
+from gangsched.manifests.reading.times import epoch_nanoseconds
+from gangsched.traces.native.json_lines import WrittenFloat
+from gangsched.traces.times import LATEST, SECOND, parse_seconds, parse_span
+from gangsched_framework.errors import InputError
+
+_EXPECTED = "a number of seconds, a duration such as 90s, or a date"
+_DATE = re.compile(r"(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:[\d.,]+)? ?([Zz]|[+-]\d\d:?\d\d)?)?")
+_TIME_OF_DAY = re.compile(r"\d\d:\d\d")
+_WRITTEN_TIMEDELTAS = (
+    re.compile(r"(?:(\d+) days?,? )?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)"),  # by str()
+    re.compile(r"P(?=T?\d)(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:([\d.]+)S)?)?"),  # ISO 8601, as by pandas
+)
+
+
+def event_time(value: object, start: str) -> int:
+    """Return the nanoseconds since the start of the trace. ``start`` is the header's, or ''. Raises InputError."""
+    if type(value) is int and 0 <= value * SECOND <= LATEST:
+        return value * SECOND
+    if isinstance(value, bool) or not isinstance(value, int | WrittenFloat | str):
+        raise found(describe(value), _EXPECTED, "t")
+    text = value.text if isinstance(value, WrittenFloat) else str(value).strip()
+    if date := _DATE.fullmatch(text):
+        try:
+            return _time_of_date(date, start)
+        except InputError as problem:
+            raise problem.under("t") from None
+    try:
+        return _duration(text, start) if isinstance(value, str) else parse_seconds(text)
+    except ValueError as problem:
+        expected = _EXPECTED if isinstance(value, str) else "seconds since the start of the trace"
+        raise found(describe(value), f"{expected} ({problem})", "t") from None
+
+
+def in_rfc_3339(text: str) -> str:
+    """Return a date as Kubernetes writes it. One without a zone is in UTC. Any other text stays as it is."""
+    if (date := _DATE.fullmatch(text)) is None:
+        return text
+    day, minute, second, zone = date.groups("")
+    offset = f"{zone[:3]}:{zone[-2:]}" if zone.startswith(("+", "-")) else "Z"
+    return f"{day}T{minute or '00:00'}{second or ':00'}{offset}"
+
+
+def _duration(text: str, start: str) -> int:
+    if _TIME_OF_DAY.match(text) and start and "T00:00:00" not in start:
+        raise ValueError("this may be a time of day, or the time since the header's start")
+    for pattern in _WRITTEN_TIMEDELTAS:
+        if parts := pattern.fullmatch(text):
+            return parse_span("{}d{}h{}m{}s".format(*parts.groups("0")))
+    return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
+
+
+def _time_of_date(date: re.Match[str], start: str) -> int:
+    written, zone = describe(date[0]), date[4]
+    if not start:
+        raise found(written, 'seconds; to use dates, give the header a "start", such as "2026-01-01T00:00:00Z"')
+    if not zone and not start.endswith(("Z", "+00:00")):
+        raise found(written, "a date with its time zone, because the header's start is not in UTC")
+    time = epoch_nanoseconds(in_rfc_3339(date[0])) - epoch_nanoseconds(start)
+    if not 0 <= time <= LATEST:
+        raise found(written, f"a date from the header's start, {start}, up to {LATEST // SECOND} s later")
+    return time

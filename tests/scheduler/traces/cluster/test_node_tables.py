@@ -1,0 +1,51 @@
+"""A node table gives the same cluster in any column order, from a file or from Python."""
+
+import pandas as pd
+import pytest
+
+from gangsched import GangschedError, replay_trace
+from gangsched.traces.cluster.nodes import nodes_from_rows
+
+JOBS = [{"submit": 0, "duration": 1, "gpus": 16, "gpu_type": "A100"}]
+POOLS = pd.DataFrame(
+    [["a", 2, 8, "A100", 16, "DGX", 7], ["b", 1, None, None, 0, "R650", 8]],
+    columns=["name", "count", "gpus_per_node", "gpu_type", "total_gpus", "model", "id"],
+)
+FORMS = {
+    "DataFrame": POOLS,
+    "reversed": POOLS.iloc[:, ::-1],
+    "indexed": POOLS.set_index("name"),
+    "dicts": POOLS.to_dict("records"),
+    "columns": POOLS.to_dict("list"),
+    "lists": [list(POOLS), *POOLS.to_numpy().tolist()],
+}
+
+
+@pytest.mark.parametrize("form", [*FORMS, "file"])
+def test_each_field_comes_from_its_most_specific_column(tmp_path, capsys, form):
+    POOLS.to_csv(tmp_path / "nodes.csv", na_rep="NA")
+    run = replay_trace(JOBS, FORMS.get(form, tmp_path / "nodes.csv"), out=tmp_path / "run")
+    assert sorted(run.bindings.values()) == ["a-0", "a-1"]
+    assert run.figures.result.ledger.capacity["nvidia.com/gpu"] == 16
+    told = capsys.readouterr().err
+    assert "3 nodes\n  columns: name=name, count=count, gpus=gpus_per_node, gpu_model=gpu_type\n  labels: " in told
+
+
+@pytest.mark.parametrize(
+    "columns, cause",
+    [(["name", "count", "total_gpus"], "whole pool"), (["name", "name", "total_gpus"], "two columns"), ([], "no node")],
+)
+def test_a_doubtful_node_table_is_refused(columns, cause):
+    with pytest.raises(GangschedError, match=f"<nodes>: .*{cause}"):
+        replay_trace(JOBS, POOLS[columns])
+
+
+def test_other_columns_become_labels_where_they_are_valid():
+    header = ["name", "gpus", "rack", "example.com/row", "bought in", "nvidia.com/gpu.product"]
+    rows = [["a", 8, "r1", 3.0, "2024", "x"], ["b", 8, "no label", None, "2025", "x"]]
+    told = []
+    first, second = nodes_from_rows([header, *rows], told.append)
+    assert first.labels == {"kubernetes.io/hostname": "a", "rack": "r1", "example.com/row": "3"}
+    assert second.labels == {"kubernetes.io/hostname": "b"}
+    assert "  labels: rack, example.com/row" in told
+    assert "  these columns are not read: bought in, nvidia.com/gpu.product" in told
