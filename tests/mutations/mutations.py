@@ -1054,7 +1054,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "if True else",
     ),
     _product(
-        "experiments/cheapest",
+        "experiments/judging/cheapest",
         "the first setting that meets the goals is named",
         "iter(self.by_cost(dearest))",
         "iter(dearest)",
@@ -1096,7 +1096,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "cluster/waiting_pods", "an allowed pod cannot be interrupted", "if waiting.verdict is SUCCESS:", "if False:"
     ),
-    _product("experiments/pairing", "one stuck job excuses all of its name", "earlier[job.key] -= 1", "pass"),
+    _product("experiments/judging/pairing", "one stuck job excuses all of its name", "earlier[job.key] -= 1", "pass"),
     _product(
         "host/jobs/deadlines",
         "a terminating pod fails at its deadline",

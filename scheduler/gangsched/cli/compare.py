@@ -19,8 +19,8 @@ from gangsched.cli.report import report_afterwards, report_option
 from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
-from gangsched.experiments.metrics import HEADLINE, in_column_order
-from gangsched.experiments.policies import VARIED, Options, parse_policy
+from gangsched.experiments.judging.metrics import HEADLINE, in_column_order
+from gangsched.experiments.running.policies import VARIED, Options, parse_policy
 from gangsched.experiments.sweep_result import Sweep, setting_of
 from gangsched.gc_tuning import calm_collector
 from gangsched.replay.results.causes.result import SHARE_KEYS

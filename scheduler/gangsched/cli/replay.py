@@ -29,7 +29,7 @@ from gangsched.cli.replay_flags import flags_of_rows, flags_under
 from gangsched.cli.report import Reporting, replay_for_report, report_afterwards, report_option
 from gangsched.config import parse_choices
 from gangsched.engine.model.settings import SECOND
-from gangsched.experiments.idle_time import late_start_warnings
+from gangsched.experiments.text.idle_time import late_start_warnings
 from gangsched.gc_tuning import calm_collector
 from gangsched.notes import print_note
 from gangsched.replay.option_row import CHECKING, HEADINGS, MANY, READING, RESULTS

@@ -30,7 +30,7 @@ class Reporting(click.Command):
 
 def _checked(_context: click.Context, _option: click.Parameter, path: str | None) -> str | None:
     if path is not None:
-        from gangsched.experiments.page import check_report
+        from gangsched.experiments.report.page import check_report
 
         check_report(path)
     return path
@@ -44,8 +44,8 @@ report_option = click.option(
 def replay_for_report(asked: dict[str, Any]) -> tuple[Replay, Comparison]:
     """Run ``replay_trace``, and return that run as a comparison too. A plain replay does not import the report code."""
     from gangsched.experiments.comparison import Comparison
-    from gangsched.experiments.policies import listed
     from gangsched.experiments.run import Run
+    from gangsched.experiments.running.policies import listed
 
     with_causes_and_shares: dict[str, Any] = {**asked, "causes": True, "queues": asked["queues"] or []}
     replay = replay_trace(**with_causes_and_shares)

@@ -14,23 +14,30 @@ from gangsched.documents import columns
 from gangsched.documents.errors import describe, found, invalid, not_one_of
 from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
-from gangsched.experiments.difference import difference_lines, first_difference
-from gangsched.experiments.figures import Figures, Value, value_text
-from gangsched.experiments.finding import Finding, finding
-from gangsched.experiments.goals import Goal, Verdict, check_baseline, parse_goals
-from gangsched.experiments.grid import MOST_RUNS, distinct_seeds
-from gangsched.experiments.idle_time import idle_warnings
-from gangsched.experiments.measuring import as_recorded, measure_recorded, measure_recorded_waits, with_sizes
-from gangsched.experiments.metrics import HEADLINE, JSON_DEFINITIONS, LOST_WORK, METRICS, has_rows, in_column_order
-from gangsched.experiments.not_judged import not_judged_in, of_all_runs
-from gangsched.experiments.outcome import Outcome
-from gangsched.experiments.page import Report, check_report, report_page, require_charts, time_shown
-from gangsched.experiments.policies import Policies, listed, named_policies
-from gangsched.experiments.replays import Plan, Resamples, process_count, replay_all
+from gangsched.experiments.judging.difference import difference_lines, first_difference
+from gangsched.experiments.judging.figures import Figures, Value, value_text
+from gangsched.experiments.judging.goals import Goal, Verdict, check_baseline, parse_goals
+from gangsched.experiments.judging.measuring import as_recorded, measure_recorded, measure_recorded_waits, with_sizes
+from gangsched.experiments.judging.metrics import (
+    HEADLINE,
+    JSON_DEFINITIONS,
+    LOST_WORK,
+    METRICS,
+    has_rows,
+    in_column_order,
+)
+from gangsched.experiments.judging.outcome import Outcome
+from gangsched.experiments.judging.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
+from gangsched.experiments.report.page import Report, check_report, report_page, require_charts, time_shown
 from gangsched.experiments.run import Run, read_run
-from gangsched.experiments.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
-from gangsched.experiments.varied_arguments import idle_arguments
-from gangsched.experiments.views import Shown, as_markdown, as_text
+from gangsched.experiments.running.grid import MOST_RUNS, distinct_seeds
+from gangsched.experiments.running.policies import Policies, listed, named_policies
+from gangsched.experiments.running.replays import Plan, Resamples, process_count, replay_all
+from gangsched.experiments.running.varied_arguments import idle_arguments
+from gangsched.experiments.text.finding import Finding, finding
+from gangsched.experiments.text.idle_time import idle_warnings
+from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs
+from gangsched.experiments.text.views import Shown, as_markdown, as_text
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.results.estimated import Estimated
@@ -311,7 +318,7 @@ class Comparison(ShownAsText):
         ``timeline`` and ``queues``.
         """
         require_charts("chart")
-        from gangsched.experiments import charts, page_details
+        from gangsched.experiments.report import charts, page_details
 
         recorded = [job["wait"] for job in self._recorded_jobs]
         every = page_details.every_chart(

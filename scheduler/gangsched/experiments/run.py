@@ -19,10 +19,10 @@ from typing import Any
 
 from attrs import Factory, define, field
 
-from gangsched.experiments.measuring import of_run, whole_job
-from gangsched.experiments.metrics import WholeJob
+from gangsched.experiments.judging.measuring import of_run, whole_job
+from gangsched.experiments.judging.metrics import WholeJob
 from gangsched.experiments.old_folders import RECOUNTED_TREES, Part, is_tree, recount
-from gangsched.experiments.policies import Options
+from gangsched.experiments.running.policies import Options
 from gangsched.replay.results.causes.result import BIN_COLUMNS, SHARE_KEYS
 from gangsched.replay.results.folder import named_tables
 from gangsched.replay.results.tables import (

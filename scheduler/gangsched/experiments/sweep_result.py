@@ -12,16 +12,16 @@ from gangsched.documents.columns import counted
 from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
-from gangsched.experiments import cheapest_text
-from gangsched.experiments.cheapest import Choice
-from gangsched.experiments.effect_text import advice, change_text, evidence_text
-from gangsched.experiments.effects import Effect, Values, paired_effect
-from gangsched.experiments.intervals import mean_interval
-from gangsched.experiments.metrics import HEADLINE, LOST_WORK, METRICS, shown
-from gangsched.experiments.page import check_report, require_charts, sweep_page
-from gangsched.experiments.tables import Cells, Missed
-from gangsched.experiments.views import markdown_table, not_judged_markdown, not_judged_text
-from gangsched.experiments.wording import as_sentence
+from gangsched.experiments.judging.cheapest import Choice
+from gangsched.experiments.judging.effects import Effect, Values, paired_effect
+from gangsched.experiments.judging.intervals import mean_interval
+from gangsched.experiments.judging.metrics import HEADLINE, LOST_WORK, METRICS, shown
+from gangsched.experiments.report.page import check_report, require_charts, sweep_page
+from gangsched.experiments.text import cheapest_text
+from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
+from gangsched.experiments.text.tables import Cells, Missed
+from gangsched.experiments.text.views import markdown_table, not_judged_markdown, not_judged_text
+from gangsched.experiments.text.wording import as_sentence
 from gangsched.replay.options import File
 from gangsched.replay.results.tables import Row
 from gangsched_framework.errors import on_one_line
@@ -175,7 +175,7 @@ class Sweep(ShownAsText):
         ``queued_mean<=1h``. If no goals were given, the metric is the p90 time queued.
         """
         require_charts("chart")
-        from gangsched.experiments import charts, cost_chart
+        from gangsched.experiments.report import charts, cost_chart
 
         return charts.as_figure(cost_chart.cost_against_goal, self._choice)
 

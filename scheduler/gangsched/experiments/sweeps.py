@@ -21,23 +21,23 @@ from gangsched.config.policies import KUEUE, KUEUE_TOPOLOGY
 from gangsched.documents.columns import counted
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.documents.writing import write_whole
-from gangsched.experiments.cheapest import Candidate, Choice
-from gangsched.experiments.figures import Figures
-from gangsched.experiments.goals import Goal, check_baseline, parse_goals
-from gangsched.experiments.grid import Point, grid
-from gangsched.experiments.idle_time import idle_warnings
-from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
-from gangsched.experiments.not_judged import not_judged_in, of_all_runs
-from gangsched.experiments.policies import Policies, named_policies
-from gangsched.experiments.preview import Preview, check_fleets, check_outage_tables
-from gangsched.experiments.progress import Countdown
-from gangsched.experiments.queue_changes import check_runs
-from gangsched.experiments.removed_objects import identity_of, with_removed_objects
-from gangsched.experiments.replays import process_count, replayed
+from gangsched.experiments.judging.cheapest import Candidate, Choice
+from gangsched.experiments.judging.figures import Figures
+from gangsched.experiments.judging.goals import Goal, check_baseline, parse_goals
+from gangsched.experiments.judging.queue_changes import check_runs
+from gangsched.experiments.judging.removed_objects import identity_of, with_removed_objects
+from gangsched.experiments.running.grid import Point, grid
+from gangsched.experiments.running.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
+from gangsched.experiments.running.policies import Policies, named_policies
+from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
+from gangsched.experiments.running.progress import Countdown
+from gangsched.experiments.running.replays import process_count, replayed
+from gangsched.experiments.running.varied_arguments import idle_arguments
+from gangsched.experiments.running.workers import in_processes, on_dask
 from gangsched.experiments.sweep_result import AXES, Setting, baselines_of, setting_of
 from gangsched.experiments.sweep_result import Sweep as Sweep
-from gangsched.experiments.varied_arguments import idle_arguments
-from gangsched.experiments.workers import in_processes, on_dask
+from gangsched.experiments.text.idle_time import idle_warnings
+from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs
 from gangsched.notes import Note, NoteLog, as_advice, as_warning, warnings_in
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options

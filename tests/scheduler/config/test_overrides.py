@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, GangschedError
-from gangsched.experiments.policies import named_policies
+from gangsched.experiments.running.policies import named_policies
 from gangsched.replay.options import ReplayOptions
 from gangsched.whatif.other_config import with_same_options
 from tests.scheduler.cli.command import gangsched

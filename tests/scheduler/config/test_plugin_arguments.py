@@ -6,8 +6,8 @@ import pytest
 
 from gangsched import Engine, GangschedError, ReplayOptions, replay_trace
 from gangsched.controllers import Controller
-from gangsched.experiments.policies import named_policies
-from gangsched.experiments.varied_arguments import idle_arguments
+from gangsched.experiments.running.policies import named_policies
+from gangsched.experiments.running.varied_arguments import idle_arguments
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 KUBE = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}

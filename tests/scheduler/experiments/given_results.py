@@ -1,10 +1,10 @@
 """Results whose figures are given, for the tests of how they are shown. Nothing is replayed."""
 
-from gangsched.experiments.cheapest import Candidate, Choice
-from gangsched.experiments.figures import Figures, Measured
-from gangsched.experiments.goals import parse_goals
+from gangsched.experiments.judging.cheapest import Candidate, Choice
+from gangsched.experiments.judging.figures import Figures, Measured
+from gangsched.experiments.judging.goals import parse_goals
+from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.old_folders import Part, recount
-from gangsched.experiments.outcome import Outcome
 from gangsched.experiments.run import Run
 
 GPU = "nvidia.com/gpu"

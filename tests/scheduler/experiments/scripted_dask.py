@@ -6,7 +6,7 @@ from itertools import chain, repeat
 from types import SimpleNamespace
 
 from gangsched import sweep
-from gangsched.experiments import workers
+from gangsched.experiments.running import workers
 
 ADDRESS = "tcp://scripted"
 

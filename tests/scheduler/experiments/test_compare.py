@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from gangsched import InputError, compare, replay_trace
-from gangsched.experiments.page import replay_command
+from gangsched.experiments.report.page import replay_command
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.replay.test_replay_trace import TEMPLATE, trace_of
 
@@ -179,7 +179,7 @@ def test_bad_arguments(line, message):
 
 
 def test_the_series_of_the_report():
-    from gangsched.experiments import charts
+    from gangsched.experiments.report import charts
 
     (run,) = compare("jobs.csv", "1x8gpu", policies="strict-fifo").runs
     assert charts.usage(run, np.array([0, 100, 200, 350]), "gpus") == pytest.approx([0.5, 0.75, 0.5], abs=1e-5)
@@ -202,7 +202,7 @@ def test_the_report_of_a_replay_has_the_causes_of_why():
 
 
 def test_the_main_chart_shows_the_causes_and_who_ran_where():
-    from gangsched.experiments.cause_chart import causes_over_time
+    from gangsched.experiments.report.cause_chart import causes_over_time
 
     jobs = [dict(submit=0, duration=100, gpus=gpus, queue=queue) for gpus, queue in ((8, "a"), (4, "b"), (8, "a"))]
     runs = compare(jobs, "2x8gpu", policies="fifo", causes=True).runs

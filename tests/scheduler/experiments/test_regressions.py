@@ -5,9 +5,9 @@ import pytest
 from gangsched import compare, replay_trace, sweep
 from gangsched.experiments import sweeps
 from gangsched.experiments.comparison import Comparison
-from gangsched.experiments.figures import Measured, Unserved
-from gangsched.experiments.goals import parse_goals
-from gangsched.experiments.pairing import Pair
+from gangsched.experiments.judging.figures import Measured, Unserved
+from gangsched.experiments.judging.goals import parse_goals
+from gangsched.experiments.judging.pairing import Pair
 from tests.scheduler.experiments import given_results as given
 
 HOUR = 3600

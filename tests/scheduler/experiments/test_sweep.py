@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from gangsched import ReplayOptions, replay_trace, sweep
-from gangsched.experiments.intervals import critical_t, mean_interval
+from gangsched.experiments.judging.intervals import critical_t, mean_interval
 from tests.scheduler.cli.command import gangsched, gangsched_json
-from tests.scheduler.experiments.test_sweep_objects import notebook
+from tests.scheduler.experiments.running.test_sweep_objects import notebook
 
 PLUGINS = """
 import os, pathlib, time

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from gangsched import Engine, GangschedError, compare, replay_trace, sweep
-from gangsched.experiments.page import replay_command
+from gangsched.experiments.report.page import replay_command
 from gangsched.experiments.run import read_run
 from gangsched.host.kueue.by_weight import queues_by_weight
 from gangsched.traces.cluster.nodes import nodes_of

@@ -11,7 +11,7 @@ from typing import get_type_hints
 import pytest
 
 from gangsched import GangschedError, compare, replay_trace, sweep
-from gangsched.experiments.page import replay_command
+from gangsched.experiments.report.page import replay_command
 from gangsched.experiments.run import read_run
 from gangsched.replay.options import FILES, ReplayKeywords, ReplayOptions
 from tests.scheduler.cli.command import gangsched_json

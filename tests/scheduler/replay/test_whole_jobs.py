@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from gangsched import Engine, InputError, compare, replay_trace, sweep
-from gangsched.experiments import charts
 from gangsched.experiments.old_folders import RECOUNTED_TREES
+from gangsched.experiments.report import charts
 from gangsched.host.observer import Observer
 from gangsched.replay.results import folder
 from gangsched_framework.durations import DURATION, SECOND

@@ -1,0 +1,1 @@
+"""Measures finished runs, and judges their differences, goals and queues."""

@@ -1,0 +1,172 @@
+"""Judges each setting of a sweep by the goals, and finds the cheapest that meets them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+from attrs import field, frozen
+
+from gangsched.experiments.judging.figures import Figures, Measured
+from gangsched.experiments.judging.goals import Goal, Replays, Verdict
+from gangsched.queue_check import QueueCheck
+from gangsched.replay.results.tables import Row
+
+_NO_FIGURES = Figures(Measured({}), {})
+
+
+@frozen(kw_only=True, eq=False)
+class Candidate:
+    """One setting of a sweep, with the metrics of its replays.
+
+    A setting is one combination of trace, policy, cluster and load factor (how many times faster the jobs arrive).
+    ``labels`` holds those four. The cluster is ``base`` plus the nodes in ``added``.
+
+    ``on_trace`` has the metrics of the main replay. With ``--seeds``, the setting is also replayed on random variations
+    of the trace, and ``resamples`` has the metrics of each. A failed replay is represented by None.
+
+    ``queue_check`` lists the problems in this setting's queue configuration, except those that the sweep's first
+    setting has too.
+    """
+
+    labels: Row
+    base: str | None
+    added: tuple[str, ...]
+    on_trace: Figures | None
+    resamples: Sequence[Figures | None] = ()
+    queue_check: QueueCheck = field(factory=QueueCheck)
+
+    @property
+    def demand(self) -> tuple[str, float]:
+        """The pair (trace, load factor) of this replay. At a load factor of 2, the jobs arrive twice as fast.
+
+        A sweep compares costs only between replays with the same trace and load factor, because a lighter load is
+        always cheaper to serve.
+        """
+        return self.labels["trace"], self.labels["load"]
+
+    def metric(self, name: str) -> float | None:
+        return None if self.on_trace is None else self.on_trace.metric(name)
+
+
+@frozen(eq=False)
+class Judged:
+    """One setting that a sweep tried, and whether it meets each of the user's goals, such as ``queued_p90<=2h``.
+
+    ``verdicts`` holds the results of checking the goals on the setting's main replay. With ``--seeds``, the setting is
+    also replayed on random variations of the trace. ``met_in`` counts the variations on which it meets all goals.
+    """
+
+    candidate: Candidate
+    verdicts: Sequence[Verdict]
+    met_in: int
+
+    @property
+    def is_met(self) -> bool:
+        meets_goals = bool(self.verdicts) and all(verdict["met"] for verdict in self.verdicts)
+        return meets_goals and not self.candidate.queue_check.failures
+
+    @property
+    def is_always_met(self) -> bool:
+        return self.is_met and self.met_in == len(self.candidate.resamples)
+
+    def row(self) -> Row:
+        own = self.candidate
+        metrics = {} if own.on_trace is None else own.on_trace.whole.metrics
+        verdict = {"goals_met": self.is_met, "met_in": self.met_in, "resamples": len(own.resamples)}
+        checks = {"goals": list(self.verdicts), "queue_check": own.queue_check.document()}
+        return {**own.labels, "add_nodes": list(own.added), **metrics, **verdict, **checks}
+
+
+@frozen(slots=False)
+class Choice:
+    """Finds the cheapest setting of a sweep that meets the user's goals, such as ``queued_p90<=2h``.
+
+    A setting is one combination of trace, policy, cluster and load. ``candidates`` holds the settings in the order of
+    the sweep's grid. ``by`` may name a column of the job table. If it is ``queue``, for example, the jobs of each queue
+    must meet the goals separately.
+    """
+
+    candidates: Sequence[Candidate] = ()
+    goals: Sequence[Goal] = ()
+    by: str | None = None
+
+    @cached_property
+    def cost_metric(self) -> str:
+        replayed = [each for each in self.candidates if each.on_trace is not None]
+        is_priced = replayed and all(each.metric("cost_per_day") is not None for each in replayed)
+        return "cost_per_day" if is_priced else "node_hours"
+
+    def cost_of(self, judged: Judged) -> float:
+        cost = judged.candidate.metric(self.cost_metric)
+        return float("inf") if cost is None else cost
+
+    @cached_property
+    def judged(self) -> list[Judged]:
+        """Every setting that the sweep tried, with the results of checking it against the user's goals.
+
+        A setting is one combination of trace, policy, cluster and load. A goal is a limit on a metric, and can be
+        relative. For example, ``queued_p90<=1.2x`` allows 1.2 times the value of the sweep's first setting with the
+        same trace and load.
+        """
+        firsts: dict[object, Candidate] = {}
+        return [self._judge(each, firsts.setdefault(each.demand, each)) for each in self.candidates]
+
+    def _judge(self, own: Candidate, first: Candidate) -> Judged:
+        # Without the first setting's figures, a relative goal has no limit, and so is missed.
+        pairs = [
+            (ours, theirs or _NO_FIGURES) for ours, theirs in zip(own.resamples, first.resamples, strict=True) if ours
+        ]
+        met_in = sum(all(each["met"] for each in self._verdicts(ours, theirs)) for ours, theirs in pairs)
+        if own.on_trace is None:
+            return Judged(own, (), met_in)
+        return Judged(own, list(self._verdicts(own.on_trace, first.on_trace or _NO_FIGURES, pairs)), met_in)
+
+    def _verdicts(
+        self, own: Figures, first: Figures, pairs: Sequence[tuple[Figures, Figures]] = ()
+    ) -> Iterator[Verdict]:
+        ours, theirs = Replays(own, [pair[0] for pair in pairs]), Replays(first, [pair[1] for pair in pairs])
+        for goal in self.goals:
+            yield from goal.verdicts(ours, theirs, by_rows=self.by is not None)
+
+    def by_cost(self, judged: Sequence[Judged]) -> list[Judged]:
+        """Return these settings of a sweep (combinations of trace, policy, cluster and load), the cheapest first.
+
+        With ``--seeds``, each setting is also replayed on random variations of the trace. If costs are equal, the
+        setting that meets the user's goals on more variations comes first. Remaining ties keep their order.
+        """
+        return sorted(judged, key=lambda each: (round(self.cost_of(each), 6), -each.met_in))
+
+    @cached_property
+    def rivals(self) -> list[list[Judged]]:
+        """Return the sweep's results in one list for each combination of trace and load, each sorted cheapest first.
+
+        The results in one list differ only in cluster and policy, so their costs can be compared.
+        """
+        groups: dict[object, list[Judged]] = {}
+        for each in self.judged:
+            groups.setdefault(each.candidate.demand, []).append(each)
+        return [self.by_cost(group) for group in groups.values()]
+
+    @cached_property
+    def cheapest(self) -> Judged | None:
+        """Return the sweep's result for the cheapest pair of cluster and policy that always meets the user's goals.
+
+        The sweep replays each pair on every trace and at every load. A pair qualifies if it meets the goals in all of
+        those replays, and its cost is that of its most expensive replay. The result is that replay of the cheapest
+        qualifying pair, or None if no pair qualifies.
+        """
+        by_cluster: dict[object, list[Judged]] = {}
+        for each in self.judged:
+            by_cluster.setdefault((each.candidate.labels["policy"], each.candidate.labels["nodes"]), []).append(each)
+        dearest = [
+            max(settings, key=lambda each: (round(self.cost_of(each), 6), each.candidate.labels["load"]))
+            for settings in by_cluster.values()
+            if all(each.is_met for each in settings)
+        ]
+        return next(iter(self.by_cost(dearest)), None)
+
+    def ties_with(self, best: Judged, rivals: Sequence[Judged]) -> list[Judged]:
+        """Return the other sweep results among ``rivals`` that meet the user's goals and cost the same as ``best``."""
+        cost = round(self.cost_of(best), 6)
+        return [each for each in rivals if each is not best and each.is_met and round(self.cost_of(each), 6) == cost]

@@ -1,0 +1,166 @@
+"""The effect of a change on a metric, and whether it would hold on other days like those of the trace.
+
+Every resample keeps the trace's jobs, and so its luck. The resamples alone would call chance an effect. So the interval
+also holds a jackknife over the days of arrival, and an effect is clear only if both say so.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from statistics import fmean
+from typing import Literal, NamedTuple, TypedDict
+
+from gangsched.experiments.judging.figures import Figures, Value
+from gangsched.experiments.judging.intervals import jackknife_margin, mean_and_margin, parts_needed
+from gangsched.experiments.judging.metrics import has_rows, metric_named
+
+NEGLIGIBLE_SECONDS = 2
+"""A scheduler's own timers cause differences up to this, such as the second until Volcano's next session."""
+LEAST_DAYS = 3
+DAYS_FOR_A_SIZE = 14
+"""On fewer days of bursty load, the interval often misses the true size of an effect."""
+
+_Pair = tuple[float, float]
+
+
+class Effect(TypedDict):
+    """How one run differs from another. ``direction`` is None without a clear difference.
+
+    ``on_trace`` is the effect on the unchanged trace. ``estimate`` is its mean over the ``n`` resamples, and
+    ``range_low`` and ``range_high`` are its extremes there. ``days`` counts the days that the interval rests on.
+    ``needs`` says what an unclear effect needs more of. If that is days, ``days_needed`` is a rough estimate of
+    how many would make an effect of this size clear.
+    """
+
+    metric: str
+    n: int
+    kind: Literal["ratio", "difference"]
+    estimate: float
+    ci_low: float | None
+    ci_high: float | None
+    less_in: int
+    more_in: int
+    direction: Literal["less", "more"] | None
+    on_trace: float | None
+    range_low: float
+    range_high: float
+    days: int
+    needs: Literal["days", "seeds"] | None
+    days_needed: int | None
+
+
+class Values(NamedTuple):
+    """One metric of one run: on the unchanged trace, without each of its ``days``, and in each resample."""
+
+    on_trace: float | None
+    without_day: Mapping[int, float | None]
+    days: int
+    resamples: Sequence[float | None]
+
+    @classmethod
+    def of(cls, run: Figures | None, resamples: Sequence[Figures], metric: str, value: Value | None = None) -> Values:
+        resampled = [each.metric(metric, value) for each in resamples]
+        if run is None or (row := run.row(value)) is None:
+            return cls(None, {}, 0, resampled)
+        return cls(row.metrics.get(metric), row.without_day.get(metric, {}), run.days, resampled)
+
+
+def paired_effect(metric: str, before: Values, after: Values) -> Effect | None:
+    """None if no resample has both values.
+
+    Waits differ far more between days than between policies, and by a factor rather than by an amount. The logarithms
+    of ratios cancel that out. A 0 has no logarithm, so then the effect is a difference.
+    """
+    resampled = _known(list(zip(before.resamples, after.resamples, strict=True)))
+    if not resampled:
+        return None
+    on_trace, by_day = _known([(before.on_trace, after.on_trace)]), _without_each_day(before, after)
+    is_ratio = all(old > 0 and new > 0 for old, new in (*resampled, *on_trace, *by_day))
+
+    def changes(pairs: Sequence[_Pair]) -> list[float]:
+        return [math.log(new / old) if is_ratio else new - old for old, new in pairs]
+
+    def unscaled(change: float) -> float:
+        return round(math.exp(min(change, 700)) if is_ratio else change, 6)
+
+    mean, margin = mean_and_margin(changes(resampled))
+    of_seeds = None if margin is None else (mean - margin, mean + margin)
+    of_days = None
+    if on_trace and len(by_day) >= LEAST_DAYS:
+        (change,), margin_of_days = changes(on_trace), jackknife_margin(changes(by_day))
+        of_days = change - margin_of_days, change + margin_of_days
+    interval = None if of_seeds is None or of_days is None else (min(*of_seeds, *of_days), max(*of_seeds, *of_days))
+    is_negligible = _is_negligible(metric, resampled)
+    direction = None if is_negligible else _direction(interval)
+    is_open = direction is None and not is_negligible and has_rows(metric)
+    needs = _what_would_help(of_days, of_seeds) if is_open else None
+    days_needed = _days_needed(changes(on_trace)[0], interval, len(by_day)) if needs == "days" and interval else None
+    return {
+        "metric": metric,
+        "n": len(resampled),
+        "kind": "ratio" if is_ratio else "difference",
+        "estimate": unscaled(mean),
+        "ci_low": None if interval is None else unscaled(interval[0]),
+        "ci_high": None if interval is None else unscaled(interval[1]),
+        "less_in": sum(new < old for old, new in resampled),
+        "more_in": sum(new > old for old, new in resampled),
+        "direction": direction,
+        "on_trace": next(map(unscaled, changes(on_trace)), None),
+        "range_low": unscaled(min(changes(resampled))),
+        "range_high": unscaled(max(changes(resampled))),
+        "days": len(by_day),
+        "needs": needs,
+        "days_needed": days_needed,
+    }
+
+
+def _known(pairs: Sequence[tuple[float | None, float | None]]) -> list[_Pair]:
+    return [(old, new) for old, new in pairs if old is not None and new is not None]
+
+
+def _without_each_day(before: Values, after: Values) -> list[_Pair]:
+    """A day on which no job of the row arrived is no evidence, so it does not count."""
+    if before.days != after.days:  # as under --until with two loads: the runs have other jobs
+        return []
+    days = sorted({*before.without_day, *after.without_day})[: before.days]
+    pairs = [(before.without_day.get(day, before.on_trace), after.without_day.get(day, after.on_trace)) for day in days]
+    known = _known(pairs)
+    return known if len(known) == len(pairs) else []
+
+
+def _is_negligible(metric: str, pairs: Sequence[_Pair]) -> bool:
+    most = NEGLIGIBLE_SECONDS if metric_named(metric).unit == "seconds" else 0
+    return fmean(abs(new - old) for old, new in pairs) <= most
+
+
+def _direction(interval: _Pair | None) -> Literal["less", "more"] | None:
+    if interval is None or interval[0] <= 0 <= interval[1]:
+        return None
+    return "less" if interval[1] < 0 else "more"
+
+
+def _what_would_help(of_days: _Pair | None, of_seeds: _Pair | None) -> Literal["days", "seeds"]:
+    """More seeds narrow only the resamples' own interval, so they help only if the days already agree."""
+    if of_days is not None and of_seeds is None:
+        return "seeds"  # one seed gives no interval
+    by_days = _direction(of_days)
+    return "seeds" if by_days is not None and _direction(of_seeds) is None else "days"
+
+
+def _days_needed(change: float, interval: _Pair, days: int) -> int | None:
+    """How many days would move the interval's nearer end past 0. None if the history shows no change."""
+    if abs(change) < 1e-6:
+        return None
+    margin = change - interval[0] if change > 0 else interval[1] - change
+    return parts_needed(abs(change), margin, days)
+
+
+def clearly_best(metric: str, runs: Sequence[Values]) -> int | None:
+    """The index of the run that is clearly better than each other one."""
+    better = {"least": "less", "most": "more", None: None}[metric_named(metric).best]
+    for index, own in enumerate(runs):
+        effects = (paired_effect(metric, other, own) for at, other in enumerate(runs) if at != index)
+        if better and len(runs) > 1 and all(each is not None and each["direction"] == better for each in effects):
+            return index
+    return None

@@ -1,0 +1,114 @@
+"""What a comparison keeps of one replay: its metrics as a whole, and for each value of a column."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from attrs import frozen
+
+from gangsched.experiments.judging.days import Days
+from gangsched.experiments.judging.measuring import of_jobs, with_sizes, without_days
+from gangsched.experiments.run import Run, same_in_every_run
+from gangsched.replay.results.tables import Row
+
+Value = str | float
+"""A cell of the column ``by``. An empty cell is ''."""
+DEFAULT_COLUMN = "queue"
+
+
+class Unserved(NamedTuple):
+    """A job that never started, or that ``is_stopped``. Its ``key`` is the same in all runs of a trace."""
+
+    key: str
+    name: str
+    is_stopped: bool
+
+
+class Measured(NamedTuple):
+    """The metrics of some jobs. ``stopped`` counts those that started, and failed or lack their minimum at the end.
+
+    ``without_day`` has, by metric and day, the value for the jobs that arrived on the other days.
+    If there are ``unserved_jobs``, ``served`` has the metrics of the others.
+    """
+
+    metrics: Row
+    stopped: int = 0
+    without_day: Mapping[str, Mapping[int, float | None]] = {}
+    unserved_jobs: Sequence[Unserved] = ()
+    served: Row | None = None
+
+    @property
+    def unserved(self) -> int:
+        """The jobs whose times cannot be trusted, because their wait or their work has no end."""
+        return int(self.metrics["never_placed"]) + self.stopped
+
+
+@frozen
+class Figures:
+    """``days`` counts the whole days of arrivals. It is 0 unless the figures were made ``with_days``."""
+
+    whole: Measured
+    by: Mapping[Value, Measured]
+    days: int = 0
+
+    @classmethod
+    def of(cls, run: Run, column: str | None, *, with_days: bool = False, metrics: Row | None = None) -> Figures:
+        """Without a ``column``, the rows are the queues. Only an interval needs the figures ``with_days``.
+
+        ``metrics`` are those of the whole run, if they are known already.
+        """
+        jobs = run.whole_jobs
+        days = Days.of([job.created for job in jobs], run.load, run.cut) if with_days else None
+
+        def measured(positions: Sequence[int], known: Row | None = None) -> Measured:
+            own = [jobs[position] for position in positions]
+            by_day = {} if days is None else without_days(own, [days.of_jobs[position] for position in positions])
+            unserved = [_unserved(run, at) for at in positions if not jobs[at].is_served]
+            served = of_jobs([job for job in own if job.is_served]) if unserved else None
+            return Measured(known or of_jobs(own), sum(job.is_stopped for job in own), by_day, unserved, served)
+
+        members: dict[Value, list[int]] = {}
+        for position, row in enumerate(run.whole_rows):
+            cell = row.get(column or DEFAULT_COLUMN)
+            members.setdefault("" if cell is None else cell, []).append(position)
+        if metrics is None:
+            first, sizes, rest = with_sizes(run.metrics, run.whole_rows)
+            metrics = first | sizes | rest
+        whole = measured(range(len(jobs)), metrics)
+        return cls(whole, {value: measured(own) for value, own in members.items()}, 0 if days is None else days.whole)
+
+    def document(self) -> dict[str, Any]:
+        """For a sweep's cache."""
+        return {"days": self.days, "rows": [[None, *self.whole], *([value, *row] for value, row in self.by.items())]}
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any]) -> Figures:
+        rows = {}
+        for value, metrics, stopped, without_day, *later in document["rows"]:
+            unserved, served = later or ((), None)  # caches of 0.5.0 lack these
+            by_number = {name: {int(day): each for day, each in own.items()} for name, own in without_day.items()}
+            rows[value] = Measured(metrics, stopped, by_number, [Unserved(*job) for job in unserved], served)
+        return cls(rows.pop(None), rows, document["days"])
+
+    def row(self, value: Value | None) -> Measured | None:
+        """The jobs with this value, or all jobs for None. None if there are no such jobs."""
+        return self.whole if value is None else self.by.get(value)
+
+    def metric(self, name: str, value: Value | None = None) -> float | None:
+        row = self.row(value)
+        return None if row is None else row.metrics.get(name)
+
+
+def _unserved(run: Run, position: int) -> Unserved:
+    row = run.whole_rows[position]
+    return Unserved(same_in_every_run(row[run.own.id]), row["name"], run.whole_jobs[position].is_stopped)
+
+
+def in_order(value: Value) -> tuple[bool, float, str]:
+    """A sort key: numbers by size, and then text."""
+    return (True, 0, value) if isinstance(value, str) else (False, value, "")
+
+
+def value_text(value: Value | None) -> str:
+    return "<none>" if value in (None, "") else str(value)

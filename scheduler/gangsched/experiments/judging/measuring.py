@@ -1,0 +1,132 @@
+"""Computes the metrics of a run, of some of its jobs, and of the times that its trace recorded."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from typing import Any
+
+from gangsched.experiments.judging.metrics import COLUMNS, METRICS, Metric, Place, Summary, WholeJob, in_column_order
+from gangsched.experiments.judging.samples import Sample, without_each_day
+from gangsched.experiments.judging.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
+from gangsched.replay.results.spread import Spread
+from gangsched.replay.results.tables import OwnColumns, Row
+from gangsched.traces.times import SECOND
+
+
+def whole_job(row: Row, own: OwnColumns) -> WholeJob:
+    """Convert a row of ``Replay.whole_jobs`` to a ``WholeJob``, the record from which metrics are computed.
+
+    The row's times are in seconds, and those of the ``WholeJob`` are in nanoseconds.
+    """
+    queued, lost = own.queued, own.lost_gpu_seconds
+    has_failed = row["finished"] is None and row[own.outcome] == "failed"
+    is_stopped = row["placed"] is not None and (has_failed or row[own.outcome] == "queued")
+    times = (row[column] for column in ("wait", queued, "completion", "duration"))
+    wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)
+    created = round(row["created"] * SECOND)
+    lost_time = None if row.get(lost) is None else round(row[lost] * SECOND)
+    return WholeJob(row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time)
+
+
+def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -> Row:
+    """Return, by name, the metrics that can be computed from a list of jobs alone, such as the mean wait.
+
+    If ``metrics`` is given, only those metrics are computed.
+    """
+    metrics = METRICS.values() if metrics is None else metrics
+
+    @cache
+    def sample(value_of: Any) -> Sample:
+        return Sample.of(value for value in map(value_of, jobs) if value is not None)
+
+    return {each.name: each.of_sample(sample(each.of_jobs.value)) for each in metrics if each.of_jobs is not None}
+
+
+def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dict[int, float | None]]:
+    """Recompute each job metric once for each day, leaving out the jobs that arrived on that day.
+
+    The spread of these values shows how much a metric depends on which days the trace covers. Confidence intervals are
+    estimated from that spread (the jackknife method).
+
+    ``days`` holds each job's day of arrival. The result is indexed as ``result[metric_name][omitted_day]``.
+    """
+
+    @cache
+    def samples(value_of: Any) -> dict[int, Sample]:
+        pairs = zip(map(value_of, jobs), days, strict=True)
+        return without_each_day((value, day) for value, day in pairs if value is not None)
+
+    return {
+        each.name: {day: each.of_sample(sample) for day, sample in samples(each.of_jobs.value).items()}
+        for each in METRICS.values()
+        if each.of_jobs is not None
+    }
+
+
+def of_run(summary: Summary, jobs: Sequence[WholeJob]) -> Row:
+    """Return, by name, every metric that applies to a replay. A value is None if there was nothing to measure."""
+    columns = [metric for metric in COLUMNS if metric.applies(summary)]
+    values = {metric.name: metric.of_run and metric.of_run(summary, jobs) for metric in columns}
+    values |= of_jobs(jobs, [metric for metric in columns if values[metric.name] is None])
+    return {name: None if value is None else round(value, 6) for name, value in values.items()}
+
+
+def with_sizes(values: Row, jobs: Sequence[Row], every_run: Sequence[Sequence[Row]] = ()) -> tuple[Row, Row, Row]:
+    """Return three dicts of a run's metrics, in output order: the main metrics, the waits by job size, and the rest.
+
+    ``values`` holds the metrics from ``of_run``, and ``jobs`` holds the run's job records. ``every_run`` holds the job
+    records of all compared runs, which together decide whether job size is measured in GPUs, CPUs or pods.
+    """
+    runs = every_run or [jobs]
+    first = {name: value for name, value in values.items() if name in METRICS and METRICS[name].place == Place.FIRST}
+    by_cpus = size_columns(waits_by_size(jobs, "cpus")) if size_unit(runs) == "cpus" else {}
+    rest = by_cpus | {name: values[name] for name in in_column_order(values) if name not in first}
+    return first, size_columns(waits_by_size(jobs, gpus_or_pods(runs))), rest
+
+
+# --- the times that the trace recorded --------------------------------------------------------------------------------
+
+
+def as_recorded(jobs: Sequence[Row]) -> list[Row]:
+    """Return copies of the job records with the real cluster's wait and completion times instead of the simulated ones.
+
+    Jobs whose real start the trace does not record are left out.
+    """
+
+    def completion(job: Row, wait: float) -> float | None:
+        is_estimated = str(job.get("estimated")) == "True"  # a run folder has it as text
+        in_line = job.get("recorded_queued")
+        if job["duration"] is None or is_estimated:
+            return None
+        return float((in_line if isinstance(in_line, int | float) else wait) + job["duration"])
+
+    return [
+        {**job, "wait": wait, "completion": completion(job, wait)}
+        for job in jobs
+        if (wait := job.get("recorded_wait")) is not None
+    ]
+
+
+def measure_recorded(rows: Sequence[Row], unit: str) -> Row:
+    """Return metrics, such as the mean wait, for the times that the trace recorded on the real cluster.
+
+    ``rows`` are the job records from ``as_recorded``. ``unit`` is the measure of job size: ``gpus``, ``cpus`` or
+    ``pods``.
+    """
+    own = OwnColumns.among(rows[0])
+    jobs = [whole_job(row, own) for row in rows]
+    known = ("jobs", "wait_", "completion_", "slowdown_")
+    values = of_jobs(jobs, [metric for name, metric in METRICS.items() if name.startswith(known)])
+    waits = Spread.of(job.wait for job in jobs if job.wait is not None).document()
+    fairness = of_run({}, jobs)["jain_waiting"]
+    return {"waiting_seconds": waits, **values, "jain_waiting": fairness, **size_columns(waits_by_size(rows, unit))}
+
+
+def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:
+    """Return the wait metrics of the real cluster, computed from summary statistics instead of job records.
+
+    ``waits`` is the field ``recorded.waiting_seconds`` of a replay's summary.
+    """
+    metrics = {f"wait_{name}": value for name, value in waits.items() if f"wait_{name}" in METRICS}
+    return {"waiting_seconds": dict(waits), "jobs": waits["count"], **metrics}

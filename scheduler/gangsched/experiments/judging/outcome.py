@@ -1,0 +1,120 @@
+"""The figures of all runs of a comparison, and what follows from them: effects, the best run, and verdicts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from os.path import basename, dirname
+
+from attrs import field, frozen
+
+from gangsched.experiments.judging.effects import Effect, Values, clearly_best, paired_effect
+from gangsched.experiments.judging.figures import DEFAULT_COLUMN, Figures, Value, in_order, value_text
+from gangsched.experiments.judging.goals import Goal, Replays, Verdict
+from gangsched.experiments.judging.metrics import has_rows, metric_named
+from gangsched.experiments.judging.pairing import Pair
+from gangsched.queue_check import QueueCheck
+
+_NAMED_BY_VALUE = ("queues=", "nodes=")
+
+
+@frozen(slots=False)
+class Outcome:
+    """``names``, ``runs`` and ``resamples`` have an item for each run. ``runs`` are on the unchanged trace.
+
+    ``by`` is the column that the user asked for. Without one, the rows are the queues, and only the finding reads them.
+    ``queue_check`` is that of the last run's queues, if there are goals.
+    """
+
+    names: Sequence[str]
+    runs: Sequence[Figures]
+    resamples: Sequence[Sequence[Figures]]
+    by: str | None
+    goals: Sequence[Goal]
+    queue_check: QueueCheck = field(factory=QueueCheck)
+
+    @cached_property
+    def labels(self) -> list[str]:
+        """Short names for people: of ``kueue+queues=a.yaml`` and ``kueue+queues=b.yaml``, only the files remain."""
+        parts = [name.split("+") for name in self.names]
+        shared = set(parts[0]).intersection(*parts)
+        own = [[part for part in each if part not in shared] for each in parts]
+        for prefix in _NAMED_BY_VALUE:
+            if all(len(each) == 1 and each[0].startswith(prefix) and each[0] != prefix for each in own):
+                labels = [each[0].removeprefix(prefix) for each in own]
+                labels = _without_shared_folder(labels)
+                return labels if len(set(labels)) == len(labels) else list(self.names)
+        return list(self.names)
+
+    @property
+    def seed_count(self) -> int:
+        return len(self.resamples[0])
+
+    @property
+    def column(self) -> str:
+        return self.by or DEFAULT_COLUMN
+
+    @cached_property
+    def values(self) -> list[Value]:
+        """The values of ``column`` in any run."""
+        return sorted({value for run in self.runs for value in run.by}, key=in_order)
+
+    @property
+    def row_metric(self) -> str:
+        """The metric that is shown for each row: that of the first goal that rows have, or the p90 time queued."""
+        return next((goal.metric for goal in self.goals if has_rows(goal.metric)), "queued_p90")
+
+    @cached_property
+    def verdicts(self) -> list[Verdict]:
+        """The goals, judged on the last run."""
+        first, last = (Replays(self.runs[index], self.resamples[index]) for index in (0, -1))
+        return [verdict for goal in self.goals for verdict in goal.verdicts(last, first, by_rows=self.by is not None)]
+
+    @property
+    def passes(self) -> bool:
+        """Whether the last run meets every goal, and its queues pass their check."""
+        return all(verdict["met"] for verdict in self.verdicts) and not self.queue_check.failures
+
+    @property
+    def changed_runs(self) -> range:
+        """The runs whose harm the finding reports: the last if goals judge it, and else all but the first."""
+        count = len(self.runs)
+        return range(max(1, count - 1) if self.goals else 1, count)
+
+    @property
+    def named_values(self) -> Sequence[Value]:
+        """The rows that a sentence may name. A single queue is not worth naming, unless the user asked for it."""
+        return self.values if self.by is not None or len(self.values) > 1 else ()
+
+    def row_name(self, value: Value) -> str:
+        """Such as ``queue vision``."""
+        return f"{self.column} {value_text(value)}"
+
+    def pair(self, index: int, value: Value | None = None) -> Pair:
+        """The jobs with this value, or all jobs, in the first run and in the run at ``index``."""
+        return Pair.of(self.runs[0].row(value), self.runs[index].row(value))
+
+    def effect(self, index: int, metric: str, value: Value | None = None) -> Effect | None:
+        """How the run at ``index`` differs from the first. None without resamples."""
+        return paired_effect(metric, self._values(0, metric, value), self._values(index, metric, value))
+
+    def unserved(self, index: int) -> int:
+        """The jobs that never started or were stopped, on the unchanged trace and in all resamples together."""
+        return sum(each.whole.unserved for each in (self.runs[index], *self.resamples[index]))
+
+    def best(self, metric: str) -> int | None:
+        """The index of the run that is clearly the best in ``metric``, and not by a false gain."""
+        indexes = range(len(self.runs))
+        best = clearly_best(metric, [self._values(index, metric, None) for index in indexes])
+        if best is None:
+            return None
+        serves_fewer = self.unserved(best) > min(map(self.unserved, indexes))  # which lightens its load
+        return None if serves_fewer and metric_named(metric).needs_served_jobs else best
+
+    def _values(self, index: int, metric: str, value: Value | None) -> Values:
+        return Values.of(self.runs[index], self.resamples[index], metric, value)
+
+
+def _without_shared_folder(paths: Sequence[str]) -> list[str]:
+    is_file = all("=" not in path for path in paths)  # a shape of nodes may name a resource, which has a slash
+    return [*map(basename, paths)] if is_file and len(set(map(dirname, paths))) == 1 else list(paths)

@@ -1,0 +1,71 @@
+"""Sets the jobs of one row in two runs side by side, so that only what the later run changes counts against it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from functools import cached_property
+
+from attrs import frozen
+
+from gangsched.experiments.judging.figures import Measured, Unserved
+from gangsched.experiments.judging.metrics import metric_named
+
+_NO_JOBS = Measured({"never_placed": 0})
+
+
+@frozen(slots=False)
+class Pair:
+    """The measurements of one set of jobs, such as a queue's jobs, in a comparison's first run and in a later run."""
+
+    before: Measured
+    after: Measured
+
+    @classmethod
+    def of(cls, before: Measured | None, after: Measured | None) -> Pair:
+        return cls(before or _NO_JOBS, after or _NO_JOBS)
+
+    def reversed(self) -> Pair:
+        return Pair(self.after, self.before)
+
+    @cached_property
+    def stuck_in_both(self) -> Sequence[Unserved]:
+        """The later run's records of the jobs that are unserved in both compared runs.
+
+        A job is unserved if it fails, gets stuck or never starts.
+        """
+        earlier = Counter(job.key for job in self.before.unserved_jobs)  # a later group may reuse a name
+        both = []
+        for job in self.after.unserved_jobs:
+            if earlier[job.key]:
+                earlier[job.key] -= 1
+                both.append(job)
+        return both
+
+    @property
+    def newly_stopped(self) -> int:
+        """The number of jobs that fail or get stuck in the later of two compared runs, but not in the first."""
+        return self.after.stopped - sum(job.is_stopped for job in self.stuck_in_both)
+
+    @property
+    def newly_unplaced(self) -> int:
+        """The number of jobs that never start in the later of two compared runs, but run normally in the first."""
+        return self.newly_unserved - self.newly_stopped
+
+    @property
+    def newly_unserved(self) -> int:
+        return self.after.unserved - len(self.stuck_in_both)
+
+    def values(self, metric: str) -> tuple[float | None, float | None]:
+        """Return the metric's value in the first run and in the later run. An unknown value is None.
+
+        The same job may fail, get stuck or never start in both runs. Its long wait says nothing about the change
+        between the runs, and could drown out the other jobs. In that case, metrics such as the mean time queued cover
+        only the jobs that ran normally.
+        """
+        is_skewed = self.stuck_in_both and metric_named(metric).needs_served_jobs
+        before, after = (
+            row.served[metric] if is_skewed and row.served and metric in row.served else row.metrics.get(metric)
+            for row in (self.before, self.after)
+        )
+        return before, after

@@ -1,0 +1,297 @@
+"""The HTML report: one file with inline charts, no script and no link.
+
+It opens with the question and its answer. The queues and the causes follow, and the rest is folded away.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from importlib.util import find_spec
+
+from attrs import frozen
+
+from gangsched.documents.errors import found
+from gangsched.experiments.judging.cheapest import Choice
+from gangsched.experiments.judging.metrics import DEFINITIONS, shown
+from gangsched.experiments.judging.outcome import Outcome
+from gangsched.experiments.report.markup import HEAD, box, figure, folded, table, tag
+from gangsched.experiments.run import Run
+from gangsched.experiments.running.policies import Options, listed
+from gangsched.experiments.text.not_judged import HEADING
+from gangsched.experiments.text.tables import (
+    Best,
+    Cells,
+    Missed,
+    by_table,
+    cause_cells,
+    goal_lines,
+    lost_work_table,
+    metric_cells,
+    queue_lines,
+)
+from gangsched.extras import missing_extra
+from gangsched.replay.options import DEFAULTS, ROWS, flag_of
+from gangsched.replay.results.causes.model import MEANINGS
+from gangsched.replay.results.causes.text import LEGEND, SplitDocument, total_of
+from gangsched.replay.results.tables import Row
+from gangsched.replay.run import File
+
+_FEW_ROWS, _FEW_WARNINGS = 8, 2
+_MARKS = " A run that is marked green is clearly the best, and would be on other days like these."
+_FLAGS = (*(name for name, option in ROWS.items() if option.recorded), "causes")
+_DEFAULTS = {**DEFAULTS, "format": "auto", "restart_cost": "0s"}
+
+
+def check_report(path: File) -> None:
+    """Raise GangschedError now if the report could not be written after the replays."""
+    name = os.fspath(path)
+    if not name.lower().endswith((".html", ".htm")) or os.path.isdir(name):
+        raise found(repr(name), "a file name that ends in .html", "--report")
+    folder = os.path.dirname(os.path.realpath(name))
+    while not os.path.exists(folder):
+        folder = os.path.dirname(folder)
+    if not os.path.isdir(folder) or not os.access(folder, os.W_OK):
+        raise found(repr(name), "a file in a folder that you can write to", "--report")
+    require_charts("--report")
+
+
+def require_charts(user: str) -> None:
+    if find_spec("matplotlib") is None:
+        raise missing_extra(user, "report")
+
+
+@frozen(kw_only=True)
+class Report:
+    """What the page shows.
+
+    ``breakdowns`` each give a table with a row for every value of their column. ``recorded`` has the metrics of the
+    trace's own start times, and ``recorded_waits`` those waits. ``command`` reproduces the page.
+    """
+
+    runs: Sequence[Run]
+    outcome: Outcome
+    finding: Sequence[str]
+    details: Sequence[str] = ()
+    breakdowns: Sequence[Outcome]
+    by_size: Sequence[Row]
+    recorded: Row | None
+    recorded_waits: Sequence[float]
+    not_judged: Sequence[str]
+    warnings: Sequence[str]
+    notes: Sequence[str]
+    command: str
+
+
+def report_page(report: Report) -> str:
+    from gangsched.experiments.report.page_details import MOST_ROWS, details  # it imports matplotlib
+
+    runs, outcome = report.runs, report.outcome
+    start, end = time_shown(runs)
+    every_metric = table(metric_cells(outcome, report.recorded, report.by_size, wide=True))
+    definitions = "".join(tag("dt", term) + tag("dd", text) for term, text in DEFINITIONS.items())
+    parts = [
+        HEAD,
+        *_opening(report),
+        *(part for each in report.breakdowns for part in _breakdown(each, runs, MOST_ROWS)),
+        *_causes(runs, outcome.labels, start, end),
+        tag("h2", "Details"),
+        folded("Every metric", every_metric, tag("pre", *report.notes) if report.notes else ""),
+        *details(runs, report.by_size, report.recorded_waits, start, end),
+        folded("Definitions", f"<dl>{definitions}</dl>"),
+        folded("Reproduce", *_commands(runs, report.command)),
+    ]
+    return "\n".join(filter(None, parts)) + "\n"
+
+
+def sweep_page(choice: Choice, verdict: Sequence[str], cells: Cells, not_judged: Sequence[str], command: str) -> str:
+    from gangsched.experiments.report import charts, cost_chart
+
+    question = "Which setting meets the goals at the least cost?" if choice.goals else "What does each setting cost?"
+    text = "Each point is a setting, replayed on the unchanged trace."
+    parts = [
+        HEAD,
+        tag("title", question),
+        box("missed", [line for line in verdict if isinstance(line, Missed)]),
+        tag("h1", question),
+        box("finding", [line for line in verdict if not isinstance(line, Missed)]),
+        box("warning", [f"{HEADING}: {each}." for each in not_judged]),
+        figure(question, text, charts.svg(cost_chart.cost_against_goal, choice)),
+        table(cells),
+        folded("Reproduce", tag("pre", command)) if command else "",
+    ]
+    return "\n".join(filter(None, parts)) + "\n"
+
+
+# --- the first screen -------------------------------------------------------------------------------------------------
+
+
+def _opening(report: Report) -> Iterator[str]:
+    outcome, runs = report.outcome, report.runs
+    question = _question(outcome.labels)
+    yield tag("title", question)
+    failure = [] if outcome.passes else report.finding[:1]
+    yield box("missed", failure)
+    yield tag("h1", question)
+    yield tag("p", *_settings(runs, outcome.labels))
+    yield box("finding", report.finding[len(failure) :])
+    cells = metric_cells(outcome, report.recorded, report.by_size, wide=False)
+    if any("causes" in run.summary for run in runs):
+        of_runs = (_main_cause(run.summary.get("causes")) for run in runs)
+        cells.append(["main cause of time queued", *of_runs, *["-"] * bool(report.recorded)])
+    yield table(cells)
+    if outcome.seed_count:
+        is_marked = any(isinstance(cell, Best) for row in cells for cell in row)
+        yield tag("p", "The figures are those of the unchanged trace." + _MARKS * is_marked)
+    yield from (tag("p", line) for line in (*goal_lines(outcome), *queue_lines(outcome), *report.details))
+    warnings = [f"{HEADING}: {text}." for text in report.not_judged]
+    warnings += [f"Warning: {text}." for text in report.warnings]
+    yield box("warning", warnings[:_FEW_WARNINGS])
+    if more := warnings[_FEW_WARNINGS:]:
+        yield folded(f"More warnings: {len(more):,}", box("warning", more))
+
+
+def _question(labels: Sequence[str]) -> str:
+    if len(labels) == 1:
+        return f"How long are jobs queued under {labels[0]}, and why?"
+    if len(labels) == 2:
+        return f"Do jobs spend less time queued under {labels[1]} than under {labels[0]}?"
+    return f"Under which of these {len(labels):,} settings do jobs spend the least time queued?"
+
+
+def _settings(runs: Sequence[Run], labels: Sequence[str]) -> list[str]:
+    """The trace and the cluster: one line, or one for each that differs."""
+    users: dict[str, list[str]] = {}
+    for run, label in zip(runs, labels, strict=True):
+        users.setdefault(_setting(run), []).append(label)
+    return [text if len(users) == 1 else f"{', '.join(own)}: {text}" for text, own in users.items()]
+
+
+def _setting(run: Run) -> str:
+    options, summary = run.options, run.summary
+    trace, cluster = options.get("trace"), _cluster(options)
+    source = f" of {os.path.basename(trace)}" if isinstance(trace, str | os.PathLike) else ""
+    changes = [
+        f"{name} {_word(options[name])}"
+        for name in ("load", "seed", "until")
+        if options.get(name) not in (None, _DEFAULTS.get(name))
+    ]
+    jobs = f"The jobs{source}" + (f" ({', '.join(changes)})" if changes else "")
+    gpus = summary.get("gpu_seconds", {}).get("capacity", 0) / (run.end or 1)
+    size = f"{round(gpus):,} GPUs{'' if abs(gpus - round(gpus)) < 0.001 else ' on average'}" if gpus else ""
+    where = f"{cluster} ({size})" if cluster and size else cluster or size
+    return f"{jobs}, replayed on {where}." if where else f"{jobs}."
+
+
+def _cluster(options: Options) -> str:
+    """The files and shapes of the nodes, with the added nodes and the pools. Empty unless each has a name."""
+    given = [options.get("nodes"), *(options[name] for name in ("add_nodes", "pool") if options.get(name) is not None)]
+    parts = [part for each in given for part in (each if isinstance(each, list | tuple) else [each])]
+    if not all(isinstance(each, str | os.PathLike) for each in parts):
+        return ""
+    # A shape may name a resource or a label, which has a slash.
+    return " + ".join(name if "=" in name else os.path.basename(name) for name in map(_word, parts))
+
+
+def _main_cause(split: SplitDocument | None) -> str:
+    if not split or not (total := total_of(split)):
+        return "-"
+    cause = max(split, key=lambda cause: split[cause]["job_seconds"])
+    return f"{cause}, {split[cause]['job_seconds'] / total:.0%}"
+
+
+# --- queues and causes ------------------------------------------------------------------------------------------------
+
+
+def _breakdown(outcome: Outcome, runs: Sequence[Run], most: int) -> Iterator[str]:
+    """The rows that miss a goal or change most, and folded away all of them."""
+    few, splits = by_table(outcome, _FEW_ROWS), runs[-1].summary.get("causes_by_queue")
+
+    def with_causes(cells: Sequence[Sequence[str]]) -> str:
+        if outcome.by != "queue" or not splits:
+            return table(cells)
+        header, *rows = cells
+        return table([[*header, "MAIN CAUSE"], *([*row, _main_cause(splits.get(row[0]))] for row in rows)])
+
+    yield tag("h2", "Queues" if outcome.by == "queue" else f"By {outcome.by}")
+    text = few.title[0].upper() + few.title[1:].removesuffix(":") + "."
+    if outcome.by == "queue" and splits and len(runs) > 1:
+        text += f" The main cause is the one under {outcome.labels[-1]}."
+    if few.footnote:
+        which = "miss a goal or change most" if outcome.goals else "change most" if len(runs) > 1 else "wait longest"
+        text += f" These {_FEW_ROWS} of {len(outcome.values):,} {which}."
+    yield tag("p", text)
+    yield with_causes(few.cells)
+    if few.footnote:
+        every = by_table(outcome, most)
+        yield folded(f"All {len(outcome.values):,} rows", with_causes(every.cells), tag("p", every.footnote))
+    if lost := lost_work_table(outcome, _FEW_ROWS):
+        yield tag("p", lost.title.removesuffix(":") + (f" ({lost.footnote})." if lost.footnote else "."))
+        yield table(lost.cells)
+
+
+def time_shown(runs: Sequence[Run]) -> tuple[float, float]:
+    """From the first arrival to shortly after the last start. The long tail of a replay would squeeze the rest."""
+    whole = max(run.end for run in runs) or 1
+    arrivals = [job["created"] for run in runs for job in run.jobs]
+    last = max([*arrivals, *(pod["bound"] or 0 for run in runs for pod in run.pods)], default=0)
+    start = min(arrivals, default=0)
+    return (start, min(whole, start + 1.1 * (last - start))) if last > start and whole > start else (0, whole)
+
+
+def _causes(runs: Sequence[Run], labels: Sequence[str], start: float, end: float) -> Iterator[str]:
+    from gangsched.experiments.report import charts
+    from gangsched.experiments.report.cause_chart import causes_over_time
+
+    title, whole = "Why jobs are queued", max(run.end for run in runs)
+    yield tag("h2", title)
+    if cells := cause_cells(labels, [run.summary.get("causes") for run in runs]):
+        header, *rows = cells
+        explained = ([f"{name}: {MEANINGS[name]}" if name in MEANINGS else name, *rest] for name, *rest in rows)
+        yield table([[LEGEND, *header[1:]], *explained])
+    if not all("causes" in run.summary for run in runs):
+        yield tag("p", "Not every run has recorded its causes. Replay it with --causes, or with causes=True.")
+    text = f"Each point is the mean over {shown((end - start) / charts.POINTS, 'seconds')}."
+    text += " In the last row, a paler node is less in use, and nodes that never had a pod are left out."
+    text += f" No job starts after the time shown; the replay ends at {shown(whole, 'seconds')}." if end < whole else ""
+    yield figure(title, text, charts.svg(causes_over_time, runs, labels, start, end))
+
+
+# --- how to reproduce it ----------------------------------------------------------------------------------------------
+
+
+def _commands(runs: Sequence[Run], command: str) -> Iterator[str]:
+    from importlib.metadata import version
+
+    yield tag("pre", command) if command else ""
+    yield tag(
+        "p",
+        f"This report was written by gangsched {version('gangsched')}. The commands below repeat each run by "
+        "itself, and give the hash of its decisions:",
+    )
+    for run in runs:
+        yield tag("pre", f"# {run.name}: {run.summary['decisions_hash']}", replay_command(run.options))
+
+
+def replay_command(options: Options) -> str:
+    """The command for these arguments of ``replay_trace``. A Python object shows as ``<its type>``."""
+    if "trace" not in options:
+        return "# replayed from Python"
+    words = ["gangsched", "replay", _word(options["trace"])]
+    for name in _FLAGS:
+        flag, value = flag_of(name), options.get(name)
+        if isinstance(value, Mapping) and ROWS[name].takes in ("assignments", "by model"):
+            value = ",".join(f"{key}={_word(each)}" for key, each in value.items())
+        several = isinstance(value, list | tuple) and all(isinstance(each, str | os.PathLike) for each in value)
+        for each in listed(value) if several or name in ("config", "plugins") else [value]:
+            is_table = getattr(each, "ndim", 0) > 0  # comparing a DataFrame or an array gives no single answer
+            if is_table or (each is not False and each not in (None, "", [], _DEFAULTS.get(name))):
+                words += [flag] if each is True else [flag, _word(each)]
+    return shlex.join(words)
+
+
+def _word(value: object) -> str:
+    if isinstance(value, str | os.PathLike | int | float):
+        return str(value).lower() if isinstance(value, bool) else str(value)
+    return f"<{(value if isinstance(value, type) else type(value)).__name__}>"

@@ -1,0 +1,1 @@
+"""Plans the replays of a comparison or a sweep, and runs them in local processes or on Dask."""

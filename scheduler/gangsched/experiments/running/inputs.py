@@ -1,0 +1,344 @@
+"""Input files for runs that happen more than once, or on another machine."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import pickle
+import shutil
+import sys
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from copy import deepcopy
+from functools import cache
+from importlib.util import find_spec
+from modulefinder import ModuleFinder
+from pathlib import Path
+from typing import Any
+
+from attrs import evolve, frozen
+
+from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
+from gangsched.documents.errors import describe, found, invalid
+from gangsched.experiments.running.libraries import is_library, loaders_in
+from gangsched.experiments.running.policies import Options, listed
+from gangsched.extras import PACKAGES, missing_extra
+from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
+from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds
+from gangsched.traces.cluster import pool_option
+from gangsched.traces.cluster.by_model import is_inline
+from gangsched.traces.cluster.nodes import nodes_of
+from gangsched.traces.tables.node_list import files_in
+from gangsched.traces.tables.parquet import parts_in
+from gangsched_framework.errors import GangschedError, InputError, unreadable
+
+LARGEST_FILE = 2**30
+_HERE = "<inputs>/"
+_PICKLE = "<pickle>"
+"""In packed options, ``{_PICKLE: path}`` stands for the object in that file."""
+_CALLBACKS = ("on_progress", "on_start", "on_instant")
+
+
+def is_path(value: object) -> bool:
+    return isinstance(value, str | os.PathLike)
+
+
+def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> ReplayOptions:
+    changed: Options = {}
+    for name in FILES:
+        if (value := getattr(options, name)) is not None:
+            is_list = isinstance(value, list | tuple)
+            several = is_list and (
+                name in ("config", "pool") or (name in ("nodes", "speed") and all(map(is_path, value)))
+            )
+            changed[name] = [change(name, each) for each in value] if several else change(name, value)
+    return evolve(options, **changed)
+
+
+@contextmanager
+def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
+    """Yield the options with each pipe or iterator replaced by a copy, so that several runs can read it."""
+    copies: dict[object, Any] = {}
+
+    def copy(name: str, value: Any) -> Any:
+        if isinstance(value, Iterator):
+            return copies.setdefault(value, list(value))
+        if not isinstance(value, str | os.PathLike):
+            return value
+        if value not in copies and is_pipe(value):
+            copies[value] = os.path.join(folder, f"piped-{name}-{len(copies)}")
+            with (
+                nullcontext(standard_input()) if value == STDIN else open(value, "rb") as source,
+                open(copies[value], "wb") as target,
+            ):
+                shutil.copyfileobj(source, target)
+        return copies.get(value, value)
+
+    with tempfile.TemporaryDirectory(prefix="gangsched-") as folder:
+        yield [_map_files(options, copy) for options in runs]
+
+
+def with_distinct_files(runs: Sequence[ReplayOptions]) -> list[int]:
+    """The index of the first run with each set of files, apart from the trace. Runs that name none are left out."""
+    firsts: dict[object, int] = {}
+    for index, options in enumerate(runs):
+        values = ((name, getattr(options, name)) for name in FILES if name != "trace")
+        paths = [(name, each) for name, value in values for each in listed(value) if is_path(each)]
+        files = [(name, each) for name, each in paths if name not in ("nodes", "pool") or os.path.exists(each)]
+        files += [("plugins", each) for each in plugin_sources(options.plugins) if isinstance(each, str)]
+        if files:
+            firsts.setdefault((options.policy, *files), index)  # the preset decides which kinds a file may hold
+    return list(firsts.values())
+
+
+def with_own_plugins(options: ReplayOptions) -> ReplayOptions:
+    """The options with a copy of each plugin instance, so that no run sees the state that another run left."""
+    try:
+        return evolve(options, plugins=deepcopy(plugin_sources(options.plugins)))
+    except (TypeError, ValueError, RuntimeError) as problem:
+        raise GangschedError(
+            f"plugins: each run needs its own copy of a plugin instance, but copying failed ({problem}); pass the "
+            "class, or define __deepcopy__"
+        ) from problem
+
+
+@frozen
+class Packed:
+    """The arguments of one replay as JSON.
+
+    Files are named by content hash; ``origins`` has their paths for messages.
+    """
+
+    options: str
+    files: tuple[str, ...]
+    origins: dict[str, str]
+    code: str
+    instances: dict[int, object]
+    """The plugin instances, by their position in ``plugins``."""
+    uncovered: tuple[str, ...]
+    """What the run depends on and ``key`` does not cover. A run that has any must not be cached."""
+
+    @property
+    def key(self) -> str:
+        """A cache key. It is equal for runs that must give equal results, whatever the paths of their files."""
+        instances = [(at, id(each)) for at, each in self.instances.items()]
+        return _digest(f"{self.code} {self.options} {instances}".encode())
+
+    @contextmanager
+    def unpacked(self, blobs: Sequence[bytes]) -> Iterator[tuple[ReplayOptions, str]]:
+        """The options, with the files written to a temporary folder, and that folder."""
+        with tempfile.TemporaryDirectory(prefix="gangsched-") as folder:
+            for name, blob in zip(self.files, blobs, strict=True):
+                Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
+                Path(folder, name).write_bytes(zlib.decompress(blob))
+            try:
+                text = self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1])
+                keywords = json.loads(text, object_hook=_unpickled)
+                for at, instance in self.instances.items():
+                    keywords["plugins"].insert(at, instance)
+                yield ReplayOptions(**keywords), folder
+            finally:
+                # Unload the modules: a Dask worker is reused, and the next sweep may have others of the same names.
+                sys.path[:] = [entry for entry in sys.path if not str(entry).startswith(folder)]
+                for name, module in list(sys.modules.items()):
+                    if str(getattr(module, "__dict__", {}).get("__file__")).startswith(folder):
+                        del sys.modules[name]
+
+
+def _unpickled(fields: dict[str, Any]) -> Any:
+    return pickle.loads(Path(fields[_PICKLE]).read_bytes()) if _PICKLE in fields else fields
+
+
+class Packer:
+    """Reads each input of a sweep once. ``blobs`` holds the compressed content of each of ``Packed.files``."""
+
+    def __init__(self) -> None:
+        self.blobs: dict[str, bytes] = {}
+        self._bundles: dict[str, tuple[str, list[str]]] = {}
+        self._pickles: dict[int, tuple[str, object]] = {}
+        """``id(object)`` -> its file name and the object. Keeping the object stops Python from reusing the id."""
+        self._uncovered: dict[str, list[str]] = {}
+        """The name of a pickle or a plugin file -> the code that it uses and its hash does not cover."""
+        self._is_library = cache(is_library)
+        self._code = cache(code_digest)
+        self._is_shape = cache(lambda text: not os.path.exists(text) and nodes_of(text) is not None)
+
+    def pack(self, options: ReplayOptions) -> Packed:
+        """Raises GangschedError for a missing file, and for an option that cannot be sent to a worker."""
+        files: dict[str, None] = {}
+        origins = {}
+
+        def as_pickle(value: object) -> dict[str, str]:
+            name = self._pickle(value)
+            files[name] = None
+            return {_PICKLE: _HERE + name}
+
+        def as_file(option: str, value: Any) -> Any:
+            if option == "speed" and is_inline(value):
+                return value
+            if not is_path(value):  # a table may be large, and JSON would lose the types of its cells
+                return as_pickle(value) if option in ("trace", "nodes", "failures") else value
+            if option == "nodes" and self._is_shape(str(value)):
+                return value
+            if option == "pool" and not os.path.exists(value):
+                if pool_option.pool_of_shape(str(value)) is None:
+                    raise found(describe(str(value)), pool_option.EXPECTED, "--pool")
+                return value
+            name, members = self._bundle(os.fspath(value), option)
+            files.update(dict.fromkeys(members))
+            origins[name] = os.fspath(value)
+            return _HERE + name
+
+        def as_plugin(source: type[Any] | str) -> object:
+            text = source if isinstance(source, str) else _source_of(source)
+            if text is None:
+                return as_pickle(source)
+            where, _, name = text.rpartition(":")
+            return f"{as_file('plugins', where)}:{name}" if where.endswith(".py") else text
+
+        for callback in _CALLBACKS:
+            if getattr(options, callback) is not None:
+                raise invalid(
+                    "a sweep replays in worker processes, and a run in another process cannot call your callback; "
+                    "use compare or replay_trace, which are functions that accept callbacks",
+                    callback,
+                )
+        sent = _map_files(options, as_file).keywords()
+        sources = plugin_sources(options.plugins)
+        instances = {at: each for at, each in enumerate(sources) if is_instance(each)}
+        sent["plugins"] = [as_plugin(each) for each in sources if isinstance(each, str | type)]
+        sent |= {name: f"{nanoseconds(sent[name], name)}ns" for name in TIMES if sent.get(name) is not None}
+        text = json.dumps(sent, sort_keys=True, default=as_pickle)
+        installed = installed_plugins(sent["plugins"])
+        uncovered = (
+            *(f"the state of an instance of {type(each).__name__}" for each in instances.values()),
+            *(f"the package of {each}" for each in installed if not self._is_library(each.rpartition(":")[0])),
+            *(code for file in files for code in self._uncovered.get(file, ())),
+        )
+        return Packed(text, tuple(files), origins, self._code(*installed), instances, uncovered)
+
+    def _pickle(self, value: object) -> str:
+        """Pickle ``value`` into ``blobs``, and return its file name, which is a hash of the content."""
+        if id(value) not in self._pickles:
+            what = f"class {value.__name__}" if isinstance(value, type) else f"a {type(value).__name__}"
+            try:
+                from gangsched.experiments.running.pickling import fingerprint, pickled
+            except ImportError:
+                raise missing_extra(f"a sweep with {what}", "sweep") from None
+            try:
+                (identity, only_named), content = fingerprint(value), pickled(value)
+            except Exception as problem:  # an object's own __reduce__ may raise anything
+                raise invalid(
+                    f"gangsched cannot send {what} to a worker ({problem}); create open files, locks and connections "
+                    "inside a method, not in a global or a class attribute",
+                    "sweep",
+                ) from problem
+            name = f"{_digest(identity)}.pickle"
+            self.blobs[name] = zlib.compress(content, 1)
+            self._uncovered[name] = [f"{code}, which {what} uses" for code in only_named]
+            self._pickles[id(value)] = name, value
+        return self._pickles[id(value)][0]
+
+    def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
+        if path not in self._bundles:
+            whole = os.path.abspath(path)
+            neighbours, uncovered = _imports_of(whole) if option == "plugins" else ([], [])
+            members = [*_members(path, option), *neighbours]
+            contents = {os.path.relpath(each, os.path.dirname(whole)): _read(each) for each in members}
+            folder = _digest(repr([(name, _digest(contents[name])) for name in sorted(contents)]).encode())
+            blobs = {f"{folder}/{name}": zlib.compress(content, 1) for name, content in contents.items()}
+            self.blobs |= blobs
+            name = f"{folder}/{os.path.basename(whole)}"
+            self._bundles[path], self._uncovered[name] = (name, list(blobs)), uncovered
+        return self._bundles[path]
+
+
+def _members(path: str, option: str) -> list[str]:
+    """The files that a run reads for ``path``."""
+    if option == "trace":
+        return parts_in(path) or [path]
+    return files_in(path) if os.path.isdir(path) else [path]
+
+
+def installed_plugins(plugins: object) -> list[str]:
+    """The plugins of packed options that are named by their module, which a worker must have installed."""
+    return [each for each in listed(plugins) if isinstance(each, str) and not each.rpartition(":")[0].endswith(".py")]
+
+
+def code_digest(*plugins: str) -> str:
+    """A digest of gangsched's source and of the packages of ``plugins`` and of entry points.
+
+    A version number would stay the same while somebody edits a checkout.
+    """
+    registry = plugin_registry(plugins)
+    modules = {registry.class_of(name).__module__ for name in registry if registry.is_third_party(name)}
+    modules |= {each.__module__ for each in (*registry.kind_plugins, *registry.controller_plugins)}
+    files = dict.fromkeys(file for module in sorted(modules) for file in _files_of_package(module))
+    return _digest(b"".join([_own_digest().encode(), *map(_read, files)]))
+
+
+def _files_of_package(module: str) -> list[str]:
+    """The module's file, and the source of the package that it is part of."""
+    own, top = (getattr(sys.modules.get(name), "__file__", None) or "" for name in (module, module.partition(".")[0]))
+    package = sorted(Path(top).parent.rglob("*.py")) if top.endswith("__init__.py") else []
+    return [file for file in (own, *map(str, package)) if os.path.isfile(file)]
+
+
+@cache
+def _own_digest() -> str:
+    roots = [Path(spec.origin).parent for spec in map(find_spec, PACKAGES) if spec and spec.origin]
+    source = b"".join(file.read_bytes() for root in roots for file in sorted(root.rglob("*.py")))
+    return _digest(source.replace(b"\r\n", b"\n"))
+
+
+def _source_of(plugin: type[Any]) -> str | None:
+    """``file.py:Class`` or ``package.module:Class``. None for a class that a notebook, a script or a function made."""
+    module = sys.modules.get(plugin.__module__)
+    file = getattr(module, "__file__", None)
+    if file is None or plugin.__module__ in ("__main__", "__mp_main__") or not hasattr(module, plugin.__qualname__):
+        return None
+    in_package = "." in plugin.__module__ or file.endswith("__init__.py")
+    return f"{plugin.__module__ if in_package else file}:{plugin.__name__}"
+
+
+def _imports_of(path: str) -> tuple[list[str], list[str]]:
+    """The neighbouring files that a plugin file imports, and the code that it uses which these files do not cover.
+
+    cloudpickle cannot send a plugin file in this way. It leaves out a module that a method imports and a function
+    under ``functools.cache``, and it fails on a lock or an open file among the globals. ``ModuleFinder``
+    resolves packages and relative imports without running the file, and Python keeps it up with its own bytecode.
+    """
+    finder, plugin_file, uncovered = ModuleFinder([os.path.dirname(path)]), os.path.basename(path), []
+    try:
+        finder.run_script(path)
+    except (OSError, SyntaxError, ImportError, AttributeError, ValueError):  # loading the plugin reports real faults
+        uncovered.append(f"the imports of {plugin_file}")
+    beside = finder.modules.keys() - {"__main__"}
+    elsewhere = {name.partition(".")[0] for name in finder.badmodules} - beside
+    uncovered += [f"{name}, which {plugin_file} imports" for name in sorted(elsewhere) if not is_library(name)]
+    codes = [code for module in finder.modules.values() if (code := getattr(module, "__code__", None))]
+    uncovered += [f"{name}, which {plugin_file} uses" for name in sorted(set().union(*map(loaders_in, codes)))]
+    # A forked worker keeps the modules of this process, which may be older than their files.
+    loaded = sorted(name for name in beside if name in sys.modules and not is_library(name))
+    uncovered += [f"{name}, which this process has imported already" for name in loaded]
+    return [file for module in finder.modules.values() if (file := getattr(module, "__file__", None))], uncovered
+
+
+def _read(path: str) -> bytes:
+    try:
+        size = os.path.getsize(path)
+        if size > LARGEST_FILE:
+            raise InputError(
+                path, None, "the file is too large for a sweep, whose limit is 1 GiB; compress it with gzip"
+            )
+        with open(path, "rb") as stream:
+            return stream.read(size)
+    except OSError as problem:
+        raise InputError(path, None, unreadable(problem)) from None
+
+
+def _digest(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()[:32]

@@ -1,0 +1,254 @@
+"""A look at a trace before its first replay, so that a bad ``by`` or ``seeds`` costs no waiting."""
+
+from __future__ import annotations
+
+import math
+import re
+import sys
+from collections.abc import Iterable, Sequence
+from functools import cached_property
+
+from gangsched.config.plugin_loading import plugin_registry
+from gangsched.documents.errors import not_one_of
+from gangsched.experiments.running.inputs import is_path
+from gangsched.experiments.running.libraries import is_library
+from gangsched.host.pools.members import grown_to
+from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.manifests.workloads.user_kinds import workload_kinds
+from gangsched.notes import Tell, as_warning
+from gangsched.replay.fleet import Fleet
+from gangsched.replay.options import ReplayOptions, nanoseconds
+from gangsched.replay.pools import pools_of
+from gangsched.replay.results.tables import names_in_results
+from gangsched.replay.studies import calendar_of
+from gangsched.traces.cluster.initial import cluster_nodes
+from gangsched.traces.cluster.outages import read_outages
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import Identity
+from gangsched.traces.formats import open_trace
+from gangsched.traces.lists.job_list import JobList
+from gangsched.traces.lists.workload_list import WorkloadList
+from gangsched.traces.native.trace import NativeTrace
+from gangsched.traces.native.varied_events import FIXED_RECORDING, MovableJobs
+from gangsched.traces.reading import TraceText
+from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.tables.variation import PERIODS, Resample, Variation
+from gangsched_framework.errors import ConfigurationError, InputError
+from gangsched_framework.job_columns import COLUMN
+from gangsched_framework.objects import Namespace, Node, Pool, Queue
+
+JOB_COLUMNS = ("queue", "cluster_queue", "workload", "name", "priority", "pods", "minimum", "gpus", "cpus", "duration")
+"""The columns of ``Replay.jobs`` that describe a job, whatever its trace."""
+
+_OF_FLEET = ("add_nodes", "speed", "price")
+_COUNT = re.compile("^[0-9]+x")
+_ANNOTATION = re.compile(re.escape(COLUMN.removesuffix("/")) + r"\\?/([^\"':]+)")
+
+
+def _kinds_of(options: ReplayOptions) -> WorkloadKinds:
+    """Return the workload kinds of a run, and unload its plugins' own modules unless they add a kind.
+
+    A forked worker keeps the modules of this process, so it would miss a later change to their files.
+    """
+    modules, path = set(sys.modules), list(sys.path)
+    try:
+        if kind_plugins := plugin_registry(options.plugins).kind_plugins:
+            return workload_kinds(kind_plugins)
+    except ConfigurationError:
+        pass  # the run reports it, and the other runs of a sweep go on
+    added = sys.modules.keys() - modules
+    sources = [name for name in added if "." not in name and getattr(sys.modules[name], "__file__", None)]
+    packages = {name for name in sources if name not in sys.stdlib_module_names and not is_library(name)}
+    for name in added:
+        if name.partition(".")[0] in packages:
+            del sys.modules[name]
+    sys.path[:] = path
+    return BUILT_IN
+
+
+class Preview:
+    """The constructor reads the trace's header, and the rest is read on demand. Raises InputError."""
+
+    def __init__(self, options: ReplayOptions) -> None:
+        self._name, rows = (str(options.trace), None) if is_path(options.trace) else ("<rows>", options.trace)
+        complaints = Complaints(self._name, lenient=bool(options.lenient))
+        known = None if options.format == "auto" else options.format
+        kinds = _kinds_of(options)
+        self._source = open_trace(complaints, known, columns=options.columns, rows=rows, kinds=kinds)
+        self._load = options.load
+        self._until = None if options.until is None else nanoseconds(options.until, "until")
+
+    @cached_property
+    def _arrivals(self) -> list[int]:
+        """The sorted arrival times of the jobs that a resample can move."""
+        if isinstance(self._source, TableTrace):
+            return [job.submit for job in self._source.reader.read()]
+        if isinstance(self._source, NativeTrace) and not self.is_recorded:
+            return self._movable_jobs.arrivals
+        return [job.arrival for job in self._source.submissions()] if isinstance(self._source, JobList) else []
+
+    @cached_property
+    def _movable_jobs(self) -> MovableJobs:
+        assert isinstance(self._source, NativeTrace)
+        return self._source.movable_jobs()
+
+    @property
+    def is_recorded(self) -> bool:
+        """Whether the trace is a cluster's own history."""
+        return self._source.header.recorded
+
+    def check_fleet(self, options: ReplayOptions) -> None:
+        """Raise what a replay would raise about its added nodes, speeds and prices. This may use up the trace."""
+        pools, nodes, fleet = self._given_cluster(options)
+        if fleet:
+            fleet.check([*pools, *fleet.with_added(nodes)])
+
+    def _given_cluster(self, options: ReplayOptions) -> tuple[list[Pool], list[Node], Fleet]:
+        def silent(_note: object) -> None:
+            """The replay itself gives the notes."""
+
+        pools = pools_of(options, self._source, silent)
+        nodes = [] if pools and options.nodes is None else cluster_nodes(options.nodes, self._source, silent)
+        return pools, nodes, Fleet(options, self._source, silent)
+
+    def queues_and_nodes(self, options: ReplayOptions) -> tuple[list[Raw | Queue | Namespace], list[Node]]:
+        """The queues' objects and the namespaces that the trace ends with, and every node that the run may have.
+
+        This uses up the trace.
+        """
+        source = self._source
+        pools, nodes, fleet = self._given_cluster(options)
+        latest: dict[Identity, Raw | Queue | Namespace] = {}
+        machines: dict[Identity, Node | Pool] = {}
+        for event in () if isinstance(source, TableTrace) else source.events():
+            if isinstance(event.obj, Node | Pool):
+                machines[event.identity] = event.obj
+            elif event.verb == "delete":
+                latest.pop(event.identity, None)
+            elif isinstance(event.obj, Queue | Namespace):
+                latest[event.identity] = event.obj
+            elif event.manifest and is_of_kueue(event.manifest.content) and event.identity.kind != "Workload":
+                latest[event.identity] = event.manifest.content
+        listed = [*source.namespaces, *source.kueue_objects] if isinstance(source, WorkloadList) else []
+        pools += (each for each in machines.values() if isinstance(each, Pool))
+        nodes = fleet.with_added([*nodes, *(each for each in machines.values() if isinstance(each, Node))])
+        return [*listed, *latest.values()], grown_to("max", pools, nodes)
+
+    def check_outages(self, options: ReplayOptions) -> None:
+        """Raise what a replay would raise about the times of its outages. Its nodes are each run's own matter."""
+        if isinstance(self._source, TableTrace):
+            _ = self._arrivals  # the table's first date is known once its rows are read
+        read_outages(options.failures, None, calendar_of(self._source, options))
+
+    def column(self, by: str) -> str:
+        """The column of ``Replay.jobs`` that ``by`` means: one of its own, or a column of the trace."""
+        if by in JOB_COLUMNS:
+            return by
+        if isinstance(self._source, TableTrace):
+            _ = self._arrivals  # the table's other columns are known once its rows are read
+            fields = {name: field for field, name in self._source.reader.names.items() if field in JOB_COLUMNS}
+            others = self._source.extra_columns
+        else:
+            lines = TraceText(Complaints(self._name)).table_lines()
+            fields, others = {}, tuple({name: None for _, line in lines for name in _ANNOTATION.findall(line)})
+        in_results = names_in_results(others)
+        known = (
+            {name: name for name in (*JOB_COLUMNS, *in_results)} | fields | dict(zip(others, in_results, strict=True))
+        )
+        if by not in known:
+            raise not_one_of(by, known, "--by")
+        return known[by]
+
+    def resample(self, asked: Resample | None, seeds: Sequence[int], has_outages: bool, tell: Tell) -> Resample:
+        """What the ``seeds`` do to the trace: as ``asked``, and by default they shuffle its days if it has enough."""
+        resample = asked or "days"
+        # Without outages to draw, a seed that cannot move the jobs would vary nothing.
+        instead: Resample = "none" if has_outages else "chance"
+        outages_or_chance = "only the outages" if has_outages else "only what a scheduler leaves to chance"
+        if resample in ("none", "chance"):
+            return resample
+        if reason := self._why_jobs_stay(asked, seeds):
+            tell(
+                as_warning(
+                    f"the seeds cannot vary this trace's jobs, so the seeds vary {outages_or_chance} instead; {reason}"
+                )
+            )
+            return instead
+        if resample == "jobs" and has_outages and isinstance(self._source, JobList):
+            tell(
+                as_warning(
+                    "the seeds vary only the outages and leave the jobs unchanged, because --resample jobs cannot be "
+                    "combined with --mtbf if the trace is a list of objects from kubectl"
+                )
+            )
+            return "none"
+        if resample not in PERIODS:
+            return resample
+        variation = Variation(self._load, 0, resample, self._until)
+        periods = variation.whole_periods(self._arrivals)
+        if asked is not None and not isinstance(self._source, NativeTrace):
+            variation.arrivals(self._arrivals)  # raises now what each resample would raise
+        if periods < 2:
+            up_to_until = "" if self._until is None else "up to the time of --until, "
+            tell(
+                as_warning(
+                    f"{up_to_until}the trace has fewer than two whole {resample} to reorder, so the seeds vary "
+                    f"{outages_or_chance}"
+                )
+            )
+            return instead
+        if (orders := math.factorial(min(periods, 10))) < len(seeds):
+            tell(
+                as_warning(
+                    f"each seed shuffles the trace's {periods} whole {resample}, but there are only {orders} possible "
+                    "orders, so some seeds replay the same order"
+                )
+            )
+        return resample
+
+    def _why_jobs_stay(self, asked: Resample | None, seeds: Sequence[int]) -> str:
+        """Say why the seeds cannot move the jobs of an event trace. Return '' if they can, or for another trace."""
+        if not isinstance(self._source, NativeTrace):
+            return ""
+        if self.is_recorded:
+            return FIXED_RECORDING
+        if asked is None or asked not in PERIODS:
+            return "to reorder the jobs of an event trace, add --resample days or weeks"
+        jobs = self._movable_jobs
+        try:
+            for seed in seeds:
+                jobs.varied(Variation(self._load, seed, asked, self._until))
+        except InputError as problem:
+            return str(problem)
+        return ""
+
+
+def check_fleets(runs: Iterable[ReplayOptions]) -> None:
+    """Find a bad speed or a missing price before the first replay. Runs that differ only in counts are checked once."""
+
+    def without_counts(value: object) -> object:
+        if isinstance(value, list | tuple) and all(isinstance(each, str) for each in value):
+            return tuple(map(without_counts, value))
+        return _COUNT.sub("", value) if isinstance(value, str) else id(value)
+
+    distinct = {
+        tuple(without_counts(getattr(run, name)) for name in ("trace", "nodes", "pool", *_OF_FLEET)): run
+        for run in runs
+        if any(getattr(run, name) is not None for name in _OF_FLEET)
+    }
+    for run in distinct.values():
+        Preview(run).check_fleet(run)
+
+
+def check_outage_tables(runs: Iterable[ReplayOptions]) -> None:
+    """Find a bad date before the first replay. Each table is checked once for each trace."""
+
+    def named(source: object) -> object:
+        return str(source) if is_path(source) else id(source)
+
+    distinct = {(named(run.trace), named(run.failures)): run for run in runs if run.failures is not None}
+    for run in distinct.values():
+        Preview(run).check_outages(run)

@@ -1,0 +1,38 @@
+"""Progress on stderr while many replays run."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from gangsched.documents.columns import duration
+from gangsched.experiments.judging.metrics import shown
+from gangsched.notes import print_note
+
+_QUIET_SECONDS = 20
+
+
+class Countdown:
+    """One line for each run that ends, with an estimate of the time that the others need."""
+
+    def __init__(self, total: int, tell: Callable[[str], None]) -> None:
+        self._total, self._tell = total, tell
+        self._done, self._start = 0, time.monotonic()
+
+    def ended(self, name: str, error: str | None = None) -> None:
+        self._done += 1
+        left = round((time.monotonic() - self._start) / self._done * (self._total - self._done))
+        rest = f" (about {shown(left, 'seconds')} left)" if left else ""
+        self._tell(f"[{self._done}/{self._total}] {name}{rest if error is None else f' FAILED: {error}'}")
+
+
+class Heartbeat:
+    """An ``on_progress`` that shows how far a long replay has come. It prints by itself, since it runs in a worker."""
+
+    def __init__(self, name: str) -> None:
+        self._name, self._due = name, time.monotonic() + _QUIET_SECONDS
+
+    def __call__(self, now: int, _events: int, _cycles: int) -> None:
+        if time.monotonic() >= self._due:
+            self._due = time.monotonic() + _QUIET_SECONDS
+            print_note(f"  {self._name}: at {duration(now)} of the trace")

@@ -1,0 +1,189 @@
+"""Runs the replays of a comparison: each policy on the unchanged trace, and on each resample."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+
+from attrs import evolve, frozen
+
+from gangsched.documents.columns import counted
+from gangsched.documents.errors import found
+from gangsched.experiments.judging.figures import Figures
+from gangsched.experiments.judging.queue_changes import check_runs
+from gangsched.experiments.judging.removed_objects import with_removed_objects
+from gangsched.experiments.run import Run
+from gangsched.experiments.running.inputs import rereadable, with_distinct_files, with_own_plugins
+from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
+from gangsched.experiments.running.progress import Countdown, Heartbeat
+from gangsched.experiments.running.workers import Outcomes, in_processes, usable_cpus
+from gangsched.notes import Note, NoteLog, as_warning, warnings_in
+from gangsched.queue_check import QueueCheck
+from gangsched.replay.options import ReplayOptions
+from gangsched.replay.run import check_files, replay_trace
+from gangsched.traces.tables.variation import Resample
+
+_Result = tuple[Run | Figures, list[str]]
+"""A whole run, or only the figures of a resample, and the replay's lines for stderr."""
+
+
+@frozen
+class Resamples:
+    """``figures`` has a list for each run, with an item for each of ``seeds``."""
+
+    seeds: Sequence[int] = ()
+    resample: Resample = "none"
+    figures: Sequence[Sequence[Figures]] = ()
+    warnings: Sequence[str] = ()
+
+
+@frozen(kw_only=True)
+class Plan:
+    """What to do besides one replay for each policy. ``resample`` is None unless the user chose one."""
+
+    by: str | None
+    seeds: Sequence[int]
+    resample: Resample | None
+    processes: int | None
+    is_check: bool = False
+    """Whether goals judge the last run."""
+
+
+@frozen
+class _Task:
+    name: str
+    options: ReplayOptions
+    seed: int | None = None
+    column: str | None = None
+    prints_progress: bool = False
+
+    @property
+    def title(self) -> str:
+        return self.name if self.seed is None else f"{self.name}, seed {self.seed}"
+
+
+def replay_all(
+    named: Mapping[str, ReplayOptions], plan: Plan, common: ReplayOptions
+) -> tuple[list[Run], str | None, Resamples, list[QueueCheck]]:
+    """The run of each policy, the column of ``jobs`` that ``plan.by`` means, the resamples, and each queue check."""
+    log = NoteLog(common.note)
+    with rereadable(list(named.values())) as readable:
+        every = with_removed_objects(readable)
+        queue_checks = check_runs(every, is_check=plan.is_check)
+        for index in with_distinct_files(every):
+            if index > 0:  # the first replay starts at once, and so finds its own faults
+                check_files(with_own_plugins(every[index]))
+        check_fleets(every)
+        check_outage_tables(every)
+        column, resample, seeds = _look_ahead(every, plan, log)
+        warnings = log.warnings
+        prints = common.on_note is None and not common.quiet
+        tasks = [_Task(name, each, None, column, prints) for name, each in zip(named, every, strict=True)]
+        # If the seeds vary only the outages, a policy without outages gives its unchanged run each time.
+        varying = [task for task in tasks if resample != "none" or task.options.mtbf is not None]
+        tasks += [
+            evolve(task, seed=seed, options=evolve(task.options, seed=seed, resample=resample, causes=False, out=None))
+            for seed in seeds
+            for task in varying
+        ]
+        with_seeds = f", also with {len(seeds):,} seed{'s' * (len(seeds) > 1)}" if seeds else ""
+        log(f"replaying under {', '.join(named)}{with_seeds}")
+        results = dict(_results(tasks, plan.processes, log))
+    runs = [result for name in named if isinstance(result := results[name, None], Run)]
+    figures = []
+    for run, as_replayed in zip(runs, every, strict=True):
+        run.options = evolve(named[run.name], removed_objects=as_replayed.removed_objects).keywords()
+        resampled = [each for seed in seeds if isinstance(each := results.get((run.name, seed)), Figures)]
+        figures.append(resampled or ([Figures.of(run, column)] * len(seeds) if seeds else []))
+    return runs, column, Resamples(seeds, resample, figures, warnings), queue_checks
+
+
+def _look_ahead(every: Sequence[ReplayOptions], plan: Plan, log: NoteLog) -> tuple[str | None, Resample, Sequence[int]]:
+    """The column for ``by``, how to resample, and the seeds, or none if they would change nothing."""
+    if plan.by is None and not plan.seeds:
+        return None, "none", ()
+    preview = Preview(every[0])
+    column = None if plan.by is None else preview.column(plan.by)
+    if not plan.seeds:
+        return column, "none", ()
+    has_outages = any(options.mtbf is not None for options in every)
+    resample = preview.resample(plan.resample, plan.seeds, has_outages, log)
+    if resample == "none" and not has_outages:
+        # Equal resamples would give an interval of no width, which would pass for certainty.
+        log(
+            as_warning(
+                "without --mtbf there are no random outages, so the seeds change nothing and there is no confidence "
+                "interval"
+            )
+        )
+        return column, resample, ()
+    return column, resample, plan.seeds
+
+
+def _results(
+    tasks: Sequence[_Task], processes: int | None, log: NoteLog
+) -> Iterator[tuple[tuple[str, int | None], Run | Figures]]:
+    """Each task's name and seed with its result, as it ends."""
+    if processes is None and len(tasks) == usable_cpus() + 1 > 2:
+        processes = len(tasks)  # otherwise the last replay would run alone, beside idle CPUs
+    outcomes: Outcomes[_Result]
+    if min(process_count(processes), len(tasks)) > 1:
+        outcomes = in_processes(_replay_one, [(task,) for task in tasks], process_count(processes))
+    else:
+        outcomes = ((index, _replay_one(task)) for index, task in enumerate(tasks))
+    countdown = Countdown(len(tasks), log)
+    of_runs: list[str] = []
+    of_resamples: list[str] = []
+    with closing(outcomes):
+        for index, outcome in outcomes:
+            if isinstance(outcome, Exception):
+                raise outcome
+            task, (result, notes) = tasks[index], outcome
+            (of_runs if task.seed is None else of_resamples).extend(notes)
+            log.add_lines(notes if task.seed is None else ())
+            countdown.ended(task.title)
+            yield (task.name, task.seed), result
+    for text in _new_warnings(of_runs, of_resamples):
+        log(as_warning(f"in a resample: {text}"))
+
+
+def _new_warnings(of_runs: Sequence[str], of_resamples: Sequence[str]) -> list[str]:
+    """The warnings that only resamples gave. Those that differ only in their numbers count as one."""
+
+    def by_wording(lines: Sequence[str]) -> dict[str, str]:
+        return {re.sub(r"[\d.,]+", "", text): text for text in warnings_in(map(Note.from_line, lines))}
+
+    known = by_wording(of_runs)
+    return [text for wording, text in by_wording(of_resamples).items() if wording not in known]
+
+
+def _replay_one(task: _Task) -> _Result:
+    options = task.options
+    if task.prints_progress and options.on_progress is None:
+        options = evolve(options, on_progress=Heartbeat(task.title))
+    run, notes = replayed(task.name, options, only_figures=task.seed is not None)
+    return run if task.seed is None else Figures.of(run, task.column), notes
+
+
+def replayed(name: str, options: ReplayOptions, *, only_figures: bool) -> tuple[Run, list[str]]:
+    """Replay, and measure the queues' shares under any policy. Returns the run and its lines for stderr."""
+    notes: list[str] = []
+    replay = replay_trace(options=with_own_plugins(options), queues=options.queues or [], on_note=notes.append)
+    run = Run.of(name, {}, replay, only_figures=only_figures)
+    run.load, run.warnings = float(options.load), warnings_in(map(Note.from_line, notes))
+    trace = replay.summary["trace"]
+    skipped = (
+        [f"the replay skipped {counted(trace['skipped'], 'line')}; the first: {trace['first_skipped']}"]
+        if trace["skipped"]
+        else []
+    )
+    return run, notes + skipped
+
+
+def process_count(asked: object) -> int:
+    if asked is None:
+        return usable_cpus()
+    if not isinstance(asked, int) or asked < 1:
+        raise found(repr(asked), "a whole number from 1", "processes")
+    return asked

@@ -1,0 +1,1 @@
+"""Puts the findings of a comparison or a sweep into sentences and tables."""

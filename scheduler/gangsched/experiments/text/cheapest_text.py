@@ -1,0 +1,279 @@
+"""Says which setting of a sweep is the cheapest that meets the goals, as sentences and as a table."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from gangsched.documents.columns import counted, listed
+from gangsched.experiments.judging.cheapest import Candidate, Choice, Judged
+from gangsched.experiments.judging.figures import value_text
+from gangsched.experiments.judging.goals import Goal, Verdict, may_be_noise
+from gangsched.experiments.judging.metrics import METRICS, metric_named, shown
+from gangsched.experiments.text.tables import Best, Cells, Missed, verdict_evidence
+from gangsched.experiments.text.unserved import named_jobs
+from gangsched.queue_check import QueueCheck
+from gangsched.replay.results.cost import money
+
+_MODEL = re.compile(r"(?:^|,)model=([^,]+)")
+
+
+class Names:
+    """Gives each setting of a sweep a short name, which leaves out what all settings have in common."""
+
+    def __init__(self, candidates: Sequence[Candidate]) -> None:
+        parts = [self._parts(each) for each in candidates]
+        self.axes = [axis for axis in ("trace", "load", "policy", "nodes") if len({each[axis] for each in parts}) > 1]
+        fullest_first = sorted(candidates, key=lambda each: -len(each.added))  # it has the shapes in the user's order
+        shapes = dict.fromkeys(shape.partition("x")[2] for each in fullest_first for shape in each.added)
+        models = [match[1] if (match := _MODEL.search(shape)) else shape for shape in shapes]
+        self.shapes = dict(zip(shapes, models if len(set(models)) == len(models) else shapes, strict=True))
+        """Each added shape, with its model if that tells it from the others."""
+
+    @staticmethod
+    def _parts(candidate: Candidate) -> dict[str, str]:
+        labels = candidate.labels
+        own = {"load": f"{labels['load']:g}", "nodes": candidate.base or "-"}
+        return {"trace": labels["trace"], "policy": labels["policy"], **own}
+
+    def counts(self, candidate: Candidate) -> dict[str, int]:
+        """Return how many nodes of each type the candidate adds to the cluster, such as ``{"A100": 2, "H100": 0}``."""
+        counts = dict.fromkeys(self.shapes.values(), 0)
+        for count, _, shape in (each.partition("x") for each in candidate.added):
+            counts[self.shapes[shape]] += int(count)
+        return counts
+
+    def header(self) -> list[str]:
+        return [*map(str.upper, self.axes), *(f"+{name}" for name in self.shapes.values())] or ["POLICY"]
+
+    def cells(self, candidate: Candidate) -> list[str]:
+        parts = self._parts(candidate)
+        return [*(parts[axis] for axis in self.axes), *map(str, self.counts(candidate).values())] or [parts["policy"]]
+
+    def demand(self, candidate: Candidate) -> str:
+        parts = self._parts(candidate)
+        named = {"trace": parts["trace"], "load": f"load {parts['load']}"}
+        return " at ".join(text for axis, text in named.items() if axis in self.axes)
+
+    def of(self, candidate: Candidate) -> str:
+        """Name the candidate's cluster and policy in words, such as ``2 A100 nodes and 3 H100 nodes, under fifo``."""
+        parts = self._parts(candidate)
+        counts = {name: count for name, count in self.counts(candidate).items() if count}
+        words = [candidate.base] if candidate.base and "nodes" in self.axes else []
+        if counts:
+            words.append(" and ".join(f"{count:,} {name} node{'s' * (count > 1)}" for name, count in counts.items()))
+        name = " plus ".join(words) or ("no added node" if self.shapes else "")
+        if "policy" in self.axes or not name:
+            return f"{name}, under {parts['policy']}" if name else parts["policy"]
+        return name
+
+
+def sentences(choice: Choice) -> list[str]:
+    """Return lines of text that name the cheapest cluster and policy of a sweep that meet the user's goals.
+
+    There is one line for each combination of trace and load. If there are several combinations, a last line names the
+    cluster and policy that are enough for all of them.
+
+    If nothing meets the goals, the line that says so is an instance of ``Missed``, a subclass of ``str`` that marks
+    text as bad news.
+    """
+    names = Names(choice.candidates)
+    lines = []
+    for rivals in choice.rivals:
+        text = " ".join(_about(rivals, choice, names))
+        if demand := names.demand(rivals[0].candidate):
+            text = f"For {demand}: {text}"
+        lines.append(text if any(each.is_met for each in rivals) else Missed(text))
+    if len(lines) > 1:
+        every = " and ".join(axis for axis in ("trace", "load") if axis in names.axes)
+        if choice.cheapest is None:
+            lines.append(Missed(f"No setting that was tried is enough for every {every}."))
+        else:
+            lines.append(
+                f"The first setting that is enough for every {every} is {names.of(choice.cheapest.candidate)}."
+            )
+    return lines
+
+
+def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
+    goals = " and ".join(goal.text for goal in choice.goals) + (f" for every {choice.by}" if choice.by else "")
+    what = "addition" if names.shapes and "nodes" not in names.axes else "setting"
+    best = next((each for each in rivals if each.is_met), None)
+    if any(goal.factor is not None for goal in choice.goals):
+        first = next(each for each in choice.candidates if each.demand == rivals[0].candidate.demand)
+        yield f"The factors in the goals refer to the first setting, {names.of(first)}."
+    if best is None:
+        yield f"No {what} meets {goals}."
+        yield from _closest_miss(rivals, goals, choice, names)
+        yield from _broken_queues(rivals, names)
+        return
+    if choice.cost_metric == "cost_per_day":
+        opening = f"The cheapest {what} that meets {goals}"
+    else:
+        opening = f"The {what} with the fewest node hours that meets {goals}"
+    yield f"{opening} is {names.of(best.candidate)}: {_cost(best, rivals, choice)}."
+    yield from best.candidate.queue_check.lines()
+    yield from _broken_queues(rivals, names)
+    yield from _doubts(best, rivals, choice, names)
+    yield from _in_resamples(best, rivals, choice, names)
+
+
+def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: Names) -> Iterator[str]:
+    """Yield a sentence that names the cluster and policy that came closest to the user's goals, when none meets them.
+
+    With ``--seeds``, that cluster and policy are also replayed on random variations of the trace. If they meet the
+    goals on enough variations, a second sentence says that the miss may be due to chance.
+    """
+    if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
+        closest = min(replayed, key=_distance)
+        yield f"The closest is {names.of(closest.candidate)} ({_why_missed(closest, choice)})."
+        if all(verdict["met"] or may_be_noise(verdict) for verdict in closest.verdicts) and closest.met_in:
+            count = f"{closest.met_in:,} of {len(closest.candidate.resamples):,}"
+            yield f"That miss may be noise, because it meets {goals} in {count} resamples."
+
+
+def _broken_queues(rivals: Sequence[Judged], names: Names) -> Iterator[str]:
+    """Yield a sentence for each distinct set of errors in the queue configurations that a sweep tried.
+
+    ``rivals`` are the sweep's pairs of cluster and policy, and each policy may bring its own queues. Several pairs can
+    have the same errors. The sentence then names only the cheapest of those pairs.
+    """
+    by_failures = {each.candidate.queue_check.failures: each.candidate for each in reversed(rivals)}
+    for failures, candidate in by_failures.items():
+        if failures:
+            yield f"The queues of {names.of(candidate)} FAIL their check: {' '.join(QueueCheck(failures).lines(2))}"
+
+
+def _doubts(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
+    if ties := choice.ties_with(best, rivals):
+        others = listed(f'"{names.of(each.candidate)}"' for each in ties)
+        yield f"It ties with {others}."
+    if choice.cost_metric != "cost_per_day" and len(names.shapes) > 1:
+        yield "An hour of any node counts the same; give --price to rank the settings by cost."
+    if any(verdict["stuck_in_both"] for verdict in best.verdicts) and best.candidate.on_trace is not None:
+        jobs = named_jobs(best.candidate.on_trace.whole.unserved_jobs)
+        yield f"In this setting and in the first, {jobs}, which does not count against a relative goal."
+    if failed := sum(not each.verdicts for each in rivals):
+        yield f"The replay failed for {counted(failed, 'setting')}, which may be cheaper."
+
+
+def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
+    the_goal = "the goal" if len(choice.goals) == 1 else "the goals"
+    if not (resamples := len(best.candidate.resamples)):
+        yield "That holds for this one order of the jobs; --seeds 8 --resample days tries others."
+        return
+    failed = sum(each is None for each in best.candidate.resamples)
+    if failed == resamples:
+        yield "That holds for this one order of the jobs; the replay of every resample failed."
+        return
+    of_failed = f"; the replay of {failed:,} failed" if failed else ""
+    yield f"It meets {the_goal} in {best.met_in:,} of {resamples:,} resamples{of_failed}."
+    if not best.is_always_met:
+        safe = next((each for each in rivals if each.is_always_met), None)
+        if safe is None:
+            yield "No setting that was tried does so in all resamples."
+        else:
+            yield (
+                f"The first setting to do so in all resamples is {names.of(safe.candidate)}: "
+                f"{_cost(safe, rivals, choice)}."
+            )
+
+
+def _cost(own: Judged, rivals: Sequence[Judged], choice: Choice) -> str:
+    """Return the cost of the sweep result ``own`` as text: money per day, or node hours if there are no prices.
+
+    If ``own`` adds nodes to a cluster, the sweep may also have tried the same cluster and policy without those nodes. A
+    cost in money then shows the difference too, as in ``936 more a day, 2,952 in all``.
+    """
+
+    def rest_of(each: Judged) -> tuple[object, ...]:
+        return each.candidate.base, each.candidate.labels["policy"]
+
+    total = choice.cost_of(own)
+    if choice.cost_metric != "cost_per_day":
+        return f"{shown(total, 'hours')} node hours"
+    as_it_is = (each for each in rivals if each.verdicts and not each.candidate.added and rest_of(each) == rest_of(own))
+    before = next(as_it_is, own)
+    if before is own:
+        return f"{money(total)} a day"
+    more = total - choice.cost_of(before)  # added nodes may spare a pool's
+    return f"{money(abs(more))} {'less' if more < 0 else 'more'} a day, {money(total)} in all"
+
+
+def _distance(judged: Judged) -> tuple[int, int, float]:
+    """Return a key that sorts a sweep's results by how far they miss the user's goals, such as ``queued_p90<=2h``.
+
+    The key holds the number of jobs that fail, get stuck or never start, then the number of missed goal checks, and
+    then the largest relative gap between a measured value and its goal's limit. The closest result sorts first.
+    """
+    missed = [each for each in judged.verdicts if not each["met"]]
+    gaps = (abs((each["measured"] or 0) - (each["limit"] or 0)) / abs(each["limit"] or 1) for each in missed)
+    return max(each["never_placed"] + each["stopped"] for each in missed), len(missed), max(gaps)
+
+
+def _why_missed(judged: Judged, choice: Choice) -> str:
+    def evidence(verdict: Verdict) -> str:
+        goal = [verdict["goal"]] if len(choice.goals) > 1 else []
+        row = [] if verdict["value"] is None else [value_text(verdict["value"])]
+        return ": ".join([*goal, *row, verdict_evidence(verdict)])
+
+    return listed(evidence(each) for each in judged.verdicts if not each["met"])
+
+
+def measured(judged: Judged, goal: Goal) -> float | None:
+    """Return one sweep result's value for the metric that a goal limits, such as the p90 in ``queued_p90<=2h``.
+
+    The value comes from the replay of the original trace, not from the random variations that ``--seeds`` adds. If
+    ``--by`` splits the jobs, for example by queue, the worst queue's value is returned. Returns None if the value is
+    unknown.
+    """
+    values = [each["measured"] for each in judged.verdicts if each["goal"] == goal.text]
+    return (max if goal.is_upper_bound else min)((each for each in values if each is not None), default=None)
+
+
+def title_of(goal: Goal, choice: Choice) -> str:
+    has_rows = any(
+        each["value"] is not None and each["goal"] == goal.text for own in choice.judged for each in own.verdicts
+    )
+    title = METRICS[goal.metric].title if goal.metric in METRICS else goal.metric
+    return f"{title}, worst {choice.by}" if has_rows else title
+
+
+def table(choice: Choice, most: int | None = None) -> Cells:
+    """Return the cells of a sweep's table: a header, and a row for each combination of trace, load, cluster and policy.
+
+    Among rows with the same trace and load, the cheapest comes first. If ``most`` is given, the table keeps only about
+    that many rows, around the cheapest row that meets the user's goals.
+    """
+    names, cost = Names(choice.candidates), METRICS[choice.cost_metric]
+    goals = list(
+        {(goal.metric, goal.is_upper_bound): goal for goal in choice.goals if goal.metric != cost.name}.values()
+    )
+    titles = [cost.title, *(title_of(goal, choice) for goal in goals), "goal" if len(choice.goals) == 1 else "goals"]
+    lines = [[*names.header(), *map(str.upper, titles)]]
+    for rivals in choice.rivals:
+        best = next((at for at, each in enumerate(rivals) if each.is_met), len(rivals))
+        count = len(rivals) if most is None else max(1, most // len(choice.rivals))
+        cheapest = rivals[best : best + 1]
+        cheapest += choice.ties_with(cheapest[0], rivals) if cheapest else ()
+        first = max(0, min(best - count // 2, len(rivals) - count))
+        for judged in rivals[first : first + count]:
+            figures = [shown(measured(judged, goal), metric_named(goal.metric).unit) for goal in goals]
+            own_cost = shown(judged.candidate.metric(cost.name), cost.unit)
+            lines.append([*names.cells(judged.candidate), own_cost, *figures, _verdict(judged, judged in cheapest)])
+    return lines
+
+
+def _verdict(judged: Judged, is_cheapest: bool) -> str:
+    if not judged.verdicts:
+        return Missed("FAILED")
+    if judged.candidate.queue_check.failures:
+        return Missed("MISSED; broken queues")
+    resamples = len(judged.candidate.resamples)
+    count = f"in {judged.met_in:,} of {resamples:,}"
+    if judged.is_met:
+        text = f"met; {count}" if resamples else "met"
+        return Best(f"cheapest, {text}") if is_cheapest else text
+    if any(each["never_placed"] or each["stopped"] for each in judged.verdicts):
+        return "MISSED; unserved jobs"
+    return f"MISSED; met {count}" if resamples else "MISSED"

@@ -1,0 +1,60 @@
+"""Lists what a verdict leaves out, estimates or does not model.
+
+The list is printed below the verdict, and does not make a check fail.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gangsched.documents.columns import counted, listed
+from gangsched.experiments.judging.metrics import shown
+from gangsched.experiments.run import Run
+from gangsched.replay.results.caveats import FIRST_WAIT_ONLY
+from gangsched.replay.results.estimated import Estimated
+from gangsched.traces.lists.workload_list import CANNOT_SHOW, FORMAT
+from gangsched.traces.times import seconds
+
+HEADING = "Not judged"
+_NO_GAPS = ("deadlock", FIRST_WAIT_ONLY.partition(";")[0])  # older run folders end that warning in other words
+"""The warnings that begin so are about jobs that were judged. Those of a deadlock miss the goals."""
+
+
+def not_judged_in(run: Run) -> list[str]:
+    return list(dict.fromkeys([*_of_trace(run), *(text for text in run.warnings if not text.startswith(_NO_GAPS))]))
+
+
+def _of_trace(run: Run) -> Iterator[str]:
+    trace = run.summary.get("trace", {})
+    if trace.get("format") == FORMAT:
+        yield CANNOT_SHOW  # its own warnings count the Workloads that are left out
+    elif left_out := trace.get("left_out"):
+        reasons = listed((f"{reason}: {count:,}" for reason, count in left_out.items()), most=len(left_out))
+        yield f"some rows of the trace are left out ({reasons})"
+    if trace.get("skipped"):
+        yield (
+            f"{counted(trace['skipped'], '[line of the trace is|lines of the trace are]')} skipped; the first: "
+            f"{trace['first_skipped']}"
+        )
+    if skipped := run.summary.get("skipped"):
+        yield counted(len(skipped), "[workload is|workloads are] skipped")
+    if estimated := Estimated.in_summary(run.summary).text():
+        yield estimated
+    if run.cut is not None:
+        yield (
+            f"jobs that arrive after {shown(seconds(run.cut), 'seconds')} are left out, because --until ends the "
+            "replay there"
+        )
+
+
+def of_all_runs(labels: Sequence[str], of_each: Sequence[Sequence[str]]) -> list[str]:
+    """Merge the caveats of several compared runs into one list without duplicates.
+
+    ``of_each`` has one list of sentences for each run in ``labels``. A sentence that applies to only some of the runs
+    is prefixed with the labels of those runs.
+    """
+    users: dict[str, list[str]] = {}
+    for label, texts in zip(labels, of_each, strict=True):
+        for text in texts:
+            users.setdefault(text, []).append(label)
+    return [text if len(own) == len(labels) else f"under {listed(own)}: {text}" for text, own in users.items()]

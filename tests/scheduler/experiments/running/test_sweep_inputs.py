@@ -1,0 +1,348 @@
+"""The inputs that a sweep sends to its workers, and which changes to them its cache notices."""
+
+import importlib
+import json
+import os
+import pickle
+import sys
+from datetime import timedelta
+from functools import partial
+from pathlib import Path
+from types import ModuleType
+
+import cloudpickle
+import pytest
+
+from gangsched import GangschedError, InputError, compare, sweep
+from gangsched.experiments.running.inputs import code_digest
+from gangsched.experiments.running.libraries import is_library
+from gangsched.experiments.running.pickling import fingerprint, pickled
+from tests import kueue_manifests as kueue
+from tests import pool_manifests as pools
+from tests.scheduler.experiments.scripted_dask import ADDRESS, Client, sweep_here
+
+THREE = [dict(submit=0, duration=100, gpus=8)] * 3
+"""The longest wait is 200 s on one node, 100 s on two, and 0 on three."""
+CLOSES = """
+from gangsched_framework.status import unresolvable
+class Closes:
+    def filter(self, state, pod, node):
+        return unresolvable("closed") if node.name == CLOSED else None
+"""
+
+
+@pytest.fixture
+def waits(monkeypatch):
+    """Sweeps one run, and returns whether it came from the cache and its longest wait."""
+
+    def run(nodes="3x8gpu", trace=THREE, **keywords):
+        result, notes = sweep_here(monkeypatch, trace, nodes, cache="cache", **keywords)
+        assert not result.failures, notes
+        return result.reused, result.runs[0]["wait_max"]
+
+    return run
+
+
+@pytest.fixture
+def importable(monkeypatch):
+    """Makes a folder a place for modules whose names begin with own_, and forgets those afterwards."""
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    yield lambda folder="": monkeypatch.syspath_prepend(Path(folder).absolute())
+    for name in [name for name in sys.modules if name.startswith("own_")]:
+        del sys.modules[name]
+
+
+def save(name, content):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_text(content if isinstance(content, str) else json.dumps(content))
+
+
+# --- files ------------------------------------------------------------------------------------------------------------
+
+
+def config(backoff):
+    head = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    return head | {"podInitialBackoffSeconds": backoff, "podMaxBackoffSeconds": backoff}
+
+
+ONE_OR_TWO = [kueue.node(gpus=8), kueue.node(gpus=16)]
+SMALL_OR_LARGE = [pools.pool(cpu=256, max=most, boot="0s") for most in (1, 2)]
+FILES = {
+    "a list of nodes": ("a/n.json", ONE_OR_TWO, dict(policies={"p": {"nodes": ["a/n.json", "1x8gpu"]}}), [100, 0]),
+    "a folder of nodes": ("a/b/n.json", ONE_OR_TWO, dict(nodes="a/b"), [200, 100]),
+    "a file that is named like a shape": ("3x8gpu", ONE_OR_TWO, {}, [200, 100]),
+    "a pool": ("pool.json", SMALL_OR_LARGE, dict(nodes=None, pool=["pool.json"]), [230, 130]),
+    "a configuration": ("c.json", [config(150), config(250)], dict(nodes="2x8gpu", config=["c.json"]), [100, 100]),
+    "a table of speeds": (
+        "speeds.csv",
+        [f"model,speed\nA,{speed}\n" for speed in (2, 4)],
+        dict(nodes="1x8gpu,model=A", speed=["speeds.csv", "B=3"]),
+        [100, 50],
+    ),
+}
+
+
+@pytest.mark.parametrize("name, versions, arguments, expected", FILES.values(), ids=FILES)
+def test_the_cache_follows_the_content_of_each_file(waits, name, versions, arguments, expected):
+    save(name, versions[0])
+    first, again = waits(**arguments), waits(**arguments)
+    save(name, versions[1])
+    changed = waits(**arguments)
+    assert (first[0], again, changed[0]) == (0, (1, first[1]), 0)
+    assert [first[1], changed[1]] == expected
+
+
+def test_the_cache_does_not_mind_the_folder_of_a_file_or_how_a_time_is_written(waits):
+    save("copy/jobs.csv", Path("jobs.csv").read_text())
+    assert waits(trace="jobs.csv", until="1h", slowdown={"a": 2, "b": 3})[0] == 0
+    assert waits(trace="copy/jobs.csv", until=timedelta(hours=1), slowdown={"b": 3, "a": 2})[0] == 1
+
+
+@pytest.mark.parametrize(
+    "arguments, longest",
+    [
+        (dict(nodes="1x8gpu,model=A", speed=[dict(model="A", speed=2)]), 100),
+        (dict(nodes=[dict(name="n", gpus=16)]), 100),
+        (dict(failures=[dict(node="node-1", down=timedelta(0), up=timedelta(seconds=30))]), 30),
+        (dict(nodes="1x8gpu", pool="0..2x8gpu", boot="40s"), 70),
+    ],
+    ids=["speeds", "nodes", "outages", "the shape of a pool"],
+)
+def test_rows_and_shapes_reach_the_worker_as_they_are(waits, arguments, longest):
+    here = compare(THREE, **{"nodes": "3x8gpu"} | arguments, policy="fifo", quiet=True).table[0]["wait_max"]
+    assert waits(**arguments) == (0, here)
+    assert here == longest
+
+
+@pytest.mark.parametrize(
+    "arguments, message",
+    [
+        (dict(nodes="absent.yaml"), "absent.yaml: cannot be read"),
+        (dict(queues="2x8gpu"), "2x8gpu: cannot be read"),
+        (dict(queues="a=b"), "a=b: cannot be read"),
+        (dict(pool="absent.yaml"), '--pool: found text "absent.yaml", but expected'),
+    ],
+)
+def test_a_missing_file_stops_the_sweep_before_it_starts(waits, arguments, message):
+    with pytest.raises(InputError, match=f"^{message}"):
+        waits(**arguments)
+
+
+@pytest.mark.skipif(not os.path.isdir("/dev/fd"), reason="a pipe has no path")
+def test_a_pipe_is_read_once_for_all_runs():
+    reading, writing = os.pipe()
+    with open(reading), open(writing, "w") as stream:
+        stream.write("name,gpus\nn,16\n")
+        stream.close()
+        table = compare(THREE, f"/dev/fd/{reading}", policies=["fifo", "sjf"], quiet=True).table
+    assert [row["wait_max"] for row in table] == [100, 100]
+
+
+@pytest.mark.parametrize("value, what", [([{"submit": (at for at in ())}], "a list"), (None, "class Opens")])
+def test_what_cannot_be_pickled_is_named(waits, value, what):
+    class Opens:
+        lines = (at for at in ())
+
+    with pytest.raises(InputError, match=f"^sweep: gangsched cannot send {what} to a worker"):
+        waits(trace=value) if value else waits(plugins=[Opens])
+
+
+# --- plugins ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_worker_forgets_the_modules_of_a_plugin_after_its_run(waits):
+    save("plugins/mine.py", f"from own_closed import CLOSED{CLOSES}")
+    path = list(sys.path)
+    for closed, longest in (("node-1", 100), ("absent", 0)):
+        save("plugins/own_closed.py", f"CLOSED = {closed!r}")
+        assert waits(plugins=["plugins/mine.py:Closes"]) == (0, longest)
+    assert (sys.path, "own_closed" in sys.modules) == (path, False)
+
+
+def not_cached(monkeypatch, plugin):
+    """The longest wait, and what keeps the run out of the cache."""
+    result, notes = sweep_here(monkeypatch, THREE, "3x8gpu", plugins=[plugin], cache="cache")
+    start = "1 run is not cached, because the cache would not notice a change to "
+    assert all(f"warning: {text}" in notes for text in result.warnings)
+    return result.runs[0].get("wait_max"), [text.removeprefix(start) for text in result.warnings]
+
+
+@pytest.mark.parametrize(
+    "file, plugin, cause",
+    [
+        ("own_plugin.py", lambda: imported("own_plugin")(), "the state of an instance of Closes"),
+        ("own_package/__init__.py", lambda: imported("own_package"), "the package of own_package:Closes"),
+        ("own_package/inner.py", lambda: imported("own_package.inner"), "the package of own_package.inner:Closes"),
+        ("own_plugin.py", lambda: imported("own_plugin"), None),
+    ],
+    ids=["an instance", "a package", "a module of a package", "a file"],
+)
+def test_only_a_plugin_that_is_sent_as_a_file_is_cached(monkeypatch, importable, file, plugin, cause):
+    save(file, f"CLOSED = 'node-1'{CLOSES}")
+    importable()
+    assert not_cached(monkeypatch, plugin()) == (100, [cause] if cause else [])
+
+
+def imported(module):
+    return importlib.import_module(module).Closes
+
+
+def test_a_neighbour_that_this_process_has_imported_may_be_older_than_its_file(monkeypatch, importable):
+    save("own_closed.py", "CLOSED = 'node-1'")
+    save("mine.py", f"import json\nfrom own_closed import CLOSED{CLOSES}")
+    importable()
+    importlib.import_module("own_closed")
+    assert not_cached(monkeypatch, "mine.py:Closes")[1] == ["own_closed, which this process has imported already"]
+
+
+def test_a_plugin_file_whose_imports_cannot_be_read_is_not_cached(monkeypatch):
+    save("mine.py", "def (")
+    assert not_cached(monkeypatch, "mine.py:Closes") == (None, ["the imports of mine.py"])
+
+
+def test_a_class_of_a_script_is_sent_without_running_the_script(monkeypatch):
+    script = ModuleType("__main__")
+    script.__file__ = str(Path("script.py").absolute())
+    save("script.py", "raise SystemExit")
+    exec(f"CLOSED = 'node-1'{CLOSES}", vars(script))
+    monkeypatch.setitem(sys.modules, "__main__", script)
+    assert not_cached(monkeypatch, script.Closes) == (100, [])
+
+
+@pytest.mark.parametrize(
+    "plugin, edited, matters",
+    [
+        ("own_package.inner:Closes", "own_package/inner.py", True),
+        ("own_package.inner:Closes", "own_package/deep/other.py", True),
+        ("own_package.inner:Closes", "own_other.py", False),
+        ("own_plugin:Closes", "own_plugin.py", True),
+        ("own_plugin:Closes", "own_other.py", False),
+        ("own_controller:Holds", "own_controller.py", True),
+    ],
+)
+def test_the_version_of_an_installed_plugin_is_the_source_of_its_package(importable, plugin, edited, matters):
+    for name in ("own_package/__init__.py", "own_package/inner.py", "own_plugin.py"):
+        save(name, CLOSES)
+    save("own_controller.py", "from gangsched.controllers import Controller\nclass Holds(Controller): ...")
+    importable()
+    before = code_digest(plugin)
+    save(edited, "# edited")
+    assert (code_digest(plugin) != before) == matters
+
+
+def test_a_worker_with_another_version_of_a_plugin_refuses_its_run(monkeypatch, importable):
+    def edits(client):
+        save("own_package/other.py", "# edited")
+        return client.run_all()
+
+    save("own_package/__init__.py", f"CLOSED = ''{CLOSES}")
+    importable()
+    Client(monkeypatch, edits)
+    (run,) = sweep(THREE, "3x8gpu", plugins=["own_package:Closes"], scheduler=ADDRESS, quiet=True).runs
+    assert run["error"] == (
+        "the worker has another version of gangsched or of an installed plugin than the process that started the sweep"
+    )
+
+
+def test_each_run_of_a_comparison_needs_its_own_copy_of_an_instance():
+    class Opens:
+        def __init__(self):
+            self.lines = (at for at in ())
+
+        def filter(self, state, pod, node): ...
+
+    with pytest.raises(GangschedError, match=r"^plugins: each run needs its own copy .* define __deepcopy__$"):
+        compare(THREE, "3x8gpu", plugins=[Opens()], quiet=True)
+
+
+# --- the code that a pickle holds or names ----------------------------------------------------------------------------
+
+
+def helper_in(importable, file, folder=""):
+    save(Path(folder, file), "def closed(): return 'node-1'")
+    importable(folder)
+    return importlib.import_module(file.removesuffix(".py").removesuffix("/__init__").replace("/", "."))
+
+
+@pytest.mark.parametrize(
+    "file, folder",
+    [("own_helper.py", ""), ("own_package/__init__.py", ""), ("own_package/inner.py", ""), ("own_helper.py", "bin")],
+    ids=["a module", "a package", "a module of a package", "beside the script"],
+)
+def test_a_module_of_the_working_folder_or_the_script_travels_with_the_pickle(monkeypatch, importable, file, folder):
+    monkeypatch.setattr(sys.modules["__main__"], "__file__", "bin/script.py", raising=False)
+    helper = helper_in(importable, file, folder)
+    sent, (_, only_named) = pickled([helper, helper.closed]), fingerprint([helper, helper.closed])
+    assert (only_named, cloudpickle.list_registry_pickle_by_value()) == ([], set())
+    del sys.modules[helper.__name__]
+    Path(folder, file).unlink()
+    module, closed = pickle.loads(sent)
+    assert (module.closed(), closed()) == ("node-1", "node-1")
+
+
+def test_a_module_of_another_folder_is_only_named(importable):
+    helper = helper_in(importable, "own_helper.py", "elsewhere")
+    assert fingerprint([helper, helper.closed, json, json.loads])[1] == ["own_helper", "own_helper.closed"]
+
+
+@pytest.mark.parametrize(
+    "body, only_named",
+    [
+        ("import json, own_other", ["own_other"]),
+        ("return len, json.loads, cached", ["own_helper.cached"]),
+        ("return run", ["exec"]),
+        ("modules = {}; return x.exec, 'modules', modules", []),
+    ],
+)
+def test_the_code_that_a_function_only_names(importable, body, only_named):
+    start = "import functools, json\nrun = exec\n@functools.cache\ndef cached(): ...\n"
+    save("own_helper.py", f"{start}def closed(x):\n    {body}")
+    importable()
+    assert fingerprint(importlib.import_module("own_helper").closed)[1] == only_named
+
+
+def test_the_key_of_a_notebooks_class_depends_on_its_name_and_code_but_not_on_its_cell():
+    def key(cell, name="Mine", score=1):
+        notebook = {"__name__": "notebook"}
+        code = f"class Mine:\n    def score(self): return {score}\nMine.__name__ = {name!r}"
+        exec(compile(code, cell, "exec"), notebook)
+        return fingerprint(notebook["Mine"])[0]
+
+    assert key("1.py") == key("2.py")
+    assert len({key("1.py"), key("1.py", score=2), key("1.py", name="Other")}) == 3
+
+
+def test_a_module_that_the_program_sends_by_value_itself_stays_registered(importable, request):
+    helper = helper_in(importable, "own_helper.py")
+    cloudpickle.register_pickle_by_value(helper)
+    request.addfinalizer(partial(cloudpickle.unregister_pickle_by_value, helper))
+    assert (fingerprint(helper)[1], cloudpickle.list_registry_pickle_by_value()) == ([], {"own_helper"})
+
+
+def test_the_order_of_a_set_of_names_does_not_change_the_cache_key():
+    names = [f"node-{at}" for at in range(200)]
+    shrunk = {*names, *map(str, range(5000))}
+    for name in map(str, range(5000)):
+        shrunk.remove(name)
+    assert list(shrunk) != list(set(names))
+    assert fingerprint(shrunk) == fingerprint(set(names))
+    assert len({fingerprint(each)[0] for each in ({"a"}, {"b"}, frozenset("a"), {"a", 1}, {"a", 2})}) == 5
+
+
+@pytest.mark.parametrize(
+    "module, expected",
+    [
+        *((name, True) for name in ("sys", "os.path", "json", "winreg", "posix", "pytest", "gangsched.api")),
+        *((name, False) for name in ("__main__", "importlib.util", "own_absent", "own_file", "own_folder")),
+        ("own_in_memory", False),
+        ("tabnanny", False),
+    ],
+)
+def test_a_library_is_code_that_nobody_edits_between_two_sweeps(monkeypatch, importable, module, expected):
+    """The working folder has a file with the name of Python's tabnanny."""
+    for name in ("own_file.py", "own_folder/inner.py", "tabnanny.py"):
+        save(name, "")
+    importable()
+    monkeypatch.setitem(sys.modules, "own_in_memory", ModuleType("own_in_memory"))
+    monkeypatch.delitem(sys.modules, "tabnanny", raising=False)
+    assert is_library(module) == expected
