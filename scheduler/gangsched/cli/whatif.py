@@ -14,10 +14,10 @@ from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.refused_queues import reporting_refused_queues
 from gangsched.gc_tuning import calm_collector
+from gangsched.whatif.checks import CHECKS
+from gangsched.whatif.finished_pods import FinishedPods
 from gangsched.whatif.other_config import read_also_for, with_same_options
 from gangsched.whatif.trial import Trial, run_trial
-from gangsched.why.whatif.checks import CHECKS
-from gangsched.why.whatif.finished_pods import FinishedPods
 
 
 def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[str]:

@@ -12,11 +12,11 @@ from attrs import evolve
 from gangsched.engine.model.stage_log import unlogged
 from gangsched.host.server.sources import Source, flat
 from gangsched.manifests.dumps.facts import text_at
+from gangsched.whatif.checks import CHECKS
+from gangsched.whatif.finished_pods import FinishedPods
 from gangsched.whatif.result import WhatIf
 from gangsched.whatif.trial import Trial, run_trial
 from gangsched.why.model import Simulator
-from gangsched.why.whatif.checks import CHECKS
-from gangsched.why.whatif.finished_pods import FinishedPods
 from gangsched_framework.errors import GangschedError, InputError, did_you_mean, one_of
 from gangsched_framework.objects import Node
 

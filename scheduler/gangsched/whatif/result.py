@@ -10,12 +10,12 @@ from attrs import asdict, field, frozen
 from gangsched.documents.narrow import wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.queue_check import QueueCheck
-from gangsched.why.whatif.checks import check_rows, checks_document, checks_text, verdict
-from gangsched.why.whatif.comparison import Effect, effects_document, effects_text, finding
-from gangsched.why.whatif.fit import Fit
-from gangsched.why.whatif.markdown import comment
-from gangsched.why.whatif.stranded import Stranded
-from gangsched.why.whatif.unseen import without_repeats
+from gangsched.whatif.checks import check_rows, checks_document, checks_text, verdict
+from gangsched.whatif.comparison import Effect, effects_document, effects_text, finding
+from gangsched.whatif.fit import Fit
+from gangsched.whatif.markdown import comment
+from gangsched.whatif.stranded import Stranded
+from gangsched.whatif.unseen import without_repeats
 from gangsched.why.wording import with_caveats
 
 _WIDE = 120

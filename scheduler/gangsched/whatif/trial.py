@@ -9,26 +9,26 @@ from attrs import frozen
 from gangsched.host.pools.members import grown_to
 from gangsched.host.server.sources import Source
 from gangsched.queue_check import QueueCheck, QueueSet, check_queues, failing_on_refusal
-from gangsched.whatif.result import WhatIf
-from gangsched.why.caveats import Caveats
-from gangsched.why.evidence.observed import without_unread_volumes
-from gangsched.why.evidence.obstacles import obstacles_of_pending
-from gangsched.why.model import Simulator
-from gangsched.why.state.cluster import Cluster
-from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
-from gangsched.why.whatif import changes, unseen
-from gangsched.why.whatif.checks import (
+from gangsched.whatif import changes, unseen
+from gangsched.whatif.checks import (
     checks_of_running_jobs,
     failing_jobs,
     judged_jobs,
     may_run_a_job,
     nothing_to_judge,
 )
-from gangsched.why.whatif.comparison import Effect, compare, disagreements
-from gangsched.why.whatif.finished_pods import FinishedPods
-from gangsched.why.whatif.fit import fit
-from gangsched.why.whatif.stranded import stranded_jobs
-from gangsched.why.whatif.taints import untimed_tolerations
+from gangsched.whatif.comparison import Effect, compare, disagreements
+from gangsched.whatif.finished_pods import FinishedPods
+from gangsched.whatif.fit import fit
+from gangsched.whatif.result import WhatIf
+from gangsched.whatif.stranded import stranded_jobs
+from gangsched.whatif.taints import untimed_tolerations
+from gangsched.why.caveats import Caveats
+from gangsched.why.evidence.observed import without_unread_volumes
+from gangsched.why.evidence.obstacles import obstacles_of_pending
+from gangsched.why.model import Simulator
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
 
 
 @frozen(kw_only=True)

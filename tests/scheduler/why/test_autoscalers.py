@@ -5,7 +5,7 @@ import json
 import pytest
 
 from gangsched.live.recording.snapshot import snapshot
-from gangsched.why.whatif.comparison import compare
+from gangsched.whatif.comparison import compare
 from tests import pool_manifests
 from tests.scheduler.live.test_reading import forbidding
 from tests.scheduler.why.autoscaler_records import (

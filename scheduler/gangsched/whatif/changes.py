@@ -14,14 +14,14 @@ from gangsched.engine.inspection import Inspector
 from gangsched.host.server.lookup import named_node
 from gangsched.host.server.sources import Source
 from gangsched.traces.cluster.nodes import named_nodes
+from gangsched.whatif.finished_pods import FinishedPods
+from gangsched.whatif.taints import must_leave, new_taints
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Simulator
 from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.daemons import daemons_for, on_nodes
-from gangsched.why.whatif.finished_pods import FinishedPods
-from gangsched.why.whatif.taints import must_leave, new_taints
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Node
 

@@ -16,13 +16,13 @@ from gangsched.manifests.objects.limit_range import with_default_resources
 from gangsched.manifests.reading.holds import Suspension
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import JOB
+from gangsched.whatif.finished_pods import FinishedPods
+from gangsched.whatif.unseen import rules_of, workloads_without_pods
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.model import Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
-from gangsched.why.whatif.finished_pods import FinishedPods
-from gangsched.why.whatif.unseen import rules_of, workloads_without_pods
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
 from gangsched_framework.volcano.infos import PENDING

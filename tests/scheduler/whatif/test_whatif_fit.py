@@ -23,7 +23,7 @@ def test_the_answer_says_what_one_more_copy_lacks(tmp_path, gpus, head):
 
 @pytest.mark.parametrize(("most", "fitting"), [(7, 3), (1, 1)])
 def test_the_search_says_that_it_has_ended_at_its_limit(tmp_path, monkeypatch, most, fitting):
-    monkeypatch.setattr("gangsched.why.whatif.fit.MAX_PODS", most)
+    monkeypatch.setattr("gangsched.whatif.fit.MAX_PODS", most)
     first, second = lines(tmp_path, [node("a")], "--fit", [job("j", 2, template(0))])
     assert (int(first.split()[0]), second) == (fitting, f"More may fit: the search ends at {most} pods.")
 

@@ -8,10 +8,10 @@ from typing import Any
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.queue_check import QueueCheck
+from gangsched.whatif.comparison import Effect
+from gangsched.whatif.stranded import STRANDED_HEADER, Stranded, bare_workloads
 from gangsched.why.model import Simulator
 from gangsched.why.state.cluster import Cluster
-from gangsched.why.whatif.comparison import Effect
-from gangsched.why.whatif.stranded import STRANDED_HEADER, Stranded, bare_workloads
 from gangsched.why.wording import listed
 
 CHECKS = ("evicted", "failed", "stranded")

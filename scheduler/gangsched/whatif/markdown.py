@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from gangsched.documents import markdown
-from gangsched.why.whatif.comparison import EFFECTS_HEADER, Effect
-from gangsched.why.whatif.stranded import STRANDED_HEADER, Stranded
+from gangsched.whatif.comparison import EFFECTS_HEADER, Effect
+from gangsched.whatif.stranded import STRANDED_HEADER, Stranded
 
 _MOST_ROWS = 20
 """A comment on GitHub holds 65,536 characters, and a reviewer reads far fewer."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched.why.whatif import changes
+from gangsched.whatif import changes
 from tests import dump_manifests as dump
 from tests import kueue_manifests as kueue
 from tests.scheduler.cli.whatif_answers import document, whatif
