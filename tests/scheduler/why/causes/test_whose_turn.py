@@ -3,11 +3,11 @@
 import pytest
 
 from gangsched import Engine
+from tests.scheduler.why.answers.test_similar_names import beside
+from tests.scheduler.why.answers.test_walk import RESERVED, steps
 from tests.scheduler.why.loss_records import at, condition
 from tests.scheduler.why.manifests import dumped
 from tests.scheduler.why.readings import pod_group
-from tests.scheduler.why.test_similar_names import beside
-from tests.scheduler.why.test_walk import RESERVED, steps
 from tests.scheduler.why.whole_jobs import WholeJob
 
 pytestmark = pytest.mark.filterwarnings("ignore::gangsched_framework.errors.GangschedWarning")

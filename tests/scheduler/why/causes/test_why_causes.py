@@ -11,7 +11,7 @@ from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 from tests import claim_manifests as claims
 
-EXAMPLES = Path(__file__).parents[3] / "examples"
+EXAMPLES = Path(__file__).parents[4] / "examples"
 both = pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
 FAIR = {
     "apiVersion": "kubescheduler.config.k8s.io/v1",

@@ -82,7 +82,7 @@ def test_every_command_warns_of_a_constraint_that_does_nothing(command):
 
 
 def test_nodes_that_whatif_adds_join_the_hypernode_of_their_model():
-    config = Path(__file__).resolve().parents[3] / "examples/racks/volcano.conf"
+    config = Path(__file__).resolve().parents[4] / "examples/racks/volcano.conf"
     files = yaml.safe_dump_all([*racks(a=1), vcjob(2, RACK)])
     result = gangsched("whatif", "--add-nodes", "1", "-c", str(config), "-f", "-", stdin=files)
     assert "1 started" in result.stdout
@@ -111,7 +111,7 @@ def test_a_full_cluster_does_not_hide_the_best_hypernode():
 
 @pytest.mark.parametrize(("change", "node"), [("--add-nodes 1x8gpu", "node-"), ("--delete hypernode/b", "b0")])
 def test_nodes_outside_every_hypernode_are_named(change, node):
-    config = Path(__file__).resolve().parents[3] / "examples/racks/volcano.conf"
+    config = Path(__file__).resolve().parents[4] / "examples/racks/volcano.conf"
     files = yaml.safe_dump_all([*racks(a=1, b=1), vcjob(2, RACK)])
     result = gangsched("whatif", *change.split(), "-c", str(config), "-f", "-", "-o", "json", stdin=files)
     assert f"no such HyperNode selects them: {node}" in result.stdout

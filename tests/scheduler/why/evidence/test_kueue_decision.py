@@ -9,9 +9,9 @@ from gangsched.host.kueue.preemption import Protection
 from gangsched.host.kueue.reasons import shortages
 from tests.dump_manifests import pod
 from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, job, node, priority_class, queue
+from tests.scheduler.why.evidence.test_kueue_waits import PENDING, answer, condition, held, holding, member, workload
 from tests.scheduler.why.loss_records import at
 from tests.scheduler.why.manifests import dumped, loaded
-from tests.scheduler.why.test_kueue_waits import PENDING, answer, condition, held, holding, member, workload
 
 CLASSES = [priority_class(value) for value in (1, 2, 3)]
 FAIR = configuration(fairSharing={"preemptionStrategies": ["LessThanOrEqualToFinalShare", "LessThanInitialShare"]})
