@@ -18,10 +18,10 @@ def next_expiry(frameworks: Mapping[str, Framework], pods: Collection[Pod], afte
     first = FOREVER
     for profile, framework in frameworks.items():
         for plugin in framework.plugins.values():
-            if not hasattr(plugin, "refusal_expires"):
+            if (refusal_expires := getattr(plugin, "refusal_expires", None)) is None:
                 continue
             pending = [pod for pod in pods if not pod.node_name and pod.scheduler_name == profile]
-            time = plugin.refusal_expires(pending, after) if pending else None
+            time = refusal_expires(pending, after) if pending else None
             if time is not None and after < time < first:
                 first = time
     return None if first == FOREVER else first

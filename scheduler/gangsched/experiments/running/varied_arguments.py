@@ -61,7 +61,7 @@ def _with_pipes_read(policies: Mapping[str, ReplayOptions]) -> dict[str, ReplayO
 
     read = dict(policies)
     for name, options in policies.items():
-        sources: Sequence[Any] = options.config if isinstance(options.config, list | tuple) else [options.config]
+        sources: list[Any] = list(options.config) if isinstance(options.config, list | tuple) else [options.config]
         if any(map(is_pipe, sources)):
             parts = (documents(os.fspath(each)) if is_pipe(each) else [each] for each in sources)
             read[name] = evolve(options, config=list(chain.from_iterable(parts)))

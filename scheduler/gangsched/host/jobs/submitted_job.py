@@ -59,7 +59,7 @@ class Member:
 
     def walk(self) -> Iterator[Member]:
         """Yield this member and all below it, each parent before its children."""
-        members = [self]
+        members: list[Member] = [self]
         for member in members:
             yield member
             members.extend(member.children.values())

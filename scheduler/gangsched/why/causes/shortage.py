@@ -62,7 +62,7 @@ class Shortage:
         self.resource = self.short[0] if self.short else self._scarcest()
         self.filtered = {text: n for text, n in attempt.reasons.items() if not is_counted(text)}
         self.ahead = [] if self.left else admitted_ahead(cluster, goal, attempt)
-        self.of_refusal = _OF_CATEGORY.get(attempt.category, "constraint")
+        self.of_refusal: Cause = _OF_CATEGORY.get(attempt.category, "constraint")
         self.domain: list[int] | None = None
         self.outside_domain: list[Pod] = []
         self.domain_text = ""

@@ -124,7 +124,8 @@ class Lacking:
         parts: list[Minimum | Way]
         if isinstance(group, PodGroup):
             pods, are_enough = self._of_leaf(member, group)
-            count, parts = 1, [Way.of(pods)] if are_enough or so_far else []
+            count = 1
+            parts = [Way.of(pods)] if are_enough or so_far else []
         else:
             count = max(0, group.required - len(member.children_with_minimum))
             short = (child for child in member.children.values() if not child.has_minimum and not child.is_deleted)
