@@ -54,7 +54,7 @@ def run_program(case, monkeypatch):
     monkeypatch.syspath_prepend(Path.cwd())
     monkeypatch.setattr(subprocess, "run", partial(run_here, subprocess.run))
     try:
-        runpy.run_path(case["python"], run_name="__main__")
+        runpy.run_path(str(Path.cwd() / case["python"]), run_name="__main__")
     finally:
         for module in Path().glob("*.py"):  # other cases have modules of the same names
             sys.modules.pop(module.stem, None)

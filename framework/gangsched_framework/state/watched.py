@@ -73,7 +73,7 @@ class WatchedPods(UserDict[str, Pod]):
         self.data = pods
 
     __setitem__, __delitem__ = _on_own_copy(UserDict.__setitem__), _on_own_copy(UserDict.__delitem__)
-    __ior__ = _on_own_copy(UserDict.__ior__)
+    __ior__, popitem = _on_own_copy(UserDict.__ior__), _on_own_copy(UserDict.popitem)
 
     def keys(self) -> Any:
         return self.data.keys()

@@ -160,7 +160,7 @@ TEXTS = [
     Case("an alias of nothing", "a: *nobody\n", "in.yaml:1: alias *nobody has no anchor before it"),
     Case("YAML nested 5,000 deep", "[" * 5000 + "]" * 5000, "in.yaml:1: the document is nested deeper than 100 levels"),
     Case("YAML nested 300 deep", "[" * 300 + "]" * 300, "in.yaml:1: the document is nested deeper than 100 levels"),
-    Case("JSON nested 5,000 deep", deep_json(5000), "in.json:1: found values nested too deeply", "in.json"),
+    Case("JSON nested 500,000 deep", deep_json(500_000), "in.json:1: found values nested too deeply", "in.json"),
     Case("JSON nested 300 deep", deep_json(300), "in.json:1: Pod/p: spec.a: found an unknown field", "in.json"),
     Case(
         "two default classes",

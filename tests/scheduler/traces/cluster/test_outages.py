@@ -88,7 +88,7 @@ def test_a_cell_may_name_several_nodes(tmp_path, cell, names):
     ("rows", "calendar", "message"),
     [
         ("a1,,2026-03-02 10:00,", None, ":2: down: .*the trace has no dates"),
-        ("a1,,2026-02-30 10:00,", MONDAY, ":2: down: .*day is out of range"),
+        ("a1,,2026-02-30 10:00,", MONDAY, ":2: down: .*day (is out of|30 must be in) range"),
         ("a1,,03/04/2026 10:00,", MONDAY, ":2: down: .*the day or the month may come first"),
         ("a1,,2026-03-02 10:00,12:00:00", MONDAY, ":2: up: .*because the first down is a date"),
         ("a1,,2026-03-02 10:00,2h", MONDAY, ":2: up: .*because the first down is a date"),

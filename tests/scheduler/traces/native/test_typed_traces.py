@@ -82,8 +82,8 @@ def test_an_unclosed_object_or_a_brace_in_a_text_swallows_no_event(saved):
 @pytest.mark.parametrize(
     ("limit", "form", "message"),
     [
-        ("event_forms.LARGEST_YAML", yaml.safe_dump, "too much YAML"),
-        ("event_forms.LONGEST_LINE", yaml.safe_dump, "too large an event"),
+        ("native.event_forms.LARGEST_YAML", yaml.safe_dump, "too much YAML"),
+        ("native.event_forms.LONGEST_LINE", yaml.safe_dump, "too large an event"),
         ("tables.json_records.MOST_TEXT", json.dumps, "too large a list"),
     ],
 )
