@@ -265,7 +265,7 @@ def cut(raw: bytes) -> bytes:
 
 def damaged(raw: bytes) -> bytes:
     packed = bytearray(gzip.compress(raw))
-    packed[len(packed) // 2] ^= 0xFF
+    packed[-8] ^= 0xFF  # the checksum; what a changed data byte does depends on the build of zlib
     return bytes(packed)
 
 
