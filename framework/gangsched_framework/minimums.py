@@ -27,14 +27,18 @@ Size = tuple[int, int, int, int, int]
 
 def size_of(pods: Iterable[Pod]) -> Size:
     """Return a sort key for the pods' total request: GPUs, then all devices, CPU, memory and the number of pods."""
+    return _size_of_specs((pod.spec, 1) for pod in pods)
+
+
+def _size_of_specs(counts: Iterable[tuple[PodSpec, int]]) -> Size:
     milli_gpus = devices = milli_cpu = memory = number = 0
-    for pod in pods:
-        requested = pod.spec.requests.requested
-        milli_gpus += milli_gpus_in(requested.scalars)
-        devices += sum(requested.scalars.values())
-        milli_cpu += requested.milli_cpu
-        memory += requested.memory
-        number += 1
+    for spec, count in counts:
+        requested = spec.requests.requested
+        milli_gpus += count * milli_gpus_in(requested.scalars)
+        devices += count * sum(requested.scalars.values())
+        milli_cpu += count * requested.milli_cpu
+        memory += count * requested.memory
+        number += count
     return milli_gpus, devices, milli_cpu, memory, number
 
 
@@ -61,9 +65,10 @@ class Way:
     def of(pods: Iterable[Pod]) -> Way:
         members = tuple(pods)
         kinds: Counter[Hashable] = Counter()
-        for spec, count in Counter(pod.spec for pod in members).items():
+        by_spec = Counter([pod.spec for pod in members]).items()
+        for spec, count in by_spec:
             kinds[_kind_of(spec)] += count
-        return Way(members, size_of(members), frozenset(kinds.items()))
+        return Way(members, _size_of_specs(by_spec), frozenset(kinds.items()))
 
 
 @frozen(cache_hash=True)

@@ -30,6 +30,7 @@ from gangsched_queue.wakeup.requeue import (
 
 PreCheck = Callable[[Pod], bool]
 
+_GROUPS = (Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP)
 _RELEASES: dict[object, Action] = {
     Resource.ASSIGNED_POD: Action.DELETE | Action.UPDATE_POD_SCALE_DOWN,
     Resource.NODE: Action.ALL,
@@ -81,11 +82,11 @@ class Waker:
         in_flight.record(event, old, new)
 
     def _notify_backlog(self, backlog: Backlog, event: ClusterEvent, subject: EventObject) -> None:
-        if event.resource in (Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP):
+        if event.resource in _GROUPS:
             return  # ignore group events: a failed attempt writes its group's status, which would cause a retry
         if (root := self._tree_of(subject)) and (tree := backlog.get(root)):
             backlog.refresh(tree)  # its assigned pods count towards its minimum
-        if event.wildcard or (event.resource in _RELEASES and event.action in _RELEASES[event.resource]):
+        if event.wildcard or event.action in _RELEASES.get(event.resource, ()):
             backlog.release()
         else:
             backlog.retry_rejected_by(self.registrations.of_any(event).everywhere)

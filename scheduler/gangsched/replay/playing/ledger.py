@@ -25,6 +25,7 @@ from gangsched_framework.gpus import milli_gpus_in as milli_gpus_in
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.needs import NEEDS
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
+from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
 
 
@@ -504,15 +505,18 @@ def amounts(resources: Resources) -> dict[str, int]:
 
 def gpus_in(requests: Mapping[str, int]) -> float:
     """The GPUs of any vendor among some requests. An int unless they include part of a GPU."""
-    count = sum(amount for name, amount in requests.items() if name.endswith("/gpu"))
+    count = sum([amount for name, amount in requests.items() if name.endswith("/gpu")])
     return count + requests[GPU_MILLI] / WHOLE_GPU if requests.get(GPU_MILLI) else count
 
 
-def requested(pod: Pod) -> dict[str, int]:
+def requested(pod: Pod) -> Mapping[str, int]:
     """The pod's requests, with one pod slot."""
-    asked = amounts(pod.incoming.requested)
-    asked[PODS] = 1
-    return asked
+    return _requested_by(pod.spec)
+
+
+@lru_cache(maxsize=1024)  # many pods share a spec
+def _requested_by(spec: PodSpec) -> Mapping[str, int]:
+    return {**amounts(spec.requests.requested), PODS: 1}
 
 
 def _shrunk_pod(pod: Pod, annotations: Mapping[str, str]) -> Pod:
@@ -534,6 +538,6 @@ def _only_queue(name: str | None) -> Mapping[str, str]:
     return {} if name is None else {QUEUE_NAME: name}
 
 
-def _count(total: dict[str, int], change: dict[str, int], factor: int) -> None:
+def _count(total: dict[str, int], change: Mapping[str, int], factor: int) -> None:
     for name, amount in change.items():
         total[name] = total.get(name, 0) + factor * amount
