@@ -41,6 +41,7 @@ MAY_IMPORT_PLUGINS = {
     "gangsched/host/daemon_sets.py",  # like upstream's controller, it shares the scheduler's selectors and tolerations
     "gangsched/host/kueue/flavors.py",  # so does Kueue
     "gangsched/host/kueue/topology/domains.py",
+    "gangsched/whatif/taints.py",
 }
 
 # Decisions depend on events, configuration and seed alone, so nothing below may reach for the world outside.

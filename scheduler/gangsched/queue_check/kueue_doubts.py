@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from gangsched.host.kueue.flavors import barring_taints
 from gangsched.manifests.dumps.facts import text_at
-from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, ClusterQueue, Flavor
+from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, ClusterQueue
 from gangsched.queue_check.problems import Problem, problem
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
-from gangsched_framework.objects import Taint
-from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 
 def of_queues(queues: QueueSet) -> Iterator[Problem]:
@@ -67,15 +66,10 @@ def _new_taints(before: QueueSet, after: QueueSet) -> Iterator[Problem]:
     """Yield a doubt for each flavor that begins to refuse the jobs without some toleration."""
     for name, flavor in after.catalog.flavors.items():
         if old := before.catalog.flavors.get(name):
-            for taint in _barriers(flavor):
-                if taint not in _barriers(old):
+            for taint in barring_taints(flavor):
+                if taint not in barring_taints(old):
                     text = f"now takes only the jobs that tolerate its taint {taint.key}"
                     yield problem("doubt", cluster_key("ResourceFlavor", name), text)
-
-
-def _barriers(flavor: Flavor) -> list[Taint]:
-    """Return the flavor's taints that a job itself must tolerate."""
-    return [taint for taint in flavor.taints if untolerated_hard_taint((taint,), flavor.tolerations)]
 
 
 def _unknown_namespaces(before: QueueSet, after: QueueSet) -> Iterator[Problem]:

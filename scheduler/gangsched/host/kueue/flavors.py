@@ -25,6 +25,7 @@ from gangsched.host.kueue.topology.placing import Misfit, Placements, Placer, to
 from gangsched.host.kueue.workload import PodSet, Together, Usage, Workload
 from gangsched.manifests.kueue.objects import ANY, NEVER, Flavor, FlavorResource, ResourceGroup
 from gangsched_framework.matching.selectors import NodeTerm
+from gangsched_framework.objects import Taint
 from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, Requirement
 from gangsched_framework.resources import PODS
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
@@ -385,3 +386,8 @@ def with_flavors(spec: PodSpec, flavors: Iterable[Flavor]) -> PodSpec:
         if flavor.tolerations:
             spec = evolve(spec, tolerations=tuple(dict.fromkeys((*spec.tolerations, *flavor.tolerations))))
     return spec
+
+
+def barring_taints(flavor: Flavor) -> list[Taint]:
+    """Return the flavor's taints that a job itself must tolerate."""
+    return [taint for taint in flavor.taints if untolerated_hard_taint((taint,), flavor.tolerations)]
