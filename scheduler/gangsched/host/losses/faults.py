@@ -16,7 +16,8 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.losses.eviction_effects import EVICTION_API
 from gangsched.host.server.lookup import named_node
 from gangsched.host.server.sources import ClientObject
-from gangsched.host.server.targets import Target
+from gangsched.host.server.targets import AlreadyRemoved, Target
+from gangsched.manifests.reading.expansion import Expansion
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod
 
@@ -52,17 +53,28 @@ def _running_pods(api: ApiServer, call: str, target: Target) -> list[Pod]:
     """Return the pods of the pod or job ``target`` that are bound to a node and are not terminating.
 
     Raises GangschedError if there is no such pod. The error message begins with ``call``, the name of the user's call.
+    A target that a deadline, a TTL or a Job's rule has removed only causes a warning, because it still ran in 0.6.0.
     """
-    name, found = api.targets.pod_or_job(call, target)
+    try:
+        name, found = api.targets.pod_or_job(call, target)
+    except AlreadyRemoved as removed:
+        return _ignored(api, call, removed)
     pods = [obj for obj in api.targets.with_dependents(found) if isinstance(obj, Pod)]
     running = [pod for pod in pods if pod.node_name and not pod.deleting]
     if running:
         return sorted(running, key=lambda pod: pod.key)
+    if isinstance(found, Expansion) and (removal := api.targets.removal_of(found.key, "default")):
+        return _ignored(api, call, removal)
     if not pods:
         raise GangschedError(f"{call}: {name} has no pod left, because it has ended")
     if any(pod.node_name for pod in pods):
         raise GangschedError(f"{call}: {name} is terminating already; delete() ends it at once")
     raise GangschedError(f"{call}: {name} is not running; call run() first to schedule it, or delete() to remove it")
+
+
+def _ignored(api: ApiServer, call: str, removal: AlreadyRemoved) -> list[Pod]:
+    api.warn(f"{call} has no effect on {removal}")
+    return []
 
 
 def _warn_of_budgets(api: ApiServer, evicted: Iterable[Pod]) -> None:

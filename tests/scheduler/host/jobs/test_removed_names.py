@@ -50,3 +50,19 @@ def test_a_trace_still_refuses_an_unknown_pod(tmp_path):
     events = [{"t": 0, "add": node("n")}, {"t": 0, "add": plain(**RULES)}, {"t": 60, "delete": pod("j-other")}]
     with pytest.raises(GangschedError, match="j-other"):
         replayed(tmp_path, events)
+
+
+@pytest.mark.parametrize("call", ["fail", "evict"])
+@pytest.mark.parametrize(("name", "second"), [("j-00000", 52), ("job/j", 52), ("job/j", 100), ("bare", 52)])
+def test_a_fault_in_what_a_rule_has_removed_is_only_a_warning(call, name, second):
+    engine = ran(node("a"), node("b"), plain("j", 1, SMALL, **RULES), pod("bare", activeDeadlineSeconds=50))
+    getattr(at(engine, second), call)(name)
+    assert any(f"{call} has no effect on" in each for each in engine.warnings)
+    assert (engine.job_state("j"), places(engine)) == ("failed", {})
+
+
+def test_a_job_that_has_simply_finished_cannot_fail():
+    engine = ran(node("n"), plain("j", 1, SMALL))
+    engine.finish("j-00000")
+    with pytest.raises(GangschedError, match="has ended"):
+        engine.fail("job/j")
