@@ -48,7 +48,7 @@ class Leftovers:
             forget_unread(self._context.facts, key)
             self._lifecycle.admission.forget_workload(key)
         if not self._lifecycle.victims.awaits_reaction:  # a victim that is about to come back still needs its notes
-            self._sweep(facts)
+            self._sweep(facts, workloads)
 
     def _take_finished_pods(self, workloads: set[str]) -> list[Pod]:
         finished = self._workloads.finished_pods
@@ -61,13 +61,15 @@ class Leftovers:
         self._lifecycle.victims.effects.removals.pop(key, None)
         self._core.world.gpu_times.forget_job(obj)
 
-    def _sweep(self, facts: Facts) -> None:
+    def _sweep(self, facts: Facts, deleted: Collection[str]) -> None:
         lifecycle, workloads, context, world = self._lifecycle, self._workloads, self._context, self._core.world
         tables: list[Sized] = [world.pods, lifecycle.admission.held, workloads.applied, workloads.finished_pods]
         if facts.is_dump:
             tables += (context.facts.get(kind.name, ()) for kind in workloads.kinds)
         most = FEW_ENTRIES + _ENTRIES_PER_OBJECT * sum(map(len, tables))
-        context.sweep_counters(most, self._pod_names)
+        # A workload that is deleted by itself may be applied again at once, and its pods must then get new names.
+        spared = [key.partition("/")[2] for key in deleted] if len(deleted) == 1 else []
+        context.sweep_counters(most, self._pod_names, spared)
         if max(len(workloads.with_progress), len(facts.ended)) > most + len(lifecycle.victims.effects.failed):
             self._forget_unseen_owners([*workloads.with_progress, *facts.ended], facts)
         for controller in lifecycle.controllers:

@@ -312,19 +312,21 @@ class Context:
         self._numbered[identity] = number + 1
         return f"{prefix}{number:05d}"
 
-    def sweep_counters(self, most: int, pod_names: Callable[[], Iterable[str]]) -> None:
+    def sweep_counters(self, most: int, pod_names: Callable[[], Iterable[str]], spared: Iterable[str]) -> None:
         """Drop the counters of uids, and those of pod names, if there are more than ``most``.
 
-        No uid is ever given twice. Generated names start from 0 again, unless one of ``pod_names`` has their prefix.
+        No uid is ever given twice. Generated names start from 0 again, unless one of ``pod_names`` has their prefix,
+        or they begin with one of ``spared``. Both are given as ``namespace/name``.
         """
         if len(self._created) > most:
             self._created = {_ANY_OTHER: max(self._created.values())}
         if len(self._numbered) > most:
             in_use = {f"Pod|{name}".rstrip(digits) for name in pod_names()}
+            starts = tuple(f"Pod|{name}-" for name in spared)
             self._numbered = {
                 prefix: number
                 for prefix, number in self._numbered.items()
-                if prefix.rstrip(digits) in in_use or not prefix.startswith("Pod|")
+                if prefix.rstrip(digits) in in_use or prefix.startswith(starts) or not prefix.startswith("Pod|")
             }
 
     @contextmanager

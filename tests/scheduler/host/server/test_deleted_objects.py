@@ -192,3 +192,14 @@ def test_a_sweep_gives_no_uid_twice_and_no_name_that_a_job_still_counts():
 def test_a_trace_keeps_its_generated_names(tmp_path):
     events = [add(0, node("n")), add(0, job("a", 1)), delete(1, "Job", "a"), add(2, job("a", 1))]
     assert sorted(row["pod"] for row in replayed(tmp_path, events).pods)[-1].endswith("a-00001")
+
+
+@pytest.mark.usefixtures("eager_sweeps")
+@pytest.mark.parametrize(("deletions", "number"), [(["b", "a"], 1), (["a", "b"], 0), ([["a", "b"]], 0)])
+def test_a_sweep_spares_the_names_of_the_one_job_that_was_just_deleted(deletions, number):
+    engine, indexed = Engine(), job("a", 2, scheduling=None, completionMode="Indexed")
+    engine.apply(indexed, job("b", 1, scheduling=None))
+    for names in deletions:
+        engine.delete(names)
+    engine.apply(indexed)
+    assert sorted(engine.cluster.pods) == [f"default/a-{index}-0000{number}" for index in (0, 1)]
