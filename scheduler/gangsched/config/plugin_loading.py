@@ -12,6 +12,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from yaml.representer import Representer, SafeRepresenter
+
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line, unreadable
 from gangsched_framework.registry import (
     ControllerPlugin,
@@ -21,6 +23,7 @@ from gangsched_framework.registry import (
     is_also_plugin,
     is_plugin_of,
 )
+from gangsched_framework.state.watched import WatchedAmounts, WatchedPods
 from gangsched_plugins.default_registry import default_registry
 
 PluginSource = object
@@ -45,6 +48,12 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
         if not is_controller or is_also_plugin(plugin):
             registry.supply(plugin if isinstance(plugin, type) else class_of_instance(plugin))
     return registry
+
+
+# A plugin may write these mappings as YAML. PyYAML chooses by the exact type, and the framework does not import it.
+for _representer in (SafeRepresenter, Representer):
+    _representer.add_multi_representer(WatchedAmounts, SafeRepresenter.represent_dict)
+    _representer.add_multi_representer(WatchedPods, SafeRepresenter.represent_dict)
 
 
 def plugin_sources(plugins: object) -> tuple[PluginSource, ...]:

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+import yaml
 
 from gangsched import Engine, PluginError, replay_trace
 from gangsched_framework.api import (
@@ -214,6 +215,13 @@ def test_an_impossible_step_names_the_plugin_and_its_line(step, name, text):
     mine = plugin(filter=lambda self, *_: getattr(self.handle.snapshot, step)(OLD, name), __module__=__name__)
     with pytest.raises(PluginError, match=rf"plugin Mine: filter .* {text} \(.*test_plugin_mistakes.py:"):
         run([mine], OLD, gang())
+
+
+@pytest.mark.parametrize("dump", [yaml.safe_dump, yaml.dump])
+def test_guarded_mappings_are_plain_in_yaml(dump):
+    texts = set()
+    run([plugin(filter=lambda _, state, pod, on: texts.add(dump([on.node.allocatable.scalars, on.pods])))], gang(1))
+    assert texts == {"- nvidia.com/gpu: 8\n- {}\n"}
 
 
 def test_new_resources_share_no_amounts():
