@@ -1,1 +1,1 @@
-"""Tries changes on a copy of a cluster, for ``gangsched whatif`` and ``Engine.whatif``. The parts are in why/whatif."""
+"""Tries changes on a copy of a cluster, for ``gangsched whatif`` and ``Engine.whatif``."""

@@ -24,7 +24,7 @@ _KNOWN_USES_OF_NAMES = (
     *("IMPORT_NAME", "IMPORT_FROM", "STORE_GLOBAL", "STORE_NAME", "STORE_ATTR"),
     *("DELETE_GLOBAL", "DELETE_NAME", "DELETE_ATTR"),
 )
-"""The opcodes of Python 3.11 to 3.14 that take a name. Any other might load code, so its runs are not cached."""
+"""The opcodes of Python 3.11 to 3.15 that take a name. Any other might load code, so its runs are not cached."""
 
 
 def imports_in(code: CodeType) -> list[str]:

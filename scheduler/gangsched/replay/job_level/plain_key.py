@@ -36,7 +36,7 @@ RESUME RETURN_CONST RETURN_GENERATOR RETURN_VALUE SEND SET_ADD SET_FUNCTION_ATTR
 STORE_FAST_LOAD_FAST STORE_FAST_STORE_FAST SWAP TO_BOOL UNARY_INVERT UNARY_NEGATIVE UNARY_NOT UNARY_POSITIVE UNPACK_EX
 UNPACK_SEQUENCE YIELD_VALUE
 """.split()  # noqa: SIM905
-"""The opcodes of Python 3.11 to 3.14 that a plain key may use, besides ``POP_JUMP_…``. Any other takes the engine."""
+"""The opcodes of Python 3.11 to 3.15 that a plain key may use, besides ``POP_JUMP_…``. Any other takes the engine."""
 _MOST_DEPTH = 8
 
 
