@@ -440,7 +440,7 @@ def compare(
     if options.trace is not None:
         if options.out is not None:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
-        named = named_policies(policies, options)
+        named = named_policies(policies, options, [options.trace])
         check_baseline(goals, len(finished) + len(named))
         process_count(processes)
         resample = options.resample if "resample" in {*keywords, *options.keywords()} else None

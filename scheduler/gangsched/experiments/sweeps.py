@@ -26,7 +26,7 @@ from gangsched.experiments.judging.figures import Figures
 from gangsched.experiments.judging.goals import Goal, check_baseline, parse_goals
 from gangsched.experiments.judging.queue_changes import check_runs
 from gangsched.experiments.judging.removed_objects import identity_of, with_removed_objects
-from gangsched.experiments.running.grid import Point, grid
+from gangsched.experiments.running.grid import Point, by_name, grid
 from gangsched.experiments.running.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
 from gangsched.experiments.running.policies import Policies, named_policies
 from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
@@ -82,9 +82,10 @@ def sweep(
     see ``Sweep.cheapest``.
     """
     options = merge_options(sweep, options, keywords)
-    named = named_policies(policies, evolve(options, trace=None, nodes=None))
     processes = process_count(processes)
     traces = options.trace if traces is None else traces
+    traces = list(traces) if isinstance(traces, Iterator) else traces
+    named = named_policies(policies, evolve(options, trace=None, nodes=None), [*by_name(traces, "trace").values()])
     nodes = options.nodes if nodes is None else nodes
     points = grid(traces, named, nodes, loads, seeds)
     goals = parse_goals(require)

@@ -18,7 +18,7 @@ from gangsched.documents.notebook import ShownAsText
 from gangsched.engine.inspection import Inspector
 from gangsched.host.options import Routing
 from gangsched.host.pools.members import grown_to
-from gangsched.host.time.playback import LOOP_EVICTIONS_PLAYED
+from gangsched.host.time.playback import LOOP_EVICTIONS_PLAYED, PERMIT_WAITS_PLAYED
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, note_kueue
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.notes import Tell, as_advice, as_warning
@@ -51,7 +51,7 @@ from gangsched.traces.cluster.initial import cluster_nodes
 from gangsched.traces.cluster.nodes import with_shared_gpus
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.delays import with_delays
-from gangsched.traces.events import EventSource, TraceEvent, TraceHeader
+from gangsched.traces.events import EMPTY_HEADER, EventSource, TraceEvent, TraceHeader
 from gangsched.traces.formats import open_trace
 from gangsched.traces.history.timeline import Assumptions
 from gangsched.traces.lists.job_list import JobList
@@ -360,6 +360,8 @@ def _play_events(
     )
     if result.skipped_loops:
         complaints.tell(as_warning(_SKIPPED_LOOPS))
+    if result.stuck_at_permit:
+        complaints.tell(as_warning(_stuck_at_permit(result.stuck_at_permit[0], engine)))
     studies.check_dates(result, options)
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
     skipped = tuple((source.decoder.context.skipped_workloads | engine.decoder.context.skipped_workloads).values())
@@ -426,15 +428,33 @@ def _vary(source: EventSource, options: ReplayOptions) -> None:
         studies.vary_events(source, variation, options)
 
 
+def _stuck_at_permit(pod: str, engine: Engine) -> str:
+    text = (
+        f"the replay ended after pods such as {pod} had waited at Permit {PERMIT_WAITS_PLAYED} times, while no pod "
+        "was bound. Such pods hold nodes, so a job that was never placed may fit the cluster"
+    )
+    if engine.config.retry == "on-release":
+        text += ". With --retry on-release, a rejected pod may take its node again at once; try --retry backoff"
+    return text
+
+
+def config_and_gates(options: ReplayOptions, header: TraceHeader) -> tuple[Any, FeatureGates]:
+    """Return the configuration and the feature gates of a replay. The caller's override those of the trace's header."""
+    config = options.config
+    gates = config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
+    gates = FeatureGates.parse(
+        as_flag(options.feature_gates or {}), start=FeatureGates(header.feature_gates, start=gates)
+    )
+    if config is None and header.config is not None:
+        config = load_config(header.config, gates, plugin_registry(plugin_sources(options.plugins)))
+    return config, gates
+
+
 def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints) -> Engine:
-    """The engine that the trace's header asks for; the caller's configuration and gates override the header's."""
-    config, asked, plugins = options.config, options.feature_gates or {}, plugin_sources(options.plugins)
-    text, gates = as_flag(asked), config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
-    FeatureGates.parse(text, start=gates)  # errors in the caller's gates must not be blamed on the trace
+    """The engine that the options and the trace's header ask for."""
+    config_and_gates(options, EMPTY_HEADER)  # errors in the caller's gates must not be blamed on the trace
     try:
-        gates = FeatureGates.parse(text, start=FeatureGates(header.feature_gates, start=gates))
-        if config is None and header.config is not None:
-            config = load_config(header.config, gates, plugin_registry(plugins))
+        config, gates = config_and_gates(options, header)
     except ConfigurationError as problem:
         raise complaints.at(1, invalid(str(problem))) from None
     warn = None if options.on_note is None else lambda text: options.note(as_warning(text))

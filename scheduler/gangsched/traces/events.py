@@ -83,6 +83,9 @@ class TraceHeader:
     """Whether the trace is a cluster's own history: a recording, or a list from kubectl."""
 
 
+EMPTY_HEADER = TraceHeader("native")
+
+
 class EventSource(Protocol):
     """A trace being read. Times never decrease, and events with equal times keep the order of the file."""
 

@@ -48,8 +48,8 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
                 "option, and use the sweep's arguments traces, nodes, loads, seeds and cache",
                 "sweep",
             )
-    trace_of = _by_name(traces, "trace")
-    nodes_of = _by_name(nodes, "nodes") or {None: None}
+    trace_of = by_name(traces, "trace")
+    nodes_of = by_name(nodes, "nodes") or {None: None}
     if len(nodes_of) > 1 and any(options.nodes is not None for options in policies.values()):
         raise invalid(
             "the clusters of the sweep are given in two ways; either list several clusters with --nodes, or give "
@@ -105,7 +105,7 @@ def distinct_seeds(seeds: Any) -> list[int | None]:
     return list(dict.fromkeys(Variation(seed=seed).seed for seed in listed(seeds))) or [None]
 
 
-def _by_name(given: Any, kind: str) -> dict[str | None, Any]:
+def by_name(given: Any, kind: str) -> dict[str | None, Any]:
     """Name -> trace or cluster. ``given`` is a single one, a list of them, or a dict that names them."""
     if isinstance(given, Mapping) and given.keys().isdisjoint(_MANIFEST_KEYS) and all(map(_is_whole, given.values())):
         return {str(name): each for name, each in given.items()}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from attrs import evolve
@@ -36,10 +36,13 @@ def listed(given: Any) -> list[Any]:
     return [given] if isinstance(given, str | Mapping) or not isinstance(given, Iterable) else list(given)
 
 
-def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str, ReplayOptions]:
+def named_policies(
+    policies: Policies | None, common: ReplayOptions, traces: Sequence[Any] = ()
+) -> dict[str, ReplayOptions]:
     """Each policy's options, applied over the ``common`` ones. Both lists of plugins are kept. Raises InputError.
 
     The notes of these runs go through ``common``, so that a callback need not be sent to another process.
+    The headers of ``traces`` may enable the plugin that a common argument is for.
     """
     if policies is None:
         policies = common.policy or "kube"
@@ -55,7 +58,7 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
         changes["plugins"] = (*listed(common.plugins), *listed(changes.get("plugins")))
         own_arguments = argument_texts(changes.pop("plugin_args", ()))
         named[str(name)] = evolve(evolve(common, **changes), plugin_args=own_arguments, on_note=None, quiet=False)
-    named = with_each_argument(named, argument_texts(common.plugin_args))
+    named = with_each_argument(named, common, traces)
     if common.policy and all(each.policy != common.policy for each in named.values()):
         common.note(
             as_warning(

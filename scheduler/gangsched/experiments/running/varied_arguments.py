@@ -4,28 +4,33 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from itertools import chain, product
 from typing import Any
 
 from attrs import evolve
 
-from gangsched.config import FeatureGates
 from gangsched.config.effective import effective_config
 from gangsched.config.plugin_arguments import ASSIGNMENT, Argument, argument_texts, parse_argument, running_plugins
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.documents.errors import found
 from gangsched.documents.strict_yaml import decode, parse, read_text
 from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
+from gangsched.notes import as_warning
 from gangsched.replay.options import ReplayOptions
-from gangsched.replay.recorded_options import as_flag
+from gangsched.replay.run import config_and_gates
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import EMPTY_HEADER, TraceHeader
+from gangsched.traces.formats import open_trace
 from gangsched_framework.errors import GangschedError
 
 _MOST_COMBINATIONS = 10_000
 
 
-def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[str]) -> dict[str, ReplayOptions]:
+def with_each_argument(
+    policies: Mapping[str, ReplayOptions], common: ReplayOptions, traces: Sequence[Any]
+) -> dict[str, ReplayOptions]:
     """Expand each scheduling policy into one variant for each combination of values of its plugin arguments.
 
     For example, an argument with the values ``1h,24h`` gives two variants. The result maps each variant's name to its
@@ -33,22 +38,56 @@ def with_each_argument(policies: Mapping[str, ReplayOptions], common: Sequence[s
 
     ``common`` holds the plugin arguments that the user gave for all policies. Such an argument goes only to the
     policies that run its plugin, because the other policies would get identical variants. If no policy runs the plugin,
-    every policy gets the argument, so that the replays report the mistake.
+    every policy gets the argument, so that the replays report the mistake. A policy without a configuration runs a
+    plugin if it does so with the header of each of ``traces``.
     """
-    shared = list(map(parse_argument, common))
+    shared = list(map(parse_argument, argument_texts(common.plugin_args)))
     policies = _with_pipes_read(policies) if shared else policies
-    plugins_of = {name: _plugins_of(options) for name, options in policies.items()} if shared else {}
-    anywhere = {plugin for plugins in plugins_of.values() for plugin in plugins}
+    taken = _taken_by_each(policies, shared, common, traces) if shared else {}
     varied: dict[str, ReplayOptions] = {}
     for name, options in policies.items():
-        taken = [each for each in shared if each.plugin in plugins_of[name] or each.plugin not in anywhere]
         own = map(parse_argument, argument_texts(options.plugin_args))
-        arguments = list({(each.plugin, each.name): each for each in (*taken, *own)}.values())
+        arguments = list({(each.plugin, each.name): each for each in (*taken.get(name, ()), *own)}.values())
         if math.prod(len(each.values) for each in arguments) > _MOST_COMBINATIONS:
             raise found("too many combinations of values", f"at most {_MOST_COMBINATIONS:,}", "--plugin-arg")
         for texts in product(*(each.texts() for each in arguments)):
             varied[_name_with(name, arguments, texts)] = evolve(options, plugin_args=texts)
     return varied
+
+
+def _taken_by_each(
+    policies: Mapping[str, ReplayOptions], shared: Sequence[Argument], common: ReplayOptions, traces: Sequence[Any]
+) -> dict[str, list[Argument]]:
+    """Return the shared arguments of each policy. Tell the user of one that a trace's header might have needed."""
+    headers = [_header_of(trace) for trace in traces]
+    by_trace = {name: [_plugins_of(policies[name], each) for each in headers or [EMPTY_HEADER]] for name in policies}
+    always = {name: set.intersection(*plugins) for name, plugins in by_trace.items()}
+    anywhere = set(chain.from_iterable(always.values()))
+    taken: dict[str, list[Argument]] = {name: [] for name in policies}
+    for name, argument in product(policies, shared):
+        left_out = f"{name} does not get {argument.plugin}.{argument.name}"
+        if argument.plugin in always[name] or argument.plugin not in anywhere:
+            taken[name].append(argument)
+        elif any(argument.plugin in plugins for plugins in by_trace[name]):
+            common.note(as_warning(f"{left_out}, because only some traces' headers enable the plugin; use --config"))
+        elif policies[name].config is None and any(map(_is_stream, traces)):
+            common.note(f"note: {left_out}; if the trace's header enables the plugin, give the trace as a file")
+    return taken
+
+
+def _is_stream(trace: Any) -> bool:
+    return is_pipe(trace) or isinstance(trace, Iterator)
+
+
+def _header_of(trace: Any) -> TraceHeader:
+    """Return an event trace's header. It is empty for any other trace, and for one that can be read only once."""
+    if _is_stream(trace):
+        return EMPTY_HEADER
+    name, rows = (os.fspath(trace), None) if isinstance(trace, str | os.PathLike) else ("<rows>", trace)
+    try:
+        return open_trace(Complaints(name), "native", rows=rows).header
+    except GangschedError:
+        return EMPTY_HEADER
 
 
 def _with_pipes_read(policies: Mapping[str, ReplayOptions]) -> dict[str, ReplayOptions]:
@@ -68,13 +107,14 @@ def _with_pipes_read(policies: Mapping[str, ReplayOptions]) -> dict[str, ReplayO
     return read
 
 
-def _plugins_of(options: ReplayOptions) -> list[str]:
+def _plugins_of(options: ReplayOptions, header: TraceHeader) -> set[str]:
     """Return the names of the plugins that the policy in ``options`` runs, or none if the policy is invalid."""
     try:
-        registry, gates = plugin_registry(options.plugins), FeatureGates.parse(as_flag(options.feature_gates or ""))
-        return running_plugins(effective_config(options.config, registry, options.policy, None, gates, None), registry)
+        registry = plugin_registry(options.plugins)
+        config, gates = config_and_gates(options, header)
+        return set(running_plugins(effective_config(config, registry, options.policy, None, gates, None), registry))
     except GangschedError:  # the policy's own replay reports that
-        return []
+        return set()
 
 
 def _name_with(name: str, arguments: Sequence[Argument], texts: Sequence[str]) -> str:

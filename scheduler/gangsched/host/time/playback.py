@@ -152,6 +152,10 @@ class Playback(Observer):
         """Whether any timer is ahead, Kueue's included. Those of an eviction loop lead nowhere."""
         return self._lifecycle.next_timer() is not None and self._lifecycle.loops.current is None
 
+    def pods_stuck_at_permit(self) -> list[str]:
+        """Return the keys of the pods that have waited at Permit so often that they keep no simulation going."""
+        return self._tried.pods_out_of_waits()
+
     def pass_time(self, time: int) -> None:
         """Call this before the instant at ``time``. If time skips over retries, the timers in between fire."""
         if self._is_stuck_in_loop() or self._skips_to_expiry() or self._skips_to_deadline:

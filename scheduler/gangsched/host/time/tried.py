@@ -64,6 +64,10 @@ class Tried:
         self._nominations.clear()
         self.out_of_waits.clear()
 
+    def pods_out_of_waits(self) -> list[str]:
+        """Return the keys of the pods that have used up their waits at Permit."""
+        return [key for key, waits in self._waits.items() if waits >= self._most_waits]
+
     def count_nomination(self, report: CycleReport) -> bool:
         """Count a cycle that changed the cluster. Returns False if it only changed nominations, as a part of a loop.
 

@@ -58,6 +58,8 @@ class ReplayResult:
     work_left: bool = False
     """Whether some job was still making progress at the end."""
     node_time: NodeTime | None = field(default=None, kw_only=True)
+    stuck_at_permit: Sequence[str] = field(default=(), kw_only=True)
+    """The pods that the replay has given up on, because each of their waits at Permit ended in a rejection."""
     has_later_arrivals: bool = field(default=False, kw_only=True)
     has_unplayed_events: bool = field(default=False, kw_only=True)
     """Whether the replay has ended before an event that ``until`` does not leave out."""
@@ -380,6 +382,7 @@ class Player(Observer):
             failures=self.failures,
             work_left=work_left,
             node_time=self._node_time,
+            stuck_at_permit=() if is_cut else self._playback.pods_stuck_at_permit(),
             has_later_arrivals=self.until is not None and self._next_event is not None,
             has_unplayed_events=self._has_unplayed_events(),
         )
