@@ -9,14 +9,13 @@ from typing import Any, cast
 from gangsched_framework.custom_objects import declared_kinds
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.errors import ConfigurationError
-from gangsched_framework.fair_order import DynamicSortPlugin, FairOrder
+from gangsched_framework.fair_order import DYNAMIC_SORT, DynamicSortPlugin, FairOrder
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import (
     Plugin,
     PodGroupPostFilterResult,
     PostFilterResult,
-    PreFilterExtensions,
     SchedulingFunction,
     ScorePlugin,
     Sortable,
@@ -29,7 +28,7 @@ from gangsched_framework.profile import Profile
 from gangsched_framework.refusals import GENERATED_BY, category_of
 from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
-from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin
+from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin, has_methods
 from gangsched_framework.runtime.guards import warnings_of
 from gangsched_framework.runtime.key_watch import KeyWatch, WatchedClock
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable, Unprepared
@@ -81,8 +80,7 @@ class Framework:
             self.sort_key = self.key_watch.watched(self.sort_key, sort[0])
         self._pre_enqueue = self._at("preEnqueue")
         self.pre_filter_plugins = self._at("preFilter")
-        adding = (p for p in self.pre_filter_plugins if hasattr(p, "add_pod"))  # isinstance with a protocol is slow
-        self._extensions = tuple(p for p in adding if isinstance(p, PreFilterExtensions))
+        self._extensions = tuple(p for p in self.pre_filter_plugins if has_methods(p, "add_pod", "remove_pod"))
         self.filter_plugins = tuple(self._prepared(p, "filter", self.pre_filter_plugins) for p in self._at("filter"))
         self._post_filter = self._at("postFilter")
         self.pre_score_plugins = self._at("preScore")
@@ -401,7 +399,7 @@ def _dynamic_tiers(sort: Sequence[Any]) -> list[DynamicSortPlugin]:
 
     Raises ConfigurationError unless the profile has exactly one queueSort plugin, or several that are all dynamic.
     """
-    tiers = [plugin for plugin in sort if isinstance(plugin, DynamicSortPlugin)]
+    tiers = [plugin for plugin in sort if any(has_methods(plugin, method) for method in DYNAMIC_SORT)]
     if len(sort) != 1 and (not sort or len(tiers) < len(sort)):
         raise ConfigurationError(f"exactly one queueSort plugin is needed, but the profile has {len(sort)}")
     return tiers

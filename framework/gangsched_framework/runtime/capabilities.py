@@ -13,7 +13,7 @@ from attrs import field, frozen
 
 from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.declarations import JudgesPodAlone
-from gangsched_framework.interface import Plugin, PodsPlacementScorePlugin
+from gangsched_framework.interface import Plugin
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.profile import Profile
@@ -152,13 +152,20 @@ def alike(pod: Pod, other: Pod) -> bool:
     )
 
 
+def has_methods(plugin: object, *methods: str) -> bool:
+    """Return whether the plugin has all these methods.
+
+    ``isinstance`` with a protocol is far slower, and every fork builds its profiles again.
+    """
+    return None not in [getattr(plugin, method, None) for method in methods]
+
+
 def _is_columnar(plugin: Plugin) -> TypeGuard[ColumnarPlugin]:
-    """Whether the plugin has columns. ``isinstance`` with the protocol is slow, and every fork asks again."""
-    return getattr(plugin, "columns", None) is not None
+    return has_methods(plugin, "columns")
 
 
 def _is_particular(plugin: Plugin) -> TypeGuard[ParticularColumns]:
-    return all(getattr(plugin, method, None) is not None for method in ("columns", "column_key", "column_version"))
+    return has_methods(plugin, "columns", "column_key", "column_version")
 
 
 def _node_plugins(
@@ -192,7 +199,7 @@ def _blockers(
     bind = _undeclared(at("bind")[:1], "binds_always") if at("bind") else [Blocker("", "has no Bind plugin")]
     refusing = _undeclared(at("reserve"), "reserves_always")
     scorers = at("placementScore")
-    impure = (scorer for scorer in scorers if not isinstance(scorer, PodsPlacementScorePlugin))
+    impure = (scorer for scorer in scorers if not has_methods(scorer, "score_pods"))
     placements = [
         *_undeclared((*at("placementGenerate"), *at("placementFeasible"), *scorers), "keeps_to_placement"),
         *_each(impure, "is not a PodsPlacementScorePlugin"),

@@ -11,6 +11,7 @@ from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHin
 from gangsched_framework.interface import EnqueueExtensions, Plugin, PreEnqueuePlugin
 from gangsched_framework.objects import Pod
 from gangsched_framework.profile import POINTS
+from gangsched_framework.runtime.capabilities import has_methods
 from gangsched_framework.status import Code, Status
 
 _REJECTING_POINTS = ("preEnqueue", "preFilter", "filter", "reserve", "permit")
@@ -71,8 +72,5 @@ def registrations_of(plugins: Sequence[Plugin]) -> dict[str, tuple[ClusterEventW
 
 
 def _can_reject(plugin: Plugin) -> bool:
-    """Whether the plugin serves an extension point at which it can reject a pod.
-
-    This looks up the methods, because every fork builds its profiles again and ``isinstance`` is slow with protocols.
-    """
-    return any(all(getattr(plugin, method, None) for method in POINTS[point]) for point in _REJECTING_POINTS)
+    """Whether the plugin serves an extension point at which it can reject a pod."""
+    return any(has_methods(plugin, *POINTS[point]) for point in _REJECTING_POINTS)
