@@ -70,6 +70,11 @@ def first(quick, values):
     return [pytest.param(value, marks=pytest.mark.slow if i >= quick else ()) for i, value in enumerate(values)]
 
 
+def in_ci(*values):
+    """Make a parameter row that CI runs and the default run leaves out, such as a larger size of a quick case."""
+    return pytest.param(*values, marks=(pytest.mark.slow, pytest.mark.slow_in_ci))
+
+
 def examples(thorough):
     """``max_examples`` for a test that runs ``thorough`` examples under the thorough profile."""
     return max(5, thorough * settings().max_examples // 100)

@@ -13,7 +13,9 @@ import pytest
 from attrs import evolve
 from hypothesis import settings
 
+from gangsched.config import FeatureGates, default_config, effective
 from gangsched.replay import run
+from gangsched.replay.job_level import allow_list
 from gangsched.replay.notes import Notes
 from gangsched_framework import registry
 from tests.budget import quick_cases
@@ -56,45 +58,49 @@ def _leave_extra_cases_to_ci(cases):
         case.add_marker(pytest.mark.slow_in_ci)
 
 
+def pytest_runtest_logfinish():
+    """Free a test's engines at once, which costs less than letting those of many tests pile up."""
+    gc.collect(0)
+
+
 def pytest_sessionfinish():
     """Exempt the session's objects from the garbage collections at exit, which would take ten seconds."""
     gc.freeze()
 
 
 @pytest.fixture(scope="session", autouse=True)
-def bytecode_cache_for_subprocesses(tmp_path_factory):
-    """Where bytecode must not be written to the checkout, subprocesses share a temporary cache."""
+def session_settings(tmp_path_factory):
+    """Apply the settings of all tests. They are one fixture, because pytest looks up each fixture for each test."""
     with pytest.MonkeyPatch.context() as patch:
-        if os.environ.get("PYTHONDONTWRITEBYTECODE"):
-            base = tmp_path_factory.getbasetemp()
-            of_all_workers = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
-            patch.delenv("PYTHONDONTWRITEBYTECODE")
-            patch.setenv("PYTHONPYCACHEPREFIX", str(of_all_workers / "bytecode"))
+        patch.setenv("COLUMNS", "120")  # tables have this width on any terminal; importing readline sets 80
+        _share_bytecode_between_subprocesses(patch, tmp_path_factory.getbasetemp())
+        _look_up_installed_plugins_once(patch)
+        _build_each_default_config_once(patch)
         yield
 
 
-@pytest.fixture(scope="session", autouse=True)
-def width_of_a_pipe():
-    """Tests and pages show tables at this width, whatever terminal runs them. Importing readline sets 80."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("COLUMNS", "120")
-        yield
+def _share_bytecode_between_subprocesses(patch, own_folder):
+    """Give subprocesses a temporary cache, if bytecode must not be written to the checkout."""
+    if os.environ.get("PYTHONDONTWRITEBYTECODE"):
+        of_all_workers = own_folder.parent if "PYTEST_XDIST_WORKER" in os.environ else own_folder
+        patch.delenv("PYTHONDONTWRITEBYTECODE")
+        patch.setenv("PYTHONPYCACHEPREFIX", str(of_all_workers / "bytecode"))
 
 
-@cache
-def _installed(group, path):
-    return entry_points(group=group)
-
-
-@pytest.fixture(scope="session", autouse=True)
-def installed_plugins_are_looked_up_once():
-    """Each engine would read the metadata of all installed packages, which takes longer than many a test.
+def _look_up_installed_plugins_once(patch):
+    """Cache the entry points. Reading the metadata of all installed packages takes longer than many a test.
 
     A test that installs a plugin also extends ``sys.path``, and so gets a new look.
     """
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(registry, "entry_points", lambda group: _installed(group, tuple(sys.path)))
-        yield
+    installed = cache(lambda group, _path: entry_points(group=group))
+    patch.setattr(registry, "entry_points", lambda group: installed(group, tuple(sys.path)))
+
+
+def _build_each_default_config_once(patch):
+    """Cache the default configuration of each set of feature gates, which thousands of engines would build."""
+    config_of = cache(lambda gates: default_config(FeatureGates(dict(gates))))
+    for module in (effective, allow_list):
+        patch.setattr(module, "default_config", lambda gates: config_of(tuple(gates.items())))
 
 
 _folder_numbers = defaultdict(count)

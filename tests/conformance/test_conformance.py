@@ -9,6 +9,7 @@ import pytest
 from gangsched.conform.documents import read_scenarios
 from gangsched.conform.runner import play
 from gangsched.conform.scenario import Options, Outcome, Scenario
+from tests.budget import in_ci
 from tests.conformance.recordings import PARTS, part_of_all_random
 
 HERE = Path(__file__).parent
@@ -23,7 +24,14 @@ def explain(outcome: Outcome) -> str:
     return "\n".join([f"{outcome.name} ({outcome.where}) {outcome.verdict}", *lines])
 
 
-@pytest.mark.parametrize("scenario", list(read_scenarios(FOLDERS)), ids=lambda scenario: scenario.name)
+def recordings():
+    """Yield every recording. The default run takes the named ones and a quarter of the generated ones."""
+    for number, scenario in enumerate(read_scenarios(FOLDERS)):
+        is_extra = scenario.name.startswith(("random", "wild")) and number % 4 != 0
+        yield in_ci(scenario) if is_extra else scenario
+
+
+@pytest.mark.parametrize("scenario", list(recordings()), ids=lambda scenario: scenario.name)
 def test_recording(scenario: Scenario) -> None:
     outcome = play(scenario, Options())
     if scenario.name in EXPECTED:

@@ -13,6 +13,7 @@ from gangsched.host.default import Host
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import in_ci
 from tests.in_full import in_full
 from tests.properties.fair_story import fair_configuration
 
@@ -73,9 +74,10 @@ def _gang(rng: Random, number: int) -> Iterator[ClusterObject]:
 
 @pytest.mark.quick(every=3)
 @pytest.mark.parametrize("tiers", ["proportion", "capacity", "drf"])
-def test_what_is_remembered_is_what_would_be_found(tiers: str) -> None:
+@pytest.mark.parametrize("stories", [1, in_ci(3)])
+def test_what_is_remembered_is_what_would_be_found(tiers: str, stories: int) -> None:
     hits = 0
-    for seed in range(3):
+    for seed in range(stories):
         remembers, forgets = Cluster(tiers, memo=True), Cluster(tiers, memo=False)
         for name in ("n", "m"):
             for cluster in (remembers, forgets):

@@ -6,6 +6,7 @@ import pytest
 
 from gangsched import Settings, replay_trace
 from gangsched_framework.api import GPU, unresolvable
+from tests.budget import in_ci
 
 
 class Agent:
@@ -90,7 +91,11 @@ def play(rows, plugin, settings):
 
 
 @pytest.mark.quick(without=["two priorities"])
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize(
+    "seeds",
+    [range(1, 2), in_ci(range(2)), pytest.param(range(2, 30), marks=pytest.mark.slow)],
+    ids=["quick", "few", "many"],
+)
 @pytest.mark.parametrize("priorities", [(0,), (0, 0, 5)], ids=["one priority", "two priorities"])
 @pytest.mark.parametrize(
     ("plugin", "skips"),

@@ -7,6 +7,7 @@ import pytest
 from gangsched.engine.accel.sessions.hierarchical_turns import HierarchicalTurns
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_plugins.volcano import drf
+from tests.budget import in_ci
 from tests.properties.test_volcano_preempt import Ranked
 
 QUEUES = "abcdef"
@@ -58,7 +59,11 @@ def count_answers(monkeypatch, cls, name, seen):
     monkeypatch.setattr(cls, name, counted)
 
 
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 80), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize(
+    "seeds",
+    [range(3), in_ci(range(6)), pytest.param(range(6, 80), marks=pytest.mark.slow)],
+    ids=["quick", "few", "many"],
+)
 def test_the_kept_tree_and_skipped_turns_change_no_decision(seeds, tmp_path, monkeypatch):
     seen = Counter()
     count_answers(monkeypatch, HierarchicalTurns, "_anybody_hopeful", seen)

@@ -114,6 +114,7 @@ def test_a_missing_link_in_the_middle_releases_everything_when_it_comes() -> Non
 TREE = (pod("p", "g"), pod("q", "g"), group("g", 2, "M"), group("M", 1, "R"), group("R", 1))
 
 
+@pytest.mark.quick(every=7)
 @pytest.mark.parametrize("order", list(permutations(range(len(TREE)))), ids=lambda order: "".join(map(str, order)))
 def test_every_order_of_arrival_ends_in_the_same_state(order: tuple[int, ...]) -> None:
     cluster = told(*(TREE[i] for i in order))

@@ -318,7 +318,6 @@ def test_a_deep_branch_does_not_spoil_its_shallow_cousin() -> None:
     assert world.quorum(key("cousin"))[0].key == key("R")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("depth", first(1, [1200, 5000]))  # both exceed the recursion limit
 def test_thousands_of_parent_links_neither_overflow_nor_take_long(depth: int) -> None:
     forest = Forest()

@@ -105,7 +105,6 @@ def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():
     assert [benchmark.extra_info[f"cycle_us_p{rank}"] for rank in (50, 90, 99)] == pytest.approx([50, 90, 99])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "flag, says",
     [

@@ -350,12 +350,17 @@ def test_equal_runs_leave_equal_folders(tmp_path: Path) -> None:
 # --- the same decisions everywhere ----------------------------------------------------------------------------------
 
 
-def decisions_hash(python: str, seed: str) -> tuple[str, bytes]:
-    command = [python, "-m", "gangsched", "replay", str(SLICE), *PHILLY, "--check", "-o", "json"]
+def decisions_hash(python: str, seed: str, arguments=(SLICE, *PHILLY)) -> tuple[str, bytes]:
+    command = [python, "-m", "gangsched", "replay", *arguments, "--check", "-o", "json"]
     answer = subprocess.run(
         command, capture_output=True, check=True, cwd=ROOT, env=os.environ | {"PYTHONHASHSEED": seed}
     )
     return json.loads(answer.stdout)["decisions_hash"], answer.stdout
+
+
+def test_two_hash_seeds_give_the_same_replay_of_trees():
+    trees = ("examples/training-and-inference.jsonl.gz", "--policy", "drf", "--until", "48h")
+    assert decisions_hash(sys.executable, "0", trees) == decisions_hash(sys.executable, "1", trees)
 
 
 @pytest.mark.slow

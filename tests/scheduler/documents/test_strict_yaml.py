@@ -239,17 +239,18 @@ def test_did_you_mean() -> None:
 
 # PyYAML writes text like 1E3 without quotes; Kubernetes' reader, and so ours, takes that for a number.
 NUMERIC = tuple("0123456789+-.")
+CHARACTERS = st.characters()  # the default alphabet would first try to encode each of a million characters
 plain = (
     st.none()
     | st.booleans()
     | st.integers(-(10**20), 10**20)
-    | st.text(max_size=8).filter(lambda text: text.isprintable() and not text.startswith(NUMERIC))
+    | st.text(CHARACTERS, max_size=8).filter(lambda text: text.isprintable() and not text.startswith(NUMERIC))
 )
 values = st.recursive(
     plain,
     lambda inner: (
         st.lists(inner, max_size=4)
-        | st.dictionaries(st.text(min_size=1, max_size=5).filter(str.isprintable), inner, max_size=4)
+        | st.dictionaries(st.text(CHARACTERS, min_size=1, max_size=5).filter(str.isprintable), inner, max_size=4)
     ),
     max_leaves=20,
 )

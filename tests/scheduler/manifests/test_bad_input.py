@@ -400,6 +400,7 @@ def test_bad_input_is_refused_in_one_line_that_names_the_place(case: Case, tmp_p
     assert text.isprintable()
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("case", OBJECTS, ids=attrgetter("name"))
 def test_the_same_object_as_json_is_refused_for_the_same_reason(case: Case, tmp_path: Path) -> None:
     assert isinstance(case.content, str)

@@ -5,7 +5,7 @@ import random
 
 import numpy as np
 import pytest
-from scipy import stats
+import scipy  # it loads scipy.stats on first use, which takes seconds
 
 from benchmarks.false_winners import null_comparison
 from gangsched import compare, replay_trace, sweep
@@ -67,9 +67,9 @@ def scipy_interval(policies, seeds, statistic, queue=None):
     on_trace = [times(policy, None) for policy in policies]
     by_day = [log_ratio(on_trace, day) for day in np.unique(on_trace[0][1])]
     error = math.sqrt((len(by_day) - 1) * np.var(by_day))
-    of_days = stats.t.interval(0.95, len(by_day) - 1, log_ratio(on_trace), error)
+    of_days = scipy.stats.t.interval(0.95, len(by_day) - 1, log_ratio(on_trace), error)
     logs = [log_ratio([times(policy, seed) for policy in policies]) for seed in range(1, seeds + 1)]
-    of_seeds = stats.ttest_1samp(logs, 0).confidence_interval()
+    of_seeds = scipy.stats.ttest_1samp(logs, 0).confidence_interval()
     ends = min(of_days[0], of_seeds.low), max(of_days[1], of_seeds.high), np.mean(logs), log_ratio(on_trace)
     return pytest.approx([math.exp(end) for end in ends], rel=1e-3)
 
@@ -96,7 +96,7 @@ def test_the_interval_is_that_of_scipy_on_the_single_runs(seeds, tmp_path):
 
 def test_a_value_of_0_gives_differences():
     effect = paired_effect("queued_mean", values(10, [0, 10, 20], [10, 10]), values(70, [50, 70, 90], [70, 70]))
-    expected = stats.t.interval(0.95, 2, 60, math.sqrt(2 * np.var([50, 60, 70])))
+    expected = scipy.stats.t.interval(0.95, 2, 60, math.sqrt(2 * np.var([50, 60, 70])))
     assert (effect["kind"], effect["ci_low"], effect["ci_high"]) == (
         "difference",
         *map(pytest.approx, expected, [1e-4] * 2),

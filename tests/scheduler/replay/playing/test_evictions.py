@@ -17,6 +17,7 @@ from gangsched.replay.results.summary import summarise
 from gangsched.replay.results.text import replay_text
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
+from tests.budget import in_ci
 from tests.scheduler.cli.command import gangsched_json
 from tests.scheduler.replay.play import SECOND, play
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update, write
@@ -328,9 +329,10 @@ def _play(trace: str, *, idle: bool, **options: Any) -> tuple[dict[str, object],
 
 @pytest.mark.quick(every=3)
 @pytest.mark.parametrize("options", [{}, {"grace": 4 * SECOND}, {"evicted": "lost"}], ids=str)
-def test_idle_retries_leave_evictions_as_they_are(tmp_path: Path, options: dict[str, Any]) -> None:
+@pytest.mark.parametrize("stories", [1, in_ci(3)])
+def test_idle_retries_leave_evictions_as_they_are(tmp_path: Path, options: dict[str, Any], stories: int) -> None:
     evicted = 0
-    for seed in range(3):
+    for seed in range(stories):
         trace = write(tmp_path / f"{seed}.jsonl", _contest(seed))
         skipped, _ = _play(trace, idle=True, **options)
         carried_out, victims = _play(trace, idle=False, **options)
