@@ -26,7 +26,7 @@ from gangsched.gc_tuning import calm_collector
 from gangsched.replay.results.causes.result import SHARE_KEYS
 from gangsched.replay.results.folder import write_csv
 from gangsched.replay.results.tables import Row
-from gangsched.traces.tables.parquet import is_parquet
+from gangsched.traces.tables.files.parquet import is_parquet
 
 _NOT_SHARED = (
     *("trace", "nodes", "policy", "config", "output", "report"),  # these commands have their own

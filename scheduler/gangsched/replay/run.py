@@ -48,6 +48,7 @@ from gangsched.replay.results.never_admitted import never_admitted
 from gangsched.replay.results.summary import ReplaySummary, summarise, summarise_records
 from gangsched.replay.results.text import replay_text
 from gangsched.traces.cluster.initial import cluster_nodes
+from gangsched.traces.cluster.node_list import files_in
 from gangsched.traces.cluster.nodes import with_shared_gpus
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.delays import with_delays
@@ -58,7 +59,6 @@ from gangsched.traces.lists.job_list import JobList
 from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.native.trace import NativeTrace
 from gangsched.traces.reading import sha256_of
-from gangsched.traces.tables.node_list import files_in
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.errors import ConfigurationError

@@ -16,6 +16,7 @@ from gangsched.manifests.dumps.dropped import note_dropped
 from gangsched.manifests.reading.json_documents import opens_with_items
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.traces.cluster.node_list import is_node_list
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
 from gangsched.traces.in_memory import GivenObjects, rows_or_stream
@@ -27,12 +28,11 @@ from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.native.event_forms import is_event_trace
 from gangsched.traces.native.trace import NativeTrace
 from gangsched.traces.reading import TraceText
-from gangsched.traces.tables import batsim, json_records, parquet, philly_log, sacct_json, swf
 from gangsched.traces.tables.columns import count_known, find_columns, normal, parse_columns
-from gangsched.traces.tables.foreign import name_json, refuse_known_format
+from gangsched.traces.tables.files import batsim, json_records, parquet, philly_log, sacct_json, swf
+from gangsched.traces.tables.files.foreign import name_json, refuse_known_format
+from gangsched.traces.tables.files.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
-from gangsched.traces.tables.node_list import is_node_list
-from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.errors import InputError
 

@@ -30,9 +30,9 @@ from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
 from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds
 from gangsched.traces.cluster import pool_option
 from gangsched.traces.cluster.by_model import is_inline
+from gangsched.traces.cluster.node_list import files_in
 from gangsched.traces.cluster.nodes import nodes_of
-from gangsched.traces.tables.node_list import files_in
-from gangsched.traces.tables.parquet import parts_in
+from gangsched.traces.tables.files.parquet import parts_in
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30

@@ -9,8 +9,8 @@ from attrs import evolve
 
 from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.objects.pools import HOSTNAME, MOST_NODES
+from gangsched.traces.cluster.node_list import AMPLE
 from gangsched.traces.cluster.nodes import RACK, nodes_of
-from gangsched.traces.tables.node_list import AMPLE
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node

@@ -11,10 +11,10 @@ from typing import Any, NamedTuple
 from gangsched.documents.errors import describe, found, invalid, printable
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
-from gangsched.traces.tables import parquet
 from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing
 from gangsched.traces.tables.columns import normal
-from gangsched.traces.tables.rows import Table, from_lines, from_objects, is_totals
+from gangsched.traces.tables.files import parquet
+from gangsched.traces.tables.files.rows import Table, from_lines, from_objects, is_totals
 from gangsched_framework.errors import InputError
 
 MOST_SPEED = 1000

@@ -18,13 +18,13 @@ from gangsched.manifests.objects.pools import MOST_NODES as MOST_NODES
 from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.names import require_qualified
 from gangsched.manifests.reading.sources import STDIN
+from gangsched.traces.cluster.node_list import AMPLE, ListedNode, is_table, open_node_list, read_node_list
 from gangsched.traces.cluster.shape_labels import EXPLICIT, is_label, labels_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
-from gangsched.traces.tables.node_list import AMPLE, ListedNode, is_table, open_node_list, read_node_list
+from gangsched.traces.tables.files.rows import from_objects
 from gangsched.traces.tables.pools import GPU_MODEL as GPU_MODEL
 from gangsched.traces.tables.pools import partition_label, partition_names
-from gangsched.traces.tables.rows import from_objects
 from gangsched.traces.times import SECOND
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import InputError

@@ -15,9 +15,9 @@ from gangsched.traces.cluster.outage_times import Calendar, OutageTimes, date_te
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables.columns import normal
+from gangsched.traces.tables.files.rows import Table, from_lines, from_objects, is_totals
+from gangsched.traces.tables.files.sinfo import host_names
 from gangsched.traces.tables.pools import GPU_MODEL
-from gangsched.traces.tables.rows import Table, from_lines, from_objects, is_totals
-from gangsched.traces.tables.sinfo import host_names
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Node
 

@@ -13,9 +13,9 @@ from gangsched.manifests.reading.own_annotations import RAN_ON
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.traces.events import TraceEvent
 from gangsched.traces.tables.columns import normal
+from gangsched.traces.tables.files.sinfo import host_names
 from gangsched.traces.tables.jobs import UNLIMITED, Job
 from gangsched.traces.tables.roles import roles_of
-from gangsched.traces.tables.sinfo import host_names
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LIMIT, duration_of, estimate_of
 from gangsched_framework.errors import InputError

@@ -24,10 +24,10 @@ from gangsched.traces.history.listed_workloads import is_kueues_workload
 from gangsched.traces.history.timeline import SHORTEST_RUN, Assumptions, Recorded
 from gangsched.traces.lists.exports import REPLACED_NODES, Exports
 from gangsched.traces.lists.list_text import ListText
+from gangsched.traces.tables.files.rows import Row, Table
 from gangsched.traces.tables.jobs import Job, Size
 from gangsched.traces.tables.layouts import LAYOUTS
 from gangsched.traces.tables.roles import roles_of
-from gangsched.traces.tables.rows import Row, Table
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.workloads import PodSet, Workload, WorkloadReader, is_variant
 from gangsched_framework.durations import SECOND

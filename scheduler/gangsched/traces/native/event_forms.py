@@ -11,8 +11,8 @@ from itertools import chain
 from gangsched.documents import strict_yaml, yaml_lines
 from gangsched.documents.errors import found
 from gangsched.traces.reading import LONGEST_LINE, TraceText
-from gangsched.traces.tables import json_records
-from gangsched.traces.tables.rows import Line
+from gangsched.traces.tables.files import json_records
+from gangsched.traces.tables.files.rows import Line
 
 HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
 VERBS = ("add", "update", "delete")

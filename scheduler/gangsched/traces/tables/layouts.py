@@ -6,8 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 
 from attrs import frozen
 
-from gangsched.traces.tables import slurm, swf
+from gangsched.traces.tables import slurm
 from gangsched.traces.tables.columns import normal, parse_columns
+from gangsched.traces.tables.files import swf
 
 PHILLY_HEADER = "submit_s,duration_s,num_gpus,vc"
 

@@ -29,10 +29,10 @@ from gangsched.traces.tables.columns import RESOURCES, date_columns, find_column
 from gangsched.traces.tables.doubts import UnitDoubts, about_empty_requests
 from gangsched.traces.tables.extras import NOT_MODELLED, Extras
 from gangsched.traces.tables.fields import FieldParser
+from gangsched.traces.tables.files.rows import Row, Table, is_statistic, is_totals
 from gangsched.traces.tables.jobs import PARTITION_LIMIT, STILL_RUNNING, UNLIMITED, Job, Size
 from gangsched.traces.tables.layouts import Layout
 from gangsched.traces.tables.pools import Pools
-from gangsched.traces.tables.rows import Row, Table, is_statistic, is_totals
 from gangsched.traces.tables.sizes import SizeReader
 from gangsched.traces.tables.slurm import fitted_memory, is_runaway
 from gangsched.traces.times import SECOND

@@ -16,7 +16,7 @@ from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import Notation
 from gangsched.traces.tables.columns import normal
-from gangsched.traces.tables.rows import Row, Table
+from gangsched.traces.tables.files.rows import Row, Table
 from gangsched.traces.times import SECOND
 
 _SLACK = 60 * SECOND

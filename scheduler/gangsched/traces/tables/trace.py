@@ -19,6 +19,7 @@ from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, ROW
 from gangsched.traces.cluster.nodes import named_nodes
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
+from gangsched.traces.tables.files.rows import Table
 from gangsched.traces.tables.gangs import Gang, gang_of
 from gangsched.traces.tables.jobs import MOST_PODS, PARTITION_LIMIT, UNLIMITED, Job, Size
 from gangsched.traces.tables.kueue_requests import KueueRequests
@@ -26,7 +27,6 @@ from gangsched.traces.tables.layouts import LAYOUTS, Layout
 from gangsched.traces.tables.pools import Pools
 from gangsched.traces.tables.reader import JobReader
 from gangsched.traces.tables.roles import join_roles, roles_of
-from gangsched.traces.tables.rows import Table
 from gangsched.traces.tables.topology import Topology
 from gangsched.traces.tables.variation import LONGER_WAITS, Variation
 from gangsched_framework.containers import ContainerPort

@@ -8,8 +8,9 @@ import pytest
 
 from gangsched import GangschedError, replay_trace
 from gangsched.traces import reading
-from gangsched.traces.tables import reader, rows
+from gangsched.traces.tables import reader
 from gangsched.traces.tables.cells import Notation
+from gangsched.traces.tables.files import rows
 
 PLAIN = "submit,duration,gpus,queue\n0,1200.5,8,café\n60,30,12,b\n120,90,0,b\n"
 

@@ -13,8 +13,8 @@ from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.native.json_lines import parse_line, without_twins
 from gangsched.traces.tables.columns import count_known
+from gangsched.traces.tables.files.rows import Line, Row, Table
 from gangsched.traces.tables.reader import MOST_ROWS
-from gangsched.traces.tables.rows import Line, Row, Table
 from gangsched_framework.errors import InputError
 
 MOST_KEYS = 200

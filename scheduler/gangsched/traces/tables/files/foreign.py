@@ -8,8 +8,8 @@ from typing import Any
 
 from gangsched.documents.errors import invalid, printable
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.tables import sinfo
-from gangsched.traces.tables.rows import Line
+from gangsched.traces.tables.files import sinfo
+from gangsched.traces.tables.files.rows import Line
 
 _CSV = "convert it to a CSV with the header name,submit,start,end,cpu,queue"
 _SACCT = "sacct -a -D -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,ReqTRES,AllocTRES,State"

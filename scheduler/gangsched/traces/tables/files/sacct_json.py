@@ -12,8 +12,8 @@ from typing import Any
 
 from gangsched.documents.errors import found
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.tables import json_records
-from gangsched.traces.tables.rows import Table
+from gangsched.traces.tables.files import json_records
+from gangsched.traces.tables.files.rows import Table
 
 _NO_VAL = 0xFFFFFFFE
 _INFINITE = 0xFFFFFFFF

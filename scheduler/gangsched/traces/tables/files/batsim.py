@@ -8,8 +8,8 @@ from typing import Any
 
 from gangsched.documents.errors import describe, invalid
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.tables import json_records
-from gangsched.traces.tables.rows import Table
+from gangsched.traces.tables.files import json_records
+from gangsched.traces.tables.files.rows import Table
 from gangsched_framework.errors import InputError
 
 _DELAYS = ("delay", "DelayProfile")

@@ -12,7 +12,7 @@ from gangsched.documents.errors import describe, invalid
 from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.columns import normal
-from gangsched.traces.tables.rows import Row, Table, is_totals
+from gangsched.traces.tables.files.rows import Row, Table, is_totals
 from gangsched.traces.tables.slurm import with_hours
 from gangsched_framework.errors import InputError
 

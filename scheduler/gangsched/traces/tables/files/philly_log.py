@@ -8,7 +8,7 @@ from typing import Any
 from gangsched.documents.errors import found
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import Notation, is_missing
-from gangsched.traces.tables.rows import Row, Table
+from gangsched.traces.tables.files.rows import Row, Table
 
 _HEADER = ("jobid", "vc", "user", "submitted_time", "attempts", "gpus", "detail", "cannot_run", "start_time")
 _ALLOWED = "a job of Philly's cluster_job_log, with submitted_time and attempts"

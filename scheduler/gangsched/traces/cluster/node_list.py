@@ -19,12 +19,12 @@ from gangsched.manifests.reading.sources import has_manifests, manifests_in
 from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
-from gangsched.traces.tables import parquet, sinfo
 from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing, without_float_ending
 from gangsched.traces.tables.columns import meaning_of, normal, rank_of
+from gangsched.traces.tables.files import parquet, sinfo
+from gangsched.traces.tables.files.rows import Table, from_lines, is_totals
 from gangsched.traces.tables.jobs import UNLIMITED
 from gangsched.traces.tables.pools import GPU_MODEL, MODEL_SEPARATOR, PARTITION, partition_names, queue_label
-from gangsched.traces.tables.rows import Table, from_lines, is_totals
 from gangsched_framework.errors import InputError
 from gangsched_framework.resources import CPU, MEMORY, PODS
 

@@ -17,8 +17,8 @@ from gangsched.manifests.reading.sources import STDIN, shown
 from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import sha256_of
-from gangsched.traces.tables.parquet_folders import Folder, starts_like_parquet
-from gangsched.traces.tables.rows import Table, from_values
+from gangsched.traces.tables.files.parquet_folders import Folder, starts_like_parquet
+from gangsched.traces.tables.files.rows import Table, from_values
 
 _ROWS_AT_ONCE = 4096
 

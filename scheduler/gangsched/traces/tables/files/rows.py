@@ -13,7 +13,7 @@ from attrs import frozen
 
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.tables.bars import FREE_TEXT, is_valid, rejoined
+from gangsched.traces.tables.files.bars import FREE_TEXT, is_valid, rejoined
 
 HEADER_WITHIN = 100
 """The header must be within this many lines. Lines above it are titles."""

@@ -10,7 +10,7 @@ from itertools import chain
 from gangsched.documents.columns import counted
 from gangsched.documents.errors import found
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.tables.rows import Line, Row, Table
+from gangsched.traces.tables.files.rows import Line, Row, Table
 
 _FIELDS = (
     *("job", "submit_time", "wait_time", "run_time", "processors", "cpu_time", "used_memory", "requested_processors"),
