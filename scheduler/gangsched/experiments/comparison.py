@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Unpack
@@ -440,6 +440,8 @@ def compare(
     if options.trace is not None:
         if options.out is not None:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
+        if isinstance(options.trace, Iterator):
+            options = evolve(options, trace=list(options.trace))
         named = named_policies(policies, options, [options.trace])
         check_baseline(goals, len(finished) + len(named))
         process_count(processes)

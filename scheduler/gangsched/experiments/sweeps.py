@@ -83,11 +83,10 @@ def sweep(
     """
     options = merge_options(sweep, options, keywords)
     processes = process_count(processes)
-    traces = options.trace if traces is None else traces
-    traces = list(traces) if isinstance(traces, Iterator) else traces
-    named = named_policies(policies, evolve(options, trace=None, nodes=None), [*by_name(traces, "trace").values()])
+    trace_of = by_name(options.trace if traces is None else traces, "trace")
+    named = named_policies(policies, evolve(options, trace=None, nodes=None), list(trace_of.values()))
     nodes = options.nodes if nodes is None else nodes
-    points = grid(traces, named, nodes, loads, seeds)
+    points = grid(trace_of, named, nodes, loads, seeds)
     goals = parse_goals(require)
     _check_goals(goals, by, points)
     planned = _watching_quota([*points, *_on_unchanged_trace(points, has_goals=bool(goals))])

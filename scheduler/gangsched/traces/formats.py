@@ -4,21 +4,25 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from itertools import chain, islice
+from typing import Any
 
 from attrs import evolve
 
 from gangsched.documents.errors import found, invalid, not_one_of, printable
 from gangsched.manifests.dumps.dropped import note_dropped
 from gangsched.manifests.reading.json_documents import opens_with_items
+from gangsched.manifests.reading.sources import STDIN
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.cluster.node_list import is_node_list
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.events import EventSource
+from gangsched.traces.events import EMPTY_HEADER, EventSource, TraceHeader
 from gangsched.traces.in_memory import GivenObjects, rows_or_stream
 from gangsched.traces.lists.job_list import JobList, has_pods_of_jobs, is_job_list
 from gangsched.traces.lists.list_text import ListText
@@ -34,7 +38,7 @@ from gangsched.traces.tables.files.foreign import name_json, refuse_known_format
 from gangsched.traces.tables.files.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.trace import TableTrace
-from gangsched_framework.errors import InputError
+from gangsched_framework.errors import GangschedError, InputError
 
 Format = str
 FORMATS: tuple[Format, ...] = ("native", *LAYOUTS)
@@ -79,6 +83,25 @@ def open_trace(
         note_dropped(source.decoder.context.facts, sorted(listed.dropped))
         return source
     return _open_text(text, known, given, pod_per_gpu, kinds)
+
+
+def event_header(trace: Any) -> TraceHeader:
+    """Return the header of an event trace in a file, a list or a DataFrame.
+
+    Any other trace is neither parsed nor consumed, and has an empty header. So has a bad trace, since its replay
+    reports the fault.
+    """
+    with suppress(GangschedError, OSError):
+        if isinstance(trace, str | os.PathLike) and trace != STDIN and os.path.isfile(trace):
+            with open(trace, "rb") as stream:
+                text = TraceText(Complaints(os.fspath(trace)), stream)
+                return NativeTrace(text).header if is_event_trace(text) else EMPTY_HEADER
+        if hasattr(trace, "itertuples") and "gangsched_trace" in trace.columns:
+            trace = trace.head(1).to_dict("records")
+        first = trace[0] if isinstance(trace, list | tuple) and trace else None
+        if isinstance(first, Mapping) and "gangsched_trace" in first:
+            return open_trace(Complaints("<rows>"), "native", rows=[first]).header
+    return EMPTY_HEADER
 
 
 def _open_events(

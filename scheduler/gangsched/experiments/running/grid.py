@@ -39,8 +39,10 @@ class Point:
     added: tuple[str, ...] = ()
 
 
-def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: Any, seeds: Any) -> list[Point]:
-    """One ``Point`` for each combination of the arguments. Raises InputError."""
+def grid(
+    trace_of: Mapping[str | None, Any], policies: Mapping[str, ReplayOptions], nodes: Any, loads: Any, seeds: Any
+) -> list[Point]:
+    """One ``Point`` for each combination of the arguments. ``by_name`` gives ``trace_of``. Raises InputError."""
     for options in policies.values():
         if clash := [name for name in _SET_BY_SWEEP if name in options.keywords()]:
             raise invalid(
@@ -48,7 +50,6 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
                 "option, and use the sweep's arguments traces, nodes, loads, seeds and cache",
                 "sweep",
             )
-    trace_of = by_name(traces, "trace")
     nodes_of = by_name(nodes, "nodes") or {None: None}
     if len(nodes_of) > 1 and any(options.nodes is not None for options in policies.values()):
         raise invalid(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cache
 from itertools import chain, product
 from typing import Any
@@ -20,9 +20,8 @@ from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
 from gangsched.notes import as_warning
 from gangsched.replay.options import ReplayOptions
 from gangsched.replay.run import config_and_gates
-from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EMPTY_HEADER, TraceHeader
-from gangsched.traces.formats import open_trace
+from gangsched.traces.formats import event_header
 from gangsched_framework.errors import GangschedError
 
 _MOST_COMBINATIONS = 10_000
@@ -59,7 +58,7 @@ def _taken_by_each(
     policies: Mapping[str, ReplayOptions], shared: Sequence[Argument], common: ReplayOptions, traces: Sequence[Any]
 ) -> dict[str, list[Argument]]:
     """Return the shared arguments of each policy. Tell the user of one that a trace's header might have needed."""
-    headers = [_header_of(trace) for trace in traces]
+    headers = [event_header(trace) for trace in traces]
     by_trace = {name: [_plugins_of(policies[name], each) for each in headers or [EMPTY_HEADER]] for name in policies}
     always = {name: set.intersection(*plugins) for name, plugins in by_trace.items()}
     anywhere = set(chain.from_iterable(always.values()))
@@ -70,24 +69,9 @@ def _taken_by_each(
             taken[name].append(argument)
         elif any(argument.plugin in plugins for plugins in by_trace[name]):
             common.note(as_warning(f"{left_out}, because only some traces' headers enable the plugin; use --config"))
-        elif policies[name].config is None and any(map(_is_stream, traces)):
+        elif policies[name].config is None and any(map(is_pipe, traces)):
             common.note(f"note: {left_out}; if the trace's header enables the plugin, give the trace as a file")
     return taken
-
-
-def _is_stream(trace: Any) -> bool:
-    return is_pipe(trace) or isinstance(trace, Iterator)
-
-
-def _header_of(trace: Any) -> TraceHeader:
-    """Return an event trace's header. It is empty for any other trace, and for one that can be read only once."""
-    if _is_stream(trace):
-        return EMPTY_HEADER
-    name, rows = (os.fspath(trace), None) if isinstance(trace, str | os.PathLike) else ("<rows>", trace)
-    try:
-        return open_trace(Complaints(name), "native", rows=rows).header
-    except GangschedError:
-        return EMPTY_HEADER
 
 
 def _with_pipes_read(policies: Mapping[str, ReplayOptions]) -> dict[str, ReplayOptions]:

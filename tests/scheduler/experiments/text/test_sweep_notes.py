@@ -9,7 +9,7 @@ import pytest
 
 from gangsched import InputError, ReplayOptions
 from gangsched.experiments import sweeps
-from gangsched.experiments.running.grid import grid
+from gangsched.experiments.running.grid import by_name, grid
 from gangsched.experiments.running.progress import Countdown, Heartbeat
 from tests import kueue_manifests as kueue
 from tests.scheduler.experiments.scripted_dask import sweep_here
@@ -32,7 +32,8 @@ def starting(notes, *words):
 
 
 def labels(axis, nodes=None, policies=None, loads=1, seeds=None, traces="jobs.csv"):
-    return [point.labels[axis] for point in grid(traces, policies or {"p": ReplayOptions()}, nodes, loads, seeds)]
+    points = grid(by_name(traces, "trace"), policies or {"p": ReplayOptions()}, nodes, loads, seeds)
+    return [point.labels[axis] for point in points]
 
 
 @pytest.mark.parametrize(
