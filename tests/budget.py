@@ -12,13 +12,17 @@ QUICK_SHARE_OF_SEEDS = 1 / 4
 MAX_CASES_OF_A_WHOLE_GRID = 5
 
 
-def quick_cases(cases, every=None, without=()):
+def quick_cases(cases, every=None, without=(), seeds=None):
     """Choose the cases of one test function that the default run takes. CI runs the others too.
 
-    Of the cases with the first seeds, it drops those whose id contains a text of ``without``, and takes one in
-    ``every`` of the rest. The mark ``quick`` gives both arguments. Without ``every``, it thins a large grid.
+    Of the cases with ``seeds``, or else with the first seeds, it drops those whose id contains a text of ``without``,
+    and takes one in ``every`` of the rest. The mark ``quick`` gives these arguments. Without ``every``, it thins a
+    large grid.
     """
-    extra = set(_with_extra_seeds(cases))
+    if seeds is None:
+        extra = set(_with_extra_seeds(cases))
+    else:
+        extra = {case for case in cases if case.callspec.params["seed"] not in seeds}
     kept = [case for case in cases if case not in extra]
     kept = [case for case in kept if not any(text in case.name.partition("[")[2] for text in without)]
     if every:

@@ -40,6 +40,11 @@ def test_chosen_seeds_all_stay():
     assert quick_cases(cases) == cases
 
 
+def test_a_mark_can_name_the_seeds():
+    cases = [Case(seed=seed) for seed in range(5)]
+    assert quick_cases(cases, seeds=(1, 4)) == [cases[1], cases[4]]
+
+
 def test_ci_runs_the_cases_that_a_mark_leaves_out():
     cases = [Case(size=size) for size in ("large", "a", "b", "c")]
     for case in cases:

@@ -81,6 +81,7 @@ class Story:
         self.cores[0]._check()
 
 
+@pytest.mark.quick(seeds=(0, 1))
 @pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 60))])
 def test_gangs_evict_the_same_victims_as_with_the_oracle(seed):
     story = Story(seed)

@@ -127,7 +127,8 @@ def live(seed: int) -> None:
         core._check()
 
 
-@pytest.mark.parametrize("seed", seeds(10, SEEDS))
+@pytest.mark.quick(seeds=(0, 1, 12))  # 12 notices a cached answer that counted the pods of a plan
+@pytest.mark.parametrize("seed", seeds(13, SEEDS))
 def test_planned_gangs_go_where_the_oracle_sends_them(seed: int, early_plans: list[int]) -> None:
     live(seed)
 

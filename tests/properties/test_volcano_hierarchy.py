@@ -61,7 +61,7 @@ def count_answers(monkeypatch, cls, name, seen):
 
 @pytest.mark.parametrize(
     "seeds",
-    [range(3), in_ci(range(6)), pytest.param(range(6, 80), marks=pytest.mark.slow)],
+    [(0, 1, 3), in_ci(range(6)), pytest.param(range(6, 80), marks=pytest.mark.slow)],
     ids=["quick", "few", "many"],
 )
 def test_the_kept_tree_and_skipped_turns_change_no_decision(seeds, tmp_path, monkeypatch):

@@ -127,6 +127,7 @@ def test_a_healthy_job_draws_no_alarm(kind):
     assert engine.why() == []
 
 
+@pytest.mark.quick(seeds=range(len(FAULTS)))
 @pytest.mark.parametrize("seed", range(2 * len(CHAINS)))
 def test_a_job_with_a_fault_is_not_called_running(seed):
     draw, job = random.Random(seed), WholeJob([*CHAINS][seed % len(CHAINS)])

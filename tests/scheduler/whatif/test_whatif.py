@@ -50,7 +50,6 @@ def state_of(engine):
     return engine.now, dict(engine.bindings), dict(cluster.pods), list(cluster.nodes), engine.warnings
 
 
-@pytest.mark.quick(every=2)
 @pytest.mark.parametrize(
     ("keywords", "flags"),
     [

@@ -278,7 +278,7 @@ def test_few_days_get_a_warning_and_resample_is_heeded():
     assert [row["resample"] for row in gangsched_json(*line.split())["resamples"]] == ["jobs"] * 2
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("load", [1, 1.5])
 @pytest.mark.parametrize("resample", ["days", "jobs"])
 def test_until_bounds_the_resamples(resample, load):

@@ -234,7 +234,6 @@ CLUSTERS = [
 ]
 
 
-@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("trace, nodes", list(zip(TABLES, CLUSTERS, strict=True)))
 def test_sweep_takes_each_table_that_compare_takes(trace, nodes):
     (run,) = sweep(trace, nodes, policies="fifo").runs
