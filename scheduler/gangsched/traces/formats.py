@@ -92,7 +92,9 @@ def event_header(trace: Any) -> TraceHeader:
     reports the fault.
     """
     with suppress(GangschedError, OSError):
-        if isinstance(trace, str | os.PathLike) and trace != STDIN and os.path.isfile(trace):
+        if isinstance(trace, str | os.PathLike):
+            if trace == STDIN or not os.path.isfile(trace):
+                return EMPTY_HEADER
             with open(trace, "rb") as stream:
                 text = TraceText(Complaints(os.fspath(trace)), stream)
                 return NativeTrace(text).header if is_event_trace(text) else EMPTY_HEADER
