@@ -84,7 +84,7 @@ def test_an_unclosed_object_or_a_brace_in_a_text_swallows_no_event(saved):
     [
         ("native.event_forms.LARGEST_YAML", yaml.safe_dump, "too much YAML"),
         ("native.event_forms.LONGEST_LINE", yaml.safe_dump, "too large an event"),
-        ("tables.json_records.MOST_TEXT", json.dumps, "too large a list"),
+        ("tables.files.json_records.MOST_TEXT", json.dumps, "too large a list"),
     ],
 )
 def test_a_form_that_is_read_whole_has_a_limit(saved, monkeypatch, limit, form, message):
