@@ -157,7 +157,7 @@ def has_methods(plugin: object, *methods: str) -> bool:
 
     ``isinstance`` with a protocol is far slower, and every fork builds its profiles again.
     """
-    return None not in [getattr(plugin, method, None) for method in methods]
+    return all(callable(getattr(plugin, method, None)) for method in methods)
 
 
 def _is_columnar(plugin: Plugin) -> TypeGuard[ColumnarPlugin]:

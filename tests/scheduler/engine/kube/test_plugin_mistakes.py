@@ -224,6 +224,12 @@ def test_guarded_mappings_are_plain_in_yaml(dump):
     assert texts == {"- nvidia.com/gpu: 8\n- {}\n"}
 
 
+@pytest.mark.parametrize("columns", [["gpu", "cpu"], np.array(["gpu", "cpu"])], ids=["list", "array"])
+def test_data_under_the_name_of_a_method_is_not_called(columns):
+    engine = run([plugin(filter=lambda *_: None, columns=columns)], gang(1))
+    assert len(engine.bindings) == 1
+
+
 def test_new_resources_share_no_amounts():
     assert Resources().scalars is not Resources().scalars
 
