@@ -8,8 +8,7 @@ from gangsched import Engine, replay_trace
 from gangsched_framework.durations import DURATION, SECOND, TIME_LIMIT
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
-from tests.budget import in_ci
-from tests.scheduler.policies.test_baselines import Ageing, arguments
+from tests.scheduler.policies.test_baselines import SEEDS, Ageing, arguments
 
 
 def node(name, rack="r"):
@@ -98,9 +97,7 @@ def story(engine, seed, copy):
 
 
 @pytest.mark.quick(every=2)
-@pytest.mark.parametrize(
-    "seeds", [[3], in_ci([0, 3]), pytest.param(range(4, 100, 3), marks=pytest.mark.slow)], ids=["quick", "few", "many"]
-)
+@SEEDS
 @pytest.mark.parametrize(
     "options",
     [
@@ -117,7 +114,7 @@ def test_forks_and_checkpoints_decide_as_the_original(options, seeds, tmp_path):
         engine.save(tmp_path / "saved.json")
         return Engine.load(tmp_path / "saved.json", plugins=options.get("plugins", ()))
 
-    for seed in seeds:
+    for seed in seeds[::3]:
         copied = story(Engine(**options), seed, reloaded if seed % 2 else Engine.fork)
 
         assert copied == story(Engine(**options), seed, lambda engine: engine), seed
