@@ -8,7 +8,7 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources, known_to_pods
 from gangsched_framework.state.node_rows import NodeRows
-from gangsched_framework.state.watched import WATCHER, WatchedPods
+from gangsched_framework.state.watched import WATCHER, MirroredPods
 
 
 class NodeInfo:
@@ -23,11 +23,10 @@ class NodeInfo:
         node: The Node object, with its taints and annotations.
     """
 
-    __slots__ = ("_rows", "_watched_pods", "labels", "name", "node", "row")
+    __slots__ = ("_rows", "labels", "name", "node", "row")
 
     def __init__(self, table: NodeRows, row: int, node: Node) -> None:
         self._rows = table
-        self._watched_pods: WatchedPods | None = None
         self.row = row
         self.node = node
         self.name = node.name
@@ -86,9 +85,9 @@ class NodeInfo:
         pods = self._rows.pods[self.row]
         if WATCHER.get() is None:
             return pods
-        if self._watched_pods is None or self._watched_pods.data is not pods:
-            self._watched_pods = WatchedPods(pods)
-        return self._watched_pods
+        if not isinstance(pods, MirroredPods):
+            pods = self._rows.pods[self.row] = MirroredPods(pods)
+        return pods.for_plugins()
 
     @property
     def pods_with_affinity(self) -> Mapping[str, Pod]:

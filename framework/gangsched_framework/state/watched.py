@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections import UserDict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from gangsched_framework.objects import Node, Pod
+
+_Value = TypeVar("_Value")
 
 
 class Watcher(Protocol):
@@ -21,16 +22,15 @@ WATCHER: ContextVar[Watcher | None] = ContextVar("watcher", default=None)
 
 
 def _reporting(method: Callable[..., Any]) -> Any:
-    def call(amounts: WatchedAmounts, /, *arguments: Any, **keywords: Any) -> Any:
-        if (watcher := WATCHER.get()) is not None:
-            watcher.before_change_of_amounts(amounts)
-        return method(amounts, *arguments, **keywords)
+    def call(watched: WatchedDict[Any], /, *arguments: Any, **keywords: Any) -> Any:
+        watched.before_change(WATCHER.get())
+        return method(watched, *arguments, **keywords)
 
     return call
 
 
-class WatchedAmounts(dict[str, int]):
-    """The extended resources of a pod or a node. A copy is a plain dict."""
+class WatchedDict(dict[str, _Value]):
+    """A dict that can report its changes. A copy is a plain dict."""
 
     __slots__ = ()
 
@@ -38,8 +38,21 @@ class WatchedAmounts(dict[str, int]):
     pop, popitem, clear = _reporting(dict.pop), _reporting(dict.popitem), _reporting(dict.clear)
     update, setdefault, __ior__ = _reporting(dict.update), _reporting(dict.setdefault), _reporting(dict.__ior__)
 
+    def before_change(self, watcher: Watcher | None) -> None:
+        """React to a change that is about to happen. ``watcher`` is None outside a plugin's call."""
+
     def __reduce__(self) -> tuple[Any, ...]:
         return dict, (dict(self),)
+
+
+class WatchedAmounts(WatchedDict[int]):
+    """The extended resources of a pod or a node."""
+
+    __slots__ = ()
+
+    def before_change(self, watcher: Watcher | None) -> None:
+        if watcher is not None:
+            watcher.before_change_of_amounts(self)
 
 
 def watch_amounts(obj: object) -> None:
@@ -50,53 +63,54 @@ def watch_amounts(obj: object) -> None:
             object.__setattr__(resources, "scalars", WatchedAmounts(resources.scalars))
 
 
-def _on_own_copy(method: Callable[..., Any]) -> Any:
-    def call(pods: WatchedPods, *arguments: Any) -> Any:
-        if not pods.is_copy:
-            if (watcher := WATCHER.get()) is not None:
-                watcher.before_change_of_pods()
-            pods.data, pods.is_copy = pods.data.copy(), True
-        return method(pods, *arguments)
+class WatchedPods(WatchedDict[Pod]):
+    """The plugins' copy of the pods of a node or a group. It follows the engine's pods until a plugin changes it.
 
-    return call
-
-
-class WatchedPods(UserDict[str, Pod]):
-    """A view of the pods of a node or a group, which becomes a copy at its first change.
-
-    A plugin may count a large group's pods in each Filter call, so a copy for each read would cost too much.
+    The next read then gets a new copy, even in the same call, because the engine's own code may be the reader.
     """
 
-    is_copy = False
+    follows_engine = False
 
-    def __init__(self, pods: dict[str, Pod]) -> None:
-        self.data = pods
+    def before_change(self, watcher: Watcher | None) -> None:
+        if watcher is not None and self.follows_engine:
+            watcher.before_change_of_pods()
+        self.follows_engine = False
 
-    __setitem__, __delitem__ = _on_own_copy(UserDict.__setitem__), _on_own_copy(UserDict.__delitem__)
-    __ior__, popitem = _on_own_copy(UserDict.__ior__), _on_own_copy(UserDict.popitem)
+    def pop(self, key: str, *default: Any) -> Any:
+        """Remove a pod. A new copy accepts a missing key, since the plugin may have added that to the copy before."""
+        if self.follows_engine and not default:
+            return super().pop(key, None)
+        return super().pop(key, *default)
 
-    def keys(self) -> Any:
-        return self.data.keys()
+    def __delitem__(self, key: str) -> None:
+        self.pop(key)
 
-    def values(self) -> Any:
-        return self.data.values()
 
-    def items(self) -> Any:
-        return self.data.items()
+class MirroredPods(WatchedDict[Pod]):
+    """The engine's own pods of a node or a group, once a plugin has read them. Each change also goes to its copy.
 
-    def copy(self) -> Any:
-        return self.data.copy()
+    A plugin may count a large group's pods in each Filter call, so a copy for each read would cost too much. A view
+    would not be a dict, which ``json`` and pandas need.
+    """
 
-    __copy__ = copy
+    _copy = WatchedPods()
 
-    def __or__(self, other: Any) -> Any:
-        return {**self.data, **other}
+    def for_plugins(self) -> WatchedPods:
+        if not self._copy.follows_engine:
+            self._copy = WatchedPods(self)
+            self._copy.follows_engine = True
+        return self._copy
 
-    def __ror__(self, other: Any) -> Any:
-        return {**other, **self.data}
+    def __setitem__(self, key: str, pod: Pod) -> None:
+        dict.__setitem__(self, key, pod)
+        if self._copy.follows_engine:
+            dict.__setitem__(self._copy, key, pod)
 
-    def __reversed__(self) -> Iterator[str]:
-        return reversed(self.data)
+    def pop(self, key: str, *default: Any) -> Any:
+        if self._copy.follows_engine:
+            dict.pop(self._copy, key, None)
+        return dict.pop(self, key, *default)
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        return dict, (self.data,)
+    def before_change(self, watcher: Watcher | None) -> None:
+        """Give up the copy at any other kind of change, so that the next read makes a new one."""
+        self._copy.follows_engine = False

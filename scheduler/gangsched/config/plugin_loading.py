@@ -23,7 +23,7 @@ from gangsched_framework.registry import (
     is_also_plugin,
     is_plugin_of,
 )
-from gangsched_framework.state.watched import WatchedAmounts, WatchedPods
+from gangsched_framework.state.watched import WatchedDict
 from gangsched_plugins.default_registry import default_registry
 
 PluginSource = object
@@ -52,8 +52,7 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
 
 # A plugin may write these mappings as YAML. PyYAML chooses by the exact type, and the framework does not import it.
 for _representer in (SafeRepresenter, Representer):
-    _representer.add_multi_representer(WatchedAmounts, SafeRepresenter.represent_dict)
-    _representer.add_multi_representer(WatchedPods, SafeRepresenter.represent_dict)
+    _representer.add_multi_representer(WatchedDict, SafeRepresenter.represent_dict)
 
 
 def plugin_sources(plugins: object) -> tuple[PluginSource, ...]:

@@ -1,5 +1,8 @@
 """An ordinary mistake in a user's plugin corrupts nothing, and no plugin is idle or displaced in silence."""
 
+import json
+from dataclasses import asdict, make_dataclass
+
 import numpy as np
 import pytest
 import yaml
@@ -23,6 +26,7 @@ from gangsched_framework.api import (
     unresolvable,
     unschedulable,
 )
+from gangsched_framework.state.watched import MirroredPods
 from gangsched_framework.testing import (
     check_declarations,
     make_composite_pod_group,
@@ -249,6 +253,62 @@ def test_a_plugin_changes_only_a_copy_of_the_pods(change, of_node):
     engine = run([plugin(generate_placements=generate)], OLD, gang())
     assert nodes_of(engine) == "b1 b2"
     assert "changed the pods of a node or a group in place" in only_warning(engine)
+
+
+def test_a_call_that_adds_a_pod_and_takes_it_out_again_only_gets_a_warning():
+    def judge(self, state, pod, on):
+        on.pods["trial"] = pod
+        del (own := on.pods)["trial"]
+        assert on.pods.pop("trial", pod) is pod
+        with pytest.raises(KeyError):
+            del own["trial"]
+
+    engine = run([plugin(filter=judge)], OLD, gang())
+    assert nodes_of(engine) == "b1 b2"
+    assert "changed the pods of a node or a group in place" in only_warning(engine)
+
+
+def test_the_plugins_copy_stays_right_after_any_change_by_the_engine():
+    pods = MirroredPods(a=OLD, b=OLD)
+    changed = pods.for_plugins()
+    assert pods.pop("absent", None) is None
+    changed["c"] = OLD
+    pods.pop("a")
+    assert (list(changed), list(pods.for_plugins())) == (["a", "b", "c"], ["b"])
+    pods.clear()
+    assert pods.for_plugins() == {}
+
+
+def test_guarded_pods_are_a_dict_to_other_libraries():
+    seen, Row = set(), make_dataclass("Row", ["pods"])
+
+    def judge(self, state, pod, on):
+        pods = self.handle.snapshot.node("a1").pods
+        seen.update(json.dumps(each, default=lambda pod: pod.name) for each in (pods, asdict(Row(pods))["pods"]))
+        seen.add(json.dumps(pods.fromkeys(pods, "old")))
+
+    engine = run([plugin(filter=judge)], OLD, gang())
+    assert (seen, engine.warnings) == ({'{"default/old": "old"}'}, [])
+
+
+@pytest.mark.parametrize("of_node", [True, False])
+def test_pods_that_a_plugin_keeps_follow_the_engine_until_it_changes_them(of_node):
+    kept = []
+
+    def judge(self, state, pod, on):
+        kept.append(on.pods if of_node else self.handle.forest.pods(pod.group_key))
+
+    def add(name):
+        engine.apply(make_pod(name).in_group("g").obj())
+        engine.run()
+
+    engine = run([plugin(filter=judge)], gang(1), nodes="a1")
+    add("second")
+    engine.delete(engine.cluster.pods["default/g-0"])
+    assert [pod.name for pod in kept[0].values()] == ["second"]
+    kept[0].clear()
+    add("third")
+    assert (kept[0], [pod.name for pod in kept[-1].values()]) == ({}, ["second", "third"])
 
 
 # --- placements -----------------------------------------------------------------------------------------------------
