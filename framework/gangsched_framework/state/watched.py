@@ -77,7 +77,10 @@ class WatchedPods(WatchedDict[Pod]):
         self.follows_engine = False
 
     def pop(self, key: str, *default: Any) -> Any:
-        """Remove a pod. A new copy accepts a missing key, since the plugin may have added that to the copy before."""
+        """Remove a pod. A missing key is no error if this is the copy's first change.
+
+        ``node.pods[key] = pod`` and a later ``del node.pods[key]`` reach different copies, and must not stop the run.
+        """
         if self.follows_engine and not default:
             return super().pop(key, None)
         return super().pop(key, *default)
@@ -112,5 +115,5 @@ class MirroredPods(WatchedDict[Pod]):
         return dict.pop(self, key, *default)
 
     def before_change(self, watcher: Watcher | None) -> None:
-        """Give up the copy at any other kind of change, so that the next read makes a new one."""
+        """Stop updating the copy, so that the next read makes a new one. Assignment and ``pop`` do not call this."""
         self._copy.follows_engine = False

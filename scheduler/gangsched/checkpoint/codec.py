@@ -20,7 +20,7 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.plain import plain_scalar
 from gangsched_framework.saved_state import Derived, IfStorable
-from gangsched_framework.state.watched import MirroredPods, WatchedAmounts, WatchedPods
+from gangsched_framework.state.watched import WatchedAmounts, WatchedPods
 from gangsched_framework.values import Unset
 
 _LONG_TEXT = 4096
@@ -71,7 +71,7 @@ class _Encoder:
             return value
         if kind in (tuple, list):
             return [kind.__name__, *map(self.value, value)]
-        if kind in (dict, ReadOnlyDict, WatchedAmounts, WatchedPods, MirroredPods):
+        if kind in (dict, ReadOnlyDict, WatchedAmounts, WatchedPods):
             if all(type(key) is str for key in value):
                 return {key: self.value(item) for key, item in value.items()}
             return ["dict", *(self.value(part) for pair in value.items() for part in pair)]

@@ -26,7 +26,7 @@ from gangsched_framework.api import (
     unresolvable,
     unschedulable,
 )
-from gangsched_framework.state.watched import MirroredPods
+from gangsched_framework.state.watched import MirroredPods, WatchedPods
 from gangsched_framework.testing import (
     check_declarations,
     make_composite_pod_group,
@@ -277,6 +277,19 @@ def test_the_plugins_copy_stays_right_after_any_change_by_the_engine():
     assert (list(changed), list(pods.for_plugins())) == (["a", "b", "c"], ["b"])
     pods.clear()
     assert pods.for_plugins() == {}
+
+
+@pytest.mark.parametrize("kind", [MirroredPods, WatchedPods])
+def test_a_checkpoint_keeps_guarded_pods_as_a_plain_dict(kind, tmp_path):
+    restored = []
+    mine = plugin(
+        filter=lambda *_: None,
+        export_state=lambda self: {"pods": kind(old=OLD)},
+        restore_state=lambda self, state: restored.append(state["pods"]),
+    )
+    run([mine]).save(tmp_path / "saved.json")
+    Engine.load(tmp_path / "saved.json", plugins=[mine])
+    assert (type(restored[-1]), restored[-1]["old"].name) == (dict, "old")
 
 
 def test_guarded_pods_are_a_dict_to_other_libraries():
