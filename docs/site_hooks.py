@@ -66,6 +66,7 @@ RESULTS = (
 
 _INTERNAL = (
     *("has_untried", "volcano_note", "share_watch", "with_decisions", "export_state", "restore_state"),
+    *("add_job", "start_job", "end_job", "as_vector", "has_limits"),
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out", "report_new_outcomes"),
     *("floor", "hit_floor", "resource_names", "search_key", "amounts_text", "in_bytes", "quantity"),
     *("is_past_deadline", "skips_indexes", "restarted", "overrides", "choice"),

@@ -1,0 +1,92 @@
+"""Holds back the jobs that would exceed their queue's limit, as under Proportion and Capacity."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+
+from gangsched.replay.job_level.backlog import Backlog
+from gangsched.replay.job_level.cluster import Cluster
+from gangsched.replay.job_level.jobs import Job
+from gangsched.replay.job_level.queues import FairScheduler
+from gangsched.replay.job_level.shapes import Family, Shape
+from gangsched_framework.accounting.account import Moved
+from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.durations import FOREVER
+from gangsched_framework.fair_order import FairOrder
+
+
+class LimitedScheduler(FairScheduler):
+    """Tries only the jobs that ``order`` does not hold back. ``request_of`` gives what a job asks of its queue."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        ranked: Sequence[Job],
+        on_attempt: Callable[[Job, int], None],
+        order: FairOrder,
+        request_of: Callable[[Shape], Vector],
+    ) -> None:
+        super().__init__(cluster, ranked, on_attempt, order)
+        self._request_of = request_of
+        self._held: dict[str, Backlog] = defaultdict(lambda: Backlog(backfills=False))
+        """The untried jobs that a limit has held back. They wait apart, as a first attempt needs no space."""
+        self._refused: dict[str, set[Shape]] = {}
+        """The shapes that exceed each queue's limit, until the queue may have more room."""
+
+    def run(self) -> None:
+        if self._refused:  # any arrival or departure may have raised a limit
+            self._follow_shares()
+        super().run()
+
+    def over_limit(self, queue: str, shape: Shape) -> str:
+        """Why the queue may not start a job of this shape now; '' if it may."""
+        account = self._order.account(queue)
+        return self._order.holds_back(account, self._request_of(shape), priority=0)  # nothing is preempted here
+
+    def passed_over(self, job: Job) -> str:
+        return "" if job in self._rejected else self.over_limit(job.queue, job.shape)
+
+    def _next(self) -> Job | None:
+        self._follow_shares()
+        return self._first_in_order()
+
+    def _follow_shares(self) -> Moved | None:
+        """Also reopen each queue that holds jobs back and may have more room."""
+        moved = super()._follow_shares()
+        if moved is not None and self._refused:
+            for name, grew in moved.tenants.items():
+                if grew and name in self._refused:
+                    del self._refused[name]
+                    self._open[name] = None
+        return moved
+
+    def _take_untried(self, job: Job) -> None:
+        arrived = self._arrived.get(job.queue)
+        if arrived and arrived[0] is job:
+            super()._take_untried(job)
+        else:
+            self._held[job.queue].remove(job)
+
+    def _first_of(self, queue: str, before: int) -> Job | None:
+        def within_limit(family: Family, *_: int) -> int:
+            # Only a shape has an exact request, so the search descends into every wider family.
+            return -1 if isinstance(family, Shape) and self._refuses(queue, family) else FOREVER
+
+        def with_space_and_within_limit(family: Family, *_: int) -> int:
+            return -1 if self._limit_by_space(family) < 0 else within_limit(family)
+
+        while (arrived := self._arrived.get(queue)) and self._refuses(queue, arrived[0].shape):
+            self._held[queue].add(arrived[0])
+            super()._take_untried(arrived[0])
+        held = self._held[queue].first(before, within_limit)
+        tried = self._backlogs[queue].first(before if held is None else held.rank, with_space_and_within_limit)
+        return tried or held or (arrived[0] if arrived else None)  # the jobs that have just arrived are the youngest
+
+    def _refuses(self, queue: str, shape: Shape) -> bool:
+        if shape in self._refused.get(queue, ()):
+            return True
+        if not self.over_limit(queue, shape):
+            return False
+        self._refused.setdefault(queue, set()).add(shape)
+        return True
