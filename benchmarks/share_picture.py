@@ -2,15 +2,15 @@
 
     .venv/bin/python benchmarks/share_picture.py RESOURCE SVG NAME=RUN_FOLDER…
 
-A run folder is what ``gangsched replay --out`` writes; its ``queues.csv`` is read. *Beyond*: what queues hold above
-what they deserve, summed over the queues; nobody takes it back before it is given up. *Short*: what they deserve and
-do not hold.
+A run folder is what ``gangsched replay --out`` writes; its ``queues.csv`` and ``summary.json`` are read. *Beyond*:
+what queues hold above what they deserve, summed over the queues. *Short*: what they deserve and do not hold.
 """
 
 from __future__ import annotations
 
 import argparse
 import csv
+import json
 from collections.abc import Iterable, Sequence
 from html import escape
 from itertools import pairwise
@@ -36,6 +36,7 @@ class Instant:
 class Run:
     name: str
     instants: Sequence[Instant]
+    hours_beyond: float
 
     @classmethod
     def read(cls, name: str, folder: Path, resource: str) -> Run:
@@ -46,7 +47,11 @@ class Run:
                     time, gap = float(row["time"]), float(row["allocated"]) - float(row["deserved"])
                     beyond, short = sums.get(time, (0.0, 0.0))
                     sums[time] = beyond + max(gap, 0), short + max(-gap, 0)
-        return cls(name, [Instant(time, *each) for time, each in sorted(sums.items())])
+        excess = json.loads((folder / "summary.json").read_bytes()).get("excess_seconds")
+        if excess is None:
+            raise SystemExit(f"{name}: the summary in {folder} has no excess_seconds; replay the trace again")
+        instants = [Instant(time, *each) for time, each in sorted(sums.items())]
+        return cls(name, instants, excess.get(resource, 0) / 3600)
 
     def days(self) -> dict[int, tuple[float, float]]:
         """Day -> means of beyond and short; a day counts from its first instant to the next one's."""
@@ -57,16 +62,13 @@ class Run:
             sums[int(now.time // DAY)] = beyond + now.beyond * part, short + now.short * part
         return sums
 
-    def hours_beyond(self) -> float:
-        return sum(now.beyond * (then.time - now.time) for now, then in pairwise(self.instants)) / 3600
-
 
 def table(runs: Iterable[Run]) -> str:
     """Markdown, a row a run."""
     lines = ["| policy | held beyond, in hours | day: mean beyond / mean short |", "|---|---|---|"]
     for run in runs:
         days = [f"{day}: {b:.1f} / {s:.1f}" for day, (b, s) in run.days().items() if b >= 1 or s >= 1]
-        lines.append(f"| {run.name} | {run.hours_beyond():,.0f} | {', '.join(days)} |")
+        lines.append(f"| {run.name} | {run.hours_beyond:,.0f} | {', '.join(days)} |")
     return "\n".join(lines)
 
 

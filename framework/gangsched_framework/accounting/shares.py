@@ -41,6 +41,10 @@ class QueueShare:
     """The capability, or the cluster less other queues' guarantees if that is lower."""
     inqueue: Natural = field(factory=dict)
     """What admitted Volcano jobs have reserved and do not hold yet."""
+    dominant_share: float = 0.0
+    """The largest part that it holds of any resource of the cluster. ``drf`` sorts queues by this over their weight."""
+    dominant: str = ""
+    """The resource of ``dominant_share``. Empty if it holds nothing."""
 
 
 @frozen

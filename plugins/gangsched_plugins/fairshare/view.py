@@ -16,6 +16,7 @@ from gangsched_plugins.fairshare.capacity_book import CapacityBook
 from gangsched_plugins.fairshare.capacity_tree import UNLIMITED_SCALAR
 from gangsched_plugins.fairshare.deserved import Division
 from gangsched_plugins.fairshare.dominant_book import DominantBook
+from gangsched_plugins.fairshare.dominant_share import dominant_share
 from gangsched_plugins.fairshare.entitlement import real_capability, total_of
 from gangsched_plugins.fairshare.hdrf import HdrfNode
 from gangsched_plugins.fairshare.hdrf_book import HdrfBook
@@ -110,6 +111,7 @@ class ShareWatch:
     def _queue(self, tenant: TenantAccount, guaranteed: Amounts) -> QueueShare:
         queue = tenant.queue if tenant.queue is not None else Queue(tenant.name, state="")
         refusal = self.refusal(tenant)
+        dominant = dominant_share(self._amounts(tenant.allocated), self._amounts(self.accounts.total))
         return QueueShare(
             name=tenant.name,
             state=queue.state,
@@ -126,7 +128,12 @@ class ShareWatch:
             overused=self._capacity is None and self._is_overused(tenant),
             refusal=refusal if tenant.pods else "",
             real_capability=natural_of(self._real_capability(queue, guaranteed)),
+            dominant_share=float(dominant.share),
+            dominant=dominant.resource,
         )
+
+    def _amounts(self, vector: Vector) -> Amounts:
+        return Amounts.named(dict(zip(self.accounts.names, vector, strict=False)))
 
     def _is_overused(self, tenant: TenantAccount) -> bool:
         return tenant.queue is not None and bool(tenant.pods) and bool(self._proportion.overused(tenant))
@@ -134,7 +141,7 @@ class ShareWatch:
     def _real_capability(self, queue: Queue, guaranteed: Amounts) -> Amounts:
         if self._capacity is not None and (branch := self._capacity.branches().get(queue.name)) is not None:
             return branch.real_capability
-        total = Amounts.named(dict(zip(self.accounts.names, self.accounts.total, strict=False)))
+        total = self._amounts(self.accounts.total)
         return real_capability(
             total, guaranteed, Amounts.written(queue.guarantee) or NO_AMOUNTS, Amounts.written(queue.capability)
         )

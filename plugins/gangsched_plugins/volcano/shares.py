@@ -63,6 +63,7 @@ def _pods(job: JobInfo) -> int:
 def _queue(session: Session, info: QueueInfo, attributes: QueueAttributes, problem: str) -> QueueShare:
     queue, entitlement = info.queue, attributes.entitlement
     overused = session.refusal("overused", info) if info.jobs else None
+    dominant = job_share(session.resources, attributes.allocated, session.total)
     return QueueShare(
         name=queue.name,
         state=queue.state,
@@ -80,6 +81,8 @@ def _queue(session: Session, info: QueueInfo, attributes: QueueAttributes, probl
         refusal=str(problem or not_open(info) or overused or "") if info.waiting else "",
         real_capability=natural_of(entitlement.real_capability),
         inqueue=session.amounts(attributes.inqueue),
+        dominant_share=float(dominant.share),
+        dominant=dominant.resource,
     )
 
 

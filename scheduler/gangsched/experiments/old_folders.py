@@ -20,6 +20,10 @@ RECOUNTED_TREES = (
     "a run folder of gangsched 0.6.0 or earlier does not record its trees, so the figures of a tree with optional "
     "children may be wrong; replay the trace again"
 )
+NO_EXCESS = (
+    "a run folder of gangsched 0.7.0 or earlier does not record the time that queues held beyond what they deserved; "
+    "replay the trace again"
+)
 
 
 class Part(NamedTuple):

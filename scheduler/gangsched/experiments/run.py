@@ -8,7 +8,7 @@ import math
 import os
 import re
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from heapq import nlargest
@@ -21,8 +21,9 @@ from attrs import Factory, define, field
 
 from gangsched.experiments.judging.measuring import of_run, whole_job
 from gangsched.experiments.judging.metrics import WholeJob
-from gangsched.experiments.old_folders import RECOUNTED_TREES, Part, is_tree, recount
+from gangsched.experiments.old_folders import NO_EXCESS, RECOUNTED_TREES, Part, is_tree, recount
 from gangsched.experiments.running.policies import Options
+from gangsched.replay.playing.excess import Stretches
 from gangsched.replay.results.causes.result import BIN_COLUMNS, SHARE_KEYS
 from gangsched.replay.results.folder import named_tables
 from gangsched.replay.results.tables import (
@@ -77,6 +78,8 @@ class Run:
     load: float = field(default=1, kw_only=True)
     cut: int | None = field(default=None, kw_only=True)
     """When ``until`` ended the replay, in nanoseconds, if the trace goes on after that."""
+    excess_over_time: Mapping[str, Stretches] | None = field(default=None, kw_only=True, eq=False)
+    """When the queues held more than they deserved, by resource. A run folder has only the totals."""
 
     @classmethod
     def of(cls, name: str, options: Options, replay: Replay, *, only_figures: bool = False) -> Run:
@@ -88,6 +91,8 @@ class Run:
             name, options, replay.summary, *tables, whole_rows=replay.whole_jobs, cause_bins=replay.causes, cut=cut
         )
         run.capacity = capacity_rows(records)
+        if replay.figures.queues is not None:
+            run.excess_over_time = replay.figures.queues.excess_over_time
         if (causes := replay.figures.causes) is not None:
             run.causes = {job[run.own.id]: causes.of_wait(job["job"], job["created"]) for job, _ in run.longest_waits()}
         return run
@@ -210,6 +215,8 @@ def read_run(path: File) -> Run:
     # The tree of a table's job has no optional child.
     if "whole_jobs" not in files and any(is_tree(row.get(run.own.root)) and row.get("row") is None for row in groups):
         run.warnings = [*run.warnings, RECOUNTED_TREES]
+    if len(summary.get("queues", ())) > 1 and "excess_seconds" not in summary:
+        run.warnings = [*run.warnings, NO_EXCESS]
     return run
 
 

@@ -46,6 +46,8 @@ _HEADLINES = {
     "memory_utilisation_until_last_arrival": "MEMORY USE",
     "goodput": "GOODPUT",
     LOST_WORK: "GPU HOURS LOST",
+    "excess_gpu_seconds": "GPU EXCESS",
+    "excess_cpu_seconds": "CPU EXCESS",
     "never_placed": "UNPLACED",
 }
 _MOST_ROWS_OF_COMMENT = 25
@@ -242,7 +244,8 @@ class Sweep(ShownAsText):
         used = {row["metric"] for row in self.table if row["mean"]}
         if used.isdisjoint(("gpu_held", "gpu_lost")):
             used.discard("goodput")  # without waste, goodput repeats the utilisation
-        shown_anyway = {name for name in _HEADLINES if METRICS[name].unit not in ("part", "money")} - {LOST_WORK}
+        only_if_used = ("part", "money", "resource_seconds")
+        shown_anyway = {name for name in _HEADLINES if METRICS[name].unit not in only_if_used} - {LOST_WORK}
         headlines = {name: title for name, title in _HEADLINES.items() if name in used | shown_anyway}
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
         for setting, run in {setting_of(run): run for run in self.runs}.items():

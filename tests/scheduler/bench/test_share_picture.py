@@ -21,12 +21,13 @@ time,queue,resource,allocated,deserved,share
 
 def run(tmp_path: Path, name: str) -> Run:
     (tmp_path / "queues.csv").write_text(SERIES, encoding="utf-8")
+    (tmp_path / "summary.json").write_text('{"excess_seconds": {"gpu": 432000}}', encoding="utf-8")
     return Run.read(name, tmp_path, "gpu")
 
 
 def test_what_is_beyond_and_short_is_weighed_by_time(tmp_path: Path) -> None:
     shares = run(tmp_path, "fair")
-    assert shares.hours_beyond() == 20 * 6
+    assert shares.hours_beyond == 20 * 6
     assert shares.days() == {0: (20 / 4, 30 / 4)}
     assert table([shares]).splitlines()[-1] == "| fair | 120 | 0: 5.0 / 7.5 |"
 

@@ -40,7 +40,7 @@ def test_a_column_of_the_table_is_what_its_replay_says(tmp_path: Path, column: i
     run = Run.read(policy, out, "nvidia.com/gpu")
     largest, waiting = summary["queues"]["ee9e8c"], summary["waiting_seconds"]
     assert [row[column] for row in ROWS] == [
-        f"{run.hours_beyond():,.0f}",
+        f"{run.hours_beyond:,.0f}",
         *(" / ".join(f"{mean:.1f}" for mean in run.days()[day]) for day in (4, 5)),
         f"{largest['share']:.3f}",
         f"{largest['waiting_seconds']['mean'] / 60:.0f} min",

@@ -38,3 +38,7 @@ class Days(NamedTuple):
 
         whole = day(max(arrivals, default=0) if cut is None or not arrivals else cut)
         return cls(whole, [min(day(time), max(0, whole - 1)) for time in arrivals])
+
+    def borders(self, first_arrival: int, load: float) -> list[float]:
+        """Return the time in nanoseconds at which each day after the first begins."""
+        return [first_arrival + day * DAY / load for day in range(1, self.whole)]

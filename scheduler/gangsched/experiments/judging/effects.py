@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple, TypedDict
 
 from gangsched.experiments.judging.figures import Figures, Value
 from gangsched.experiments.judging.intervals import jackknife_margin, mean_and_margin, parts_needed
-from gangsched.experiments.judging.metrics import has_rows, metric_named
+from gangsched.experiments.judging.metrics import has_interval, metric_named
 
 NEGLIGIBLE_SECONDS = 2
 """A scheduler's own timers cause differences up to this, such as the second until Volcano's next session."""
@@ -93,7 +93,7 @@ def paired_effect(metric: str, before: Values, after: Values) -> Effect | None:
     interval = None if of_seeds is None or of_days is None else (min(*of_seeds, *of_days), max(*of_seeds, *of_days))
     is_negligible = _is_negligible(metric, resampled)
     direction = None if is_negligible else _direction(interval)
-    is_open = direction is None and not is_negligible and has_rows(metric)
+    is_open = direction is None and not is_negligible and has_interval(metric)
     needs = _what_would_help(of_days, of_seeds) if is_open else None
     days_needed = _days_needed(changes(on_trace)[0], interval, len(by_day)) if needs == "days" and interval else None
     return {

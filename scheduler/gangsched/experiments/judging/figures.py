@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from attrs import frozen
 
 from gangsched.experiments.judging.days import Days
-from gangsched.experiments.judging.measuring import of_jobs, with_sizes, without_days
+from gangsched.experiments.judging.measuring import excess_without_days, of_jobs, with_sizes, without_days
 from gangsched.experiments.run import Run, same_in_every_run
 from gangsched.replay.results.tables import Row
 
@@ -76,6 +76,10 @@ class Figures:
             first, sizes, rest = with_sizes(run.metrics, run.whole_rows)
             metrics = first | sizes | rest
         whole = measured(range(len(jobs)), metrics)
+        if days is not None and run.excess_over_time is not None:
+            borders = days.borders(min((job.created for job in jobs), default=0), run.load)
+            of_excess = excess_without_days(metrics, run.excess_over_time, borders)
+            whole = whole._replace(without_day={**whole.without_day, **of_excess})
         return cls(whole, {value: measured(own) for value, own in members.items()}, 0 if days is None else days.whole)
 
     def document(self) -> dict[str, Any]:

@@ -24,6 +24,7 @@ _GOAL = re.compile(r"\s*([^<>=\s]+)\s*(<=|>=)\s*(\S.*?)\s*")
 _RELATIVE = re.compile(r"([^xX×]*?)\s*[xX×]\s*(?:([+-])\s*(\S.*))?")
 _EXAMPLES: dict[Unit, str] = {
     "seconds": "seconds or a duration such as 1h30m",
+    "resource_seconds": "seconds, or hours such as 100h",
     "part": "a part from 0 to 1, or a percentage such as 80%",
 }
 
@@ -186,7 +187,7 @@ def _factor(text: str, limit: str) -> float:
 
 def _amount(text: str, unit: Unit) -> float:
     try:
-        if unit == "seconds":
+        if unit in ("seconds", "resource_seconds"):
             amount: float = seconds(nanoseconds(text, _FLAG))
         else:
             amount = round(float(text[:-1]) / 100, 9) if unit == "part" and text.endswith("%") else float(text)

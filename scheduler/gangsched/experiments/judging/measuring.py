@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
+from itertools import pairwise
 from typing import Any
 
 from gangsched.experiments.judging.metrics import COLUMNS, METRICS, Metric, Place, Summary, WholeJob, in_column_order
 from gangsched.experiments.judging.samples import Sample, without_each_day
 from gangsched.experiments.judging.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
+from gangsched.replay.playing.excess import Stretches
 from gangsched.replay.results.spread import Spread
 from gangsched.replay.results.tables import OwnColumns, Row
 from gangsched.traces.times import SECOND
@@ -62,6 +64,31 @@ def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dic
         for each in METRICS.values()
         if each.of_jobs is not None
     }
+
+
+def excess_without_days(
+    totals: Row, excess: Mapping[str, Stretches], borders: Sequence[float]
+) -> dict[str, dict[int, float | None]]:
+    """Recompute each metric of the excess once for each day, as ``without_days`` does for the metrics of jobs.
+
+    The excess belongs to no job, so it counts towards the day on which it was held. The last day lasts until the replay
+    ends. ``totals`` are the metrics of the whole run, and ``borders`` are the times between its days.
+    """
+    if not borders:
+        return {}
+    days = len(borders) + 1
+    until_borders = {resource: stretches.seconds_until(borders) for resource, stretches in excess.items()}
+    at_borders = [{name: own[border] for name, own in until_borders.items()} for border in range(len(borders))]
+    result: dict[str, dict[int, float | None]] = {}
+    for metric in METRICS.values():
+        total = totals.get(metric.name)
+        if metric.of_excess is None or total is None:
+            continue
+        so_far = [0, *map(metric.of_excess, at_borders), total]
+        # Rounding keeps a rest of 0 from passing for a tiny amount, whose logarithm would swamp the interval.
+        rests = [max(0, round(total - (end - start), 2)) for start, end in pairwise(so_far)]
+        result[metric.name] = {day: rest * days / (days - 1) for day, rest in enumerate(rests)}
+    return result
 
 
 def of_run(summary: Summary, jobs: Sequence[WholeJob]) -> Row:

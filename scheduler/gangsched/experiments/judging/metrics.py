@@ -13,13 +13,16 @@ from attrs import field, frozen
 from gangsched.documents.columns import duration
 from gangsched.experiments.judging.samples import Sample, Statistic, mean, percentile, total
 from gangsched.experiments.judging.sizes import without_size
+from gangsched.replay.playing.excess import of_gpus
 from gangsched.replay.results import cost
 from gangsched.replay.results.causes.result import DEFINITION
 from gangsched.replay.results.queue_summary import jain
 from gangsched.replay.results.spread import SLOWDOWN_BOUND, bounded_slowdown
 from gangsched.traces.times import SECOND
+from gangsched_framework.resources import CPU
 
-Unit = Literal["count", "seconds", "part", "ratio", "index", "hours", "money"]
+Unit = Literal["count", "seconds", "part", "ratio", "index", "hours", "money", "resource_seconds"]
+"""``resource_seconds`` are an amount times seconds, such as GPU seconds. People see them as hours."""
 Summary = Mapping[str, Any]
 
 _MILLISECOND = SECOND // 1000
@@ -69,6 +72,7 @@ class Metric:
     """A metric with ``of_jobs`` has a row for each value of ``--by``, an interval, and so a winner.
 
     A run's own value comes from ``of_run``, or else from ``of_jobs``. A run has the column only if it ``applies``.
+    A metric with ``of_excess`` has an interval but no rows. That function picks its part of the excess by resource.
     """
 
     name: str
@@ -77,6 +81,7 @@ class Metric:
     best: Literal["least", "most", None] = "least"
     of_jobs: OfJobs | None = field(default=None, kw_only=True)
     of_run: Callable[[Summary, Sequence[WholeJob]], float | None] | None = field(default=None, kw_only=True)
+    of_excess: Callable[[Mapping[str, float]], float] | None = field(default=None, kw_only=True)
     applies: Callable[[Summary], object] = field(default=lambda _: True, kw_only=True)
     place: Place = field(default=Place.NEW, kw_only=True)
 
@@ -167,6 +172,8 @@ def _total_hours(nanoseconds: Sample) -> float | None:
 HEADLINE = "queued_mean"
 """The metric that a finding is about."""
 LOST_WORK = "lost_gpu_hours"
+EXCESS = ("excess_gpu_seconds", "excess_cpu_seconds")
+"""The metrics of fairness. A run has the second only if its jobs mainly ask for CPUs."""
 _EVERY_STATISTIC = "mean p50 p90 p99 max"
 COLUMNS = (
     _count("jobs", "jobs", lambda _: True, best=None, place=Place.FIRST),
@@ -245,6 +252,22 @@ COLUMNS = (
         of_run=lambda summary, _: summary["gpu_seconds"]["lost"] / 3600,
         applies=_has_gpu_time,
     ),
+    Metric(
+        "excess_gpu_seconds",
+        "GPU time beyond deserved",
+        "resource_seconds",
+        of_run=_in_summary("excess_gpu_seconds"),
+        of_excess=of_gpus,
+        applies=_has_gpu_time,
+    ),
+    Metric(
+        "excess_cpu_seconds",
+        "CPU time beyond deserved",
+        "resource_seconds",
+        of_run=_in_summary("excess_seconds", CPU),
+        of_excess=lambda excess: excess.get(CPU, 0),
+        applies=lambda summary: summary.get("main_resource") == CPU,
+    ),
 )
 """Add a new metric at the end."""
 METRICS = {metric.name: metric for metric in COLUMNS if metric.title}
@@ -274,6 +297,8 @@ DEFINITIONS = {
     "moment at which the autoscaler requests it.",
     "cost per day": f"It has {cost.DEFINITION}.",
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
+    "time beyond deserved": "The GPU or CPU time that queues held beyond what they deserved, summed over the queues. "
+    "The lower it is, the fairer the run was. Its JSON keys begin with excess.",
     "fairness of shares": "Jain's index of each queue's allocated / deserved while it asked for more than it held. "
     "1 is even; 1/n means that one of n queues got everything.",
     "fairness of waits": "Jain's index of the queues' mean waits.",
@@ -302,6 +327,11 @@ def has_rows(name: str) -> bool:
     return name in METRICS and METRICS[name].of_jobs is not None
 
 
+def has_interval(name: str) -> bool:
+    """Whether this metric can be split by day, which the interval of an effect needs."""
+    return has_rows(name) or (name in METRICS and METRICS[name].of_excess is not None)
+
+
 def in_column_order(names: Iterable[str], of_verdict: Sequence[str] = ()) -> list[str]:
     """``names`` by their ``Place``. The early columns differ from trace to trace, and stay in the order given."""
     late = {metric.name: metric.place for metric in COLUMNS if metric.place >= Place.AFTER_CAUSES}
@@ -316,6 +346,8 @@ def shown(value: float | None, unit: Unit) -> str:
         return "-"
     if unit == "seconds":
         return duration(round(value * 1e9))
+    if unit == "resource_seconds":
+        return f"{value / 3600:,.1f}h" if value >= 3600 else duration(round(value * 1e9))
     if unit == "money":
         return cost.money(value)
     if unit == "count":

@@ -15,6 +15,7 @@ from attrs import define, field
 from numpy.typing import NDArray
 
 from gangsched.replay.playing.deserved import Array, deserved_over_time
+from gangsched.replay.playing.excess import Stretches
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.resources import MEMORY, PODS
 from gangsched_plugins.fairshare.amounts import EPSILON, UNLIMITED
@@ -36,7 +37,7 @@ class QueueHistory:
     """One queue's integrals over time. Times are in nanoseconds, and amounts in natural units × nanoseconds.
 
     ``contending`` is the time during which it requested more than it held. ``share_contending`` is the integral of its
-    share over that time.
+    share over that time. ``excess`` integrates what it held beyond what it deserved.
     """
 
     name: str
@@ -45,6 +46,7 @@ class QueueHistory:
     contending: int = 0
     share_contending: float = 0.0
     waits: list[int] = field(factory=list)
+    excess: dict[str, float] = field(factory=dict)
 
 
 class Setting(NamedTuple):
@@ -85,6 +87,7 @@ class ShareLog:
         self._changes: list[tuple[int, str, Sequence[float]]] = []
         self._samples: list[_Sample] = []
         self._distance = 0
+        self._stretches: list[tuple[str, Stretches]] = []  # an item for each batch and resource with an excess
 
     def instant(self, now: int, setting: Setting | None = None) -> None:
         """Begin the instant ``now``.
@@ -137,8 +140,17 @@ class ShareLog:
             return self._histories
         earlier = copy(self)
         earlier._histories = {name: copy(history) for name, history in self._histories.items()}
+        earlier._stretches = []
         earlier._compute(end)  # a span of negative length subtracts the time after `end`
         return earlier._histories
+
+    def excess_over_time(self) -> dict[str, Stretches]:
+        """When the queues had an excess, and how much, for each resource that ever had one."""
+        self._catch_up()
+        batches: dict[str, list[Stretches]] = {}
+        for resource, stretches in self._stretches:
+            batches.setdefault(resource, []).append(stretches)
+        return {resource: Stretches(*np.concatenate(own, axis=1)) for resource, own in batches.items()}
 
     def rows(self) -> Iterator[Row]:
         """The samples, the last instant included."""
@@ -170,11 +182,14 @@ class ShareLog:
         amounts = np.zeros((0, len(self._times) + 1))
         if queues:
             held, requested, deserved, share = self._series(queues)
-            amounts = np.stack([held, deserved], axis=1)
+            amounts = np.stack([held, deserved, held - deserved], axis=1)
+            # This also drops the negative excess of a queue that holds less than it deserves.
             amounts[(amounts < EPSILON) | (amounts >= min(UNLIMITED, UNLIMITED_SCALAR))] = 0
             amounts /= np.array([[1 if name in (MEMORY, PODS) else 1000] for name in resources])
-            spans = np.diff(np.array([*self._times, end], object))  # times may exceed 64 bits
-            self._integrate(queues, amounts, share, (held != requested).any(axis=1), spans.astype(np.int64))
+            spans = np.diff(np.array([*self._times, end], object)).astype(np.int64)  # times may exceed 64 bits
+            self._integrate(queues, amounts, share, (held != requested).any(axis=1), spans)
+            self._keep_stretches(amounts[:, 2].sum(axis=0), spans)
+            amounts = amounts[:, :2]
         for sample in reversed(self._samples):
             if sample.amounts is not None:
                 break
@@ -204,17 +219,26 @@ class ShareLog:
         resources, contended = self._setting.resources, contends * spans
         histories = [self._histories.get(name) or QueueHistory(name) for name in queues]
         so_far = [
-            [[part.get(name, 0.0) for name in resources] for part in (h.allocated, h.deserved)] for h in histories
+            [[part.get(name, 0.0) for name in resources] for part in (each.allocated, each.deserved, each.excess)]
+            for each in histories
         ]
         integrals = _sum_in_order(so_far, amounts * spans)
         shares = _sum_in_order([history.share_contending for history in histories], share * contended)
         for history, parts, own, time in zip(histories, integrals, shares, contended.sum(axis=1).tolist(), strict=True):
-            history.allocated, history.deserved = (
+            history.allocated, history.deserved, history.excess = (
                 {name: amount for name, amount in zip(resources, part, strict=True) if amount > 0} for part in parts
             )
             history.contending, history.share_contending = history.contending + time, own
             if history.allocated or history.deserved or history.contending:
                 self._histories[history.name] = history
+
+    def _keep_stretches(self, excess: Array, spans: NDArray[np.int64]) -> None:
+        """``excess`` is that of all queues together, by resource and instant."""
+        for resource, amounts in zip(self._setting.resources, excess, strict=True):
+            counts = (amounts > 0) & (spans > 0)
+            if counts.any():
+                columns = np.array([self._times, spans, amounts], np.float64)
+                self._stretches.append((resource, Stretches(*columns[:, counts])))
 
 
 def _sum_in_order(start: list[Any], terms: Array) -> list[Any]:

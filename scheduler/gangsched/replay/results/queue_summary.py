@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched.documents.columns import columns, duration, grouped
 from gangsched.documents.narrow import blocks, fits, wrapped
+from gangsched.replay.playing.excess import Stretches, of_gpus
 from gangsched.replay.playing.share_log import QueueHistory, ShareLog
 from gangsched.replay.results.spread import PERCENTS, Spread
-from gangsched.traces.times import seconds
+from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.resources import MEMORY
 
@@ -21,6 +22,10 @@ DEFINITIONS = {
     "and devices. contending_seconds is how long the queue asked for more than it "
     "held. share is the mean of allocated / deserved (of the worst resource) over "
     "that time.",
+    "excess_gpu_seconds": "The GPU time that queues held beyond what they deserved: the sum over the queues of "
+    "max(0, allocated - deserved), integrated over the replay. The lower it is, the fairer the replay was.",
+    "excess_seconds": "The same as excess_gpu_seconds for each resource, in CPUs, bytes, pods and devices "
+    "times seconds.",
     "jain_share": "Jain's index (Σx)² / (n·Σx²) of the queues' shares while they contended, over "
     "the queues that contended at some time. 1 means that all got the same part of "
     "what they deserve, and 1/n that one got everything.",
@@ -32,7 +37,8 @@ DEFINITIONS = {
 class QueueSummary:
     """One queue's results. Times are in nanoseconds, and amounts in natural units.
 
-    ``share`` is None if the queue never requested more than it held.
+    ``share`` is None if the queue never requested more than it held. ``excess`` is what it held beyond what it
+    deserved, in natural units × seconds.
     """
 
     name: str
@@ -41,6 +47,7 @@ class QueueSummary:
     deserved: dict[str, float]
     contending: int
     share: float | None
+    excess: dict[str, float] = field(factory=dict)
 
     def document(self) -> dict[str, Any]:
         return {
@@ -49,6 +56,7 @@ class QueueSummary:
             "deserved": self.deserved,
             "contending_seconds": seconds(self.contending),
             "share": self.share,
+            **_excess_document(self.excess),
         }
 
 
@@ -59,6 +67,7 @@ class QueuesSummary:
     queues: tuple[QueueSummary, ...]
     jain_share: float | None
     jain_waiting: float | None
+    excess_over_time: Mapping[str, Stretches] = field(factory=dict, eq=False, repr=False)
 
     @classmethod
     def of(cls, shares: ShareLog, end: int) -> QueuesSummary:
@@ -68,14 +77,34 @@ class QueuesSummary:
             queues,
             jain([queue.share for queue in queues if queue.share is not None]),
             jain([queue.waiting.mean for queue in queues if queue.waiting.count]),
+            shares.excess_over_time(),
         )
+
+    @property
+    def excess(self) -> dict[str, float]:
+        """The excess of all queues together, by resource."""
+        resources = sorted({name for queue in self.queues for name in queue.excess})
+        return {name: sum(queue.excess.get(name, 0) for queue in self.queues) for name in resources}
 
     def document(self) -> dict[str, Any]:
         return {
             "queues": {queue.name: queue.document() for queue in self.queues},
             "jain_share": self.jain_share,
             "jain_waiting": self.jain_waiting,
+            **_excess_document(self.excess),
         }
+
+
+def _excess_document(excess: Mapping[str, float]) -> dict[str, Any]:
+    return {
+        "excess_gpu_seconds": _rounded(of_gpus(excess)),
+        "excess_seconds": {name: _rounded(amount) for name, amount in excess.items()},
+    }
+
+
+def _rounded(amount: float) -> float:
+    """Round to thousandths, and to 12 digits, beyond which a sum of bytes × seconds holds only rounding errors."""
+    return round(float(f"{amount:.12g}"), 3)
 
 
 def jain(values: Sequence[float]) -> float | None:
@@ -98,6 +127,7 @@ def _summary(history: QueueHistory, end: int) -> QueueSummary:
         mean(history.deserved),
         history.contending,
         share,
+        {name: history.excess.get(name, 0) / SECOND for name in sorted(history.allocated)},
     )
 
 

@@ -118,6 +118,7 @@ def test_the_json_and_the_table_of_queues_have_the_same_figures(eventful):
 def test_only_the_figures_that_a_summary_has_are_defined(eventful):
     plain = noted([row("a")], nodes="1x8gpu", policy="fifo", full_engine=True).summary
     optional = {"recorded", "failures", "cost_per_day", "preemption", "queues", "jain_share", "jain_waiting"}
+    optional |= {"excess_gpu_seconds", "excess_seconds"}
     assert eventful.summary["definitions"].keys() - plain["definitions"].keys() == optional
     assert eventful.summary.keys() - plain.keys() == optional | {"cost_period_seconds", "warnings"}
     assert not {"causes", "deadlock", "estimated", "pools", "pool_deadlocks", "skipped"} & {
