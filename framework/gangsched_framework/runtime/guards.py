@@ -20,6 +20,7 @@ from numbers import Real
 from types import new_class
 from typing import Any, cast
 
+import numpy as np
 from attrs import evolve, field, fields, frozen
 
 from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, ResourceFit, ScoreColumn
@@ -98,9 +99,19 @@ def _as_placements(found: object) -> object:
     return found
 
 
+def holds_nan(key: object) -> bool:
+    """Whether a sort key is NaN or contains one. No sort key may, because NaN silently breaks the order."""
+    if isinstance(key, tuple | list):
+        return any(map(holds_nan, key))
+    return isinstance(key, float | np.floating) and math.isnan(key)
+
+
+def _is_key(found: object) -> bool:
+    return isinstance(found, tuple) and not holds_nan(found)
+
+
 def _is_order(found: object) -> bool:
-    """Whether ``found`` is a tuple of numbers. NaN is refused, because it would silently break the order."""
-    return isinstance(found, tuple) and all(isinstance(each, Real) and each == each for each in found)
+    return _is_key(found) and _all(Real, found)
 
 
 def _as_sort_key(found: object) -> object:
@@ -155,12 +166,14 @@ def _of(kind: type, parameters: int, words: str = "") -> Method:
     return Method(parameters, words or kind.__name__, lambda found: isinstance(found, kind))
 
 
+_KEY = Method(1, "a tuple without NaN", _is_key)
+
 CONTRACT: Mapping[str, Method] = {
     "sort_key": Method(1, "a number or a tuple of numbers", _is_order, convert=_as_sort_key),
-    "tenant_key": _of(tuple, 1),
-    "key_in_branch": _of(tuple, 1),
+    "tenant_key": _KEY,
+    "key_in_branch": _KEY,
     "branch": _of(tuple, 1),
-    "job_key": _of(tuple, 1),
+    "job_key": _KEY,
     "settle": _ignored(0),
     "overused": _of(str, 1),
     "refuses": _of(str, 2),
@@ -234,10 +247,11 @@ class Guard:
     name: str
     cls: type[Any]
     give_up: Callable[[PluginError], None]
-    _warnings: dict[str, None] = field(factory=dict, init=False, eq=False)
+    warnings: dict[str, None] = field(factory=dict, init=False, eq=False)
 
-    def _warn(self, text: str) -> None:
-        self._warnings[f'plugin "{self.name}": {text}'] = None
+    def warn(self, text: str) -> None:
+        """Record a mistake that the engine survives."""
+        self.warnings[f'plugin "{self.name}": {text}'] = None
 
     def guest(self, snapshot: Snapshot) -> type[Any]:
         """A subclass whose methods raise PluginError, and nothing else.
@@ -247,7 +261,7 @@ class Guard:
         cls = self.cls
         body: dict[str, Any] = {key: getattr(cls, key, None) for key in ("__module__", "__qualname__", "__doc__")}
         body["__slots__"] = ()
-        body[_WARNINGS] = self._warnings
+        body[_WARNINGS] = self.warnings
         if not hasattr(cls, "reserves_always") and _returns_only_none(getattr(cls, "reserve", None)):
             body["reserves_always"] = True
         for method in CONTRACT:
@@ -289,8 +303,8 @@ class Guard:
     def _checked(
         self, method: str, contract: Method, call: Callable[..., Any], snapshot: Snapshot
     ) -> Callable[..., Any]:
-        contained = SideEffects(method, snapshot, self._warn).call
-        repair = getattr(Repairs(snapshot, self._warn, self._broken), method, None)
+        contained = SideEffects(method, snapshot, self.warn).call
+        repair = getattr(Repairs(snapshot, self.warn, self.broken), method, None)
 
         def guard(*arguments: Any) -> Any:
             count = len(arguments[-1]) if contract.scores_in_place else 0
@@ -307,11 +321,11 @@ class Guard:
                 arguments[-1][:] = map(plain_scalar, arguments[-1])
             if not contract.fits(found):
                 wrong = _wrong_part(found) or f"{_kind(found)}, but expected {contract.allowed}"
-                raise self._broken(f"{method} returned {wrong}")
+                raise self.broken(f"{method} returned {wrong}")
             if suspect and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
                 left = ", ".join(dict.fromkeys(_kind(each) for each in arguments[-1]))
                 held = f"{len(arguments[-1])} scores ({left})"
-                raise self._broken(f"{method} left {held}; it must leave one int for each score, {count} in all")
+                raise self.broken(f"{method} left {held}; it must leave one int for each score, {count} in all")
             return found if repair is None else repair(found, *arguments[len(arguments) - contract.parameters :])
 
         return guard
@@ -319,7 +333,7 @@ class Guard:
     def _per_node(self, method: str, call: Callable[..., Any], snapshot: Snapshot) -> Callable[..., Any]:
         """A faster ``_checked`` for the methods in ``_PER_NODE``. ``_checked`` would cost more than a small plugin."""
         contract, usual = CONTRACT[method], _PER_NODE[method]
-        effects = SideEffects(method, snapshot, self._warn)
+        effects = SideEffects(method, snapshot, self.warn)
 
         def guard(plugin: object, state: object, pod: object, node: object) -> Any:
             try:
@@ -329,7 +343,7 @@ class Guard:
                     raise
             if type(found) is usual or contract.fits(found) or contract.fits(found := contract.convert(found)):
                 return found
-            raise self._broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
+            raise self.broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
 
         def ask_all(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
             return [call(plugin, state, pod, node) for node in nodes]
@@ -351,7 +365,7 @@ class Guard:
                 if says is None or says != said:  # equal refusals in a row are checked once and share one Status
                     last, said = contract.convert(found), says
                     if not contract.fits(last):
-                        raise self._broken(f"{method} returned {_kind(last)}, but expected {contract.allowed}")
+                        raise self.broken(f"{method} returned {_kind(last)}, but expected {contract.allowed}")
                 answers[at] = last
             return answers
 
@@ -380,9 +394,10 @@ class Guard:
             if isinstance(failure, (PluginError, InvariantError, *passed)):
                 raise
             text = on_one_line(f"{type(failure).__name__}: {failure}".removesuffix(": "))
-            raise self._broken(f"{where} raised {text}{_place(failure, self.cls)}") from failure
+            raise self.broken(f"{where} raised {text}{_place(failure, self.cls)}") from failure
 
-    def _broken(self, what: str) -> PluginError:
+    def broken(self, what: str) -> PluginError:
+        """Stop the engine, and return the error to raise."""
         problem = PluginError(f"plugin {self.name}: {what}")
         self.give_up(problem)
         return problem
@@ -481,7 +496,7 @@ def _wrong_part(found: object) -> str:
 def _kind(found: object) -> str:
     if found is None:
         return "None"
-    if isinstance(found, float) and math.isnan(found):
+    if isinstance(found, float | np.floating) and math.isnan(found):
         return "NaN"
     if isinstance(found, tuple):
         inner = ", ".join(_kind(each) for each in found[:4])

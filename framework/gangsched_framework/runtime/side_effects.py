@@ -34,6 +34,7 @@ class SideEffects:
         self._method, self._snapshot, self._warn = method, snapshot, warn
         self._audits_left = _AUDITED_CALLS
         self._changed: dict[int, tuple[WatchedAmounts, dict[str, int]]] = {}
+        self._has_changes = False
         self.has_undone = False
         """Whether a call has left a change that had to be undone."""
 
@@ -41,7 +42,7 @@ class SideEffects:
         snapshot = self._snapshot
         copies = [(name, each, dict(each)) for name, each in self._mappings(arguments)] if self._audits_left else None
         outer_floor, placement = snapshot.floor, snapshot.placement
-        snapshot.floor = mark = snapshot.mark()
+        snapshot.floor = snapshot.mark()
         outer_watcher = WATCHER.set(self)
         try:
             return function(*arguments)
@@ -50,11 +51,12 @@ class SideEffects:
                 raise ValueError(str(failure)).with_traceback(failure.__traceback__) from None
             raise
         finally:
-            snapshot.floor = outer_floor
+            mark, snapshot.floor = snapshot.floor, outer_floor  # the steps of a Statement have moved the floor
             if snapshot.mark() != mark or snapshot.placement is not placement or snapshot.hit_floor:
                 self._restore_snapshot(mark, placement)
-            if self._changed:
-                self._restore_amounts()
+            if self._has_changes:
+                self._restore_objects()
+                self._has_changes = False
             WATCHER.reset(outer_watcher)
             if copies is not None:
                 self._audit(copies)
@@ -63,6 +65,7 @@ class SideEffects:
         if id(amounts) not in self._changed:
             self._snapshot.table.column(PODS)  # adds the deferred pods to the nodes' sums, with their true requests
             self._changed[id(amounts)] = amounts, dict(amounts)
+            self._has_changes = True
 
     def before_change_of_pods(self) -> None:
         self._warn(
@@ -70,7 +73,10 @@ class SideEffects:
             "change a copy, or use snapshot.assume and snapshot.remove"
         )
 
-    def _restore_amounts(self) -> None:
+    def before_step(self, statement: object) -> None:
+        """Do nothing, because only session plugins have Statements."""
+
+    def _restore_objects(self) -> None:
         for amounts, before in self._changed.values():
             if amounts != before:
                 amounts.clear()

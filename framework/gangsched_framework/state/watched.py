@@ -16,13 +16,17 @@ class Watcher(Protocol):
 
     def before_change_of_pods(self) -> None: ...
 
+    def before_step(self, statement: Any) -> None: ...
+
 
 WATCHER: ContextVar[Watcher | None] = ContextVar("watcher", default=None)
 """The guard of the user's plugin that is being called. The objects cannot name it, because engines share them."""
 
 
-def _reporting(method: Callable[..., Any]) -> Any:
-    def call(watched: WatchedDict[Any], /, *arguments: Any, **keywords: Any) -> Any:
+def reporting(method: Callable[..., Any]) -> Any:
+    """Wrap a method of a container, so that it first calls the container's ``before_change``."""
+
+    def call(watched: Any, /, *arguments: Any, **keywords: Any) -> Any:
         watched.before_change(WATCHER.get())
         return method(watched, *arguments, **keywords)
 
@@ -34,9 +38,9 @@ class WatchedDict(dict[str, _Value]):
 
     __slots__ = ()
 
-    __setitem__, __delitem__ = _reporting(dict.__setitem__), _reporting(dict.__delitem__)
-    pop, popitem, clear = _reporting(dict.pop), _reporting(dict.popitem), _reporting(dict.clear)
-    update, setdefault, __ior__ = _reporting(dict.update), _reporting(dict.setdefault), _reporting(dict.__ior__)
+    __setitem__, __delitem__ = reporting(dict.__setitem__), reporting(dict.__delitem__)
+    pop, popitem, clear = reporting(dict.pop), reporting(dict.popitem), reporting(dict.clear)
+    update, setdefault, __ior__ = reporting(dict.update), reporting(dict.setdefault), reporting(dict.__ior__)
 
     def before_change(self, watcher: Watcher | None) -> None:
         """React to a change that is about to happen. ``watcher`` is None outside a plugin's call."""

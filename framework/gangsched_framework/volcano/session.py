@@ -110,7 +110,7 @@ class Session(Callbacks):
 
     def node(self, name: str) -> NodeInfo | None:
         row = self.snapshot.table.row_of.get(name)
-        return None if row is None else self.nodes[row]
+        return None if row is None else self._cluster.nodes[row]  # a user's plugin may have sorted its ``nodes``
 
     def tasks_on(self, node: NodeInfo) -> list[TaskInfo]:
         """Return the node's tasks by name, without those evicted in this session."""

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from operator import add, sub
 
 from attrs import define
 
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.state.watched import WATCHER
 from gangsched_framework.volcano.infos import (
     ALLOCATED,
     BINDING,
@@ -40,6 +43,7 @@ class Statement:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._steps: list[_Step] = []
+        self._is_reverted = False
 
     @property
     def tasks(self) -> list[TaskInfo]:
@@ -69,6 +73,9 @@ class Statement:
     def commit(self) -> None:
         """Bind the allocated tasks and evict the victims. Pipelined tasks stay pipelined."""
         session = self._session
+        if session.snapshot.floor is not None:
+            with self._outside_guard():
+                return self.commit()
         for step in self._end("commit"):
             session.mark_changed(step.task.job)
             if step.preemptor is not None:
@@ -96,15 +103,19 @@ class Statement:
     def revert(self) -> None:
         """Undo the steps of a trial. They leave no diagnosis, and the only call that may follow is ``redo``."""
         self._undo(self._steps)
+        self._is_reverted = True
 
     def redo(self) -> None:
         """Take the reverted steps again."""
-        steps, self._steps = self._steps, []
+        steps, self._steps, self._is_reverted = self._steps, [], False
         for step in steps:
             self._step(step.task, step.node, step.status, step.preemptor)
 
     def _undo(self, steps: list[_Step]) -> None:
         session = self._session
+        if session.snapshot.floor is not None:
+            with self._outside_guard():
+                return self._undo(steps)
         for step in reversed(steps):
             task = step.task
             if session.snapshot.mark() == step.mark + 1:
@@ -120,11 +131,34 @@ class Statement:
                 f"task {task.pod.key} is {task.status}, so it cannot become {status} in this Volcano session"
             )
         session = self._session
+        if session.snapshot.floor is not None:
+            with self._outside_guard():
+                return self._step(task, node, status, preemptor)
         self._steps.append(_Step(task, node, task.status, status, preemptor, session.snapshot.mark(), session.version))
         _show(session, task, node, present=preemptor is None)
         _account(session, task, node, status)
         if session.tracing:
             session.trace(f"task {task.pod.key} {status.lower()} on {node.name}")
+
+    @contextmanager
+    def _outside_guard(self) -> Iterator[None]:
+        """Suspend the guard of the user's plugin that is being called, because a Statement may change the session."""
+        snapshot, watcher = self._session.snapshot, WATCHER.get()
+        assert snapshot.floor is not None
+        assert watcher is not None
+        watcher.before_step(self)
+        steps_of_plugin = snapshot.mark() - snapshot.floor  # the guard must still undo these
+        snapshot.floor, watching = None, WATCHER.set(None)
+        try:
+            yield
+        finally:
+            snapshot.floor = snapshot.mark() - steps_of_plugin
+            WATCHER.reset(watching)
+
+    @property
+    def _is_open(self) -> bool:
+        """Whether its steps are in effect, but it has not ended."""
+        return bool(self._steps) and not self._is_reverted
 
     def _end(self, how: str) -> list[_Step]:
         steps, self._steps = self._steps, []

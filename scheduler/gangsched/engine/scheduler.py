@@ -114,7 +114,8 @@ class Scheduler:
         self._sessions = parts.sessions
         self._registry = registry
         names = (name for framework in self.frameworks.values() for name in framework.plugins)
-        self._has_users_plugin = any(map(registry.is_third_party, names))
+        has_session_plugin = self.volcano is not None and bool(self.volcano.plugins.guards)
+        self._has_users_plugin = has_session_plugin or any(map(registry.is_third_party, names))
         self._cycles_begun = 0  # sessions count, skipped retries do not
         self._open: Cycle | None = None  # the cycle that ``pop`` last gave to the host
 

@@ -29,6 +29,7 @@ from gangsched.engine.volcano.surprises import (
     warn_of_idle_constraints,
     warn_of_tree,
 )
+from gangsched.engine.volcano.watched_cache import WatchedCache
 from gangsched_framework.objects import (
     POD,
     ClusterObject,
@@ -74,7 +75,8 @@ class VolcanoScheduler:
         self.warnings: dict[str, dict[str, str]] = {}
         """The surprising rules of Volcano that have decided something so far, by subject and by job."""
         self._registry, self.handle, self._world, self._search = registry, handle, handle.world, search
-        self._cache = SessionCache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
+        cache = WatchedCache if self.plugins.guards else SessionCache
+        self._cache = cache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
         self._changed = self._cache.job_keys()  # the jobs whose status the next session writes
         self._queues_changed = False
         self._has_lost_node = False
@@ -232,6 +234,10 @@ class VolcanoScheduler:
         now, world = self.handle.clock.time, self._world
         outcome = self._outcome(session, self._changed)
         session.snapshot.rollback(0)
+        for guard in self.plugins.guards.values():
+            guard.review(session)
+            if guard.has_changed_records:
+                self._cache.drop()
         diagnosed, self._changed, self._due = self._changed, {}, None
         for task, bind in zip(session.binds, outcome.binds, strict=True):
             world.store.assume(bind.uid, bind.claims)
@@ -305,8 +311,8 @@ class VolcanoScheduler:
     # --- questions: none of them changes anything -------------------------------------------------------------------
 
     def surprises(self) -> list[str]:
-        """One line for each subject of ``warnings``."""
-        lines = []
+        """One line for each mistake of a user's plugin, and for each subject of ``warnings``."""
+        lines = [text for guard in self.plugins.guards.values() for text in guard.warnings]
         for jobs in self.warnings.values():
             uid, text = next(iter(jobs.items()))
             lines.append(f"job {uid}{' and others' if len(jobs) > 1 else ''}: {text}")

@@ -81,7 +81,7 @@ def test_no_session_is_skipped_while_a_plugin_reads_the_time():
         ),
         (
             lambda session: session.add_node_order(lambda t, n: float("nan")),
-            "node_order returned float, but expected a fin",
+            "node_order returned NaN, but expected a fin",
         ),
     ],
 )

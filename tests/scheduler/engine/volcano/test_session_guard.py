@@ -1,0 +1,225 @@
+"""A mistake in a user's session plugin neither overcommits a node nor outlasts its session."""
+
+import copy
+import pickle
+
+import attrs
+import numpy as np
+import pytest
+
+from gangsched import Engine
+from gangsched_framework.errors import PluginError
+from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.volcano import NodeInfo, Statement
+from tests.scheduler.engine.volcano.cluster import cluster, conf, job
+
+OTHER = make_node("other").capacity(cpu=4, memory="8Gi", pods=9).obj()
+
+
+def play(on_open, config=None):
+    """Run three sessions or more: a gang of two pods arrives, and then two single pods. The last finds no room."""
+    plugins = [type("Mine", (), {"on_session_open": lambda self, session: on_open(session)})]
+    engine = cluster(config, OTHER, plugins=plugins)
+    for objects in (job("a", 2, cpu=2), job("b", cpu=4), job("c", cpu=4)):
+        engine.apply(*objects)
+        engine.run()
+    return engine
+
+
+def pending(session):
+    return [task for task in session.tasks.values() if task.status == "Pending"]
+
+
+def nothing(session):
+    pass
+
+
+def sort_nodes(session):
+    session.nodes.sort(key=lambda node: node.name, reverse=True)
+    assert session.node("n").name == "n"
+    session.add_job_order(lambda job: {"other": 0}[session.nodes[0].name])  # the order lasts for the session
+
+
+def change_copies(session):
+    node = session.nodes[0]
+    for own in (copy.copy(node), attrs.evolve(node), pickle.loads(pickle.dumps(node))):
+        assert (type(own), own.idle) == (NodeInfo, node.idle)
+        own.idle = ()
+
+
+def write_and_restore(session):
+    node = session.nodes[0]
+    idle, node.idle = node.idle, node.allocatable
+    node.idle = idle
+
+
+def try_a_statement(session):
+    for task in pending(session):
+        discarded, reverted = Statement(session), Statement(session)
+        discarded.allocate(task, session.nodes[0])
+        discarded.discard()
+        reverted.allocate(task, session.nodes[0])
+        reverted.revert()
+
+
+@pytest.mark.parametrize("on_open", [sort_nodes, change_copies, write_and_restore, try_a_statement])
+def test_harmless_habits_change_nothing_and_get_no_warning(on_open):
+    engine = play(on_open)
+    assert (engine.bindings, engine.warnings) == (play(nothing).bindings, [])
+
+
+def pop_a_task(session):
+    session.add_job_order(lambda job: job.tasks.pop().priority)
+
+
+def forget_the_jobs(session):
+    session.jobs.clear()
+    session.queues["a"].waiting.clear()
+
+
+def leave_a_trial(session):
+    for task in pending(session):
+        session.snapshot.assume(task.pod, "n")
+
+
+@pytest.mark.parametrize(
+    ("on_open", "text"),
+    [
+        (pop_a_task, "job_order changed an object's tasks, jobs or queues in place; the engine undid that"),
+        (forget_the_jobs, "on_session_open changed an object's tasks, jobs or queues in place"),
+        (leave_a_trial, "on_session_open left a change in the snapshot, which the engine undid"),
+        (lambda session: session.nodes.pop(0), "its own copy and does not restrict the scheduler"),
+        (lambda session: [each.tasks.reverse() for each in session.jobs.values()], "reordered a job's tasks"),
+    ],
+)
+def test_a_mistake_is_survived_and_reported(on_open, text):
+    engine = play(on_open)
+    assert engine.bindings == play(nothing).bindings
+    assert [text in each for each in engine.warnings] == [True]
+
+
+def test_a_changed_request_is_restored():
+    def zero(session):
+        session.node("gpus").node.allocatable.scalars["nvidia.com/gpu"] = 0
+
+    plugins = [type("Mine", (), {"on_session_open": lambda self, session: zero(session)})]
+    engine = cluster(None, make_node("gpus").capacity(gpu=8, pods=9).obj(), *job("j"), plugins=plugins)
+    engine.run()
+    assert engine.core.world.nodes["gpus"].allocatable.get("nvidia.com/gpu") == 8
+    assert "resources in place" in engine.warnings[0]
+
+
+def test_a_written_field_holds_for_its_session_and_no_longer():
+    seen = []
+
+    def keep_n_free(session):
+        node = session.node("n")
+        seen.append(node.future_idle == node.allocatable)
+        node.future_idle = (0,) * len(node.idle)
+
+    engine = play(keep_n_free)
+    assert set(engine.bindings.values()) == {"other"}
+    assert len(seen) > 2
+    assert all(seen)
+    assert "on_session_open changed NodeInfo.future_idle" in engine.warnings[0]
+
+
+def test_a_plugin_that_only_reads_sees_the_same_records_in_each_session():
+    seen = []
+    play(lambda session: seen.append((session.nodes[0], session.queues["a"])))
+    assert len(seen) > 2
+    assert len(set(seen)) == 1
+
+
+def test_an_open_statement_ends_with_its_session():
+    tried = []
+
+    def try_once(session):
+        if pending(session) and not tried:
+            tried.append(pending(session)[0])
+            Statement(session).allocate(tried[0], session.nodes[0])
+
+    engine = play(try_once)
+    assert {"default/a-0", "default/a-1"} <= engine.bindings.keys()
+    assert "left a Statement open" in engine.warnings[0]
+
+
+def test_a_statement_may_bind_and_its_steps_stay_in_the_snapshot():
+    seen = []
+
+    def bind_to_other(session):
+        node, statement = session.node("other"), Statement(session)
+        for task in pending(session):
+            if task.fits(node.idle):
+                statement.allocate(task, node)
+        statement.commit()
+        session.add_job_order(lambda job: seen.append(session.snapshot.node("other").pod_count) or 0)
+
+    engine = play(bind_to_other)
+    assert (engine.bindings, engine.warnings) == (
+        {"default/a-0": "other", "default/a-1": "other", "default/b-0": "n"},
+        [],
+    )
+    assert set(seen) == {2}
+
+
+def empty_the_nodes(session):
+    def predicate(task, node):
+        node.idle = node.future_idle = node.allocatable
+
+    for node in session.nodes:
+        predicate(None, node)
+    session.add_predicate(predicate)
+
+
+def shrink_the_tasks(session):
+    for task in pending(session):
+        task.needs = ()
+
+
+def bind_without_looking(session):
+    statement = Statement(session)
+    for task in pending(session):
+        statement.allocate(task, session.nodes[0])
+    statement.commit()
+
+
+@pytest.mark.parametrize("on_open", [empty_the_nodes, shrink_the_tasks, bind_without_looking])
+def test_a_session_that_would_overcommit_a_node_is_an_error(on_open):
+    with pytest.raises(PluginError, match=r"plugin Mine: .* pods that need more cpu than it has free"):
+        play(on_open, conf("allocate", "gang"))
+
+
+def test_scores_follow_the_order_in_which_the_plugin_left_the_nodes():
+    def on_open(session):
+        session.add_node_order(lambda task, node: 5000 * (node.name == "other"))
+        session.add_batch_node_order(lambda task, nodes: nodes.reverse() or [1000, 0])
+
+    assert play(on_open).bindings["default/a-0"] == "other"
+
+
+@pytest.mark.parametrize(
+    ("on_open", "text"),
+    [
+        (lambda s: s.add_best_node(lambda task, scores: scores.clear()), "best_node removed nodes"),
+        (lambda s: s.add_batch_node_order(lambda task, nodes: nodes.pop() and [0]), "batch_node_order removed items"),
+        (lambda s: s.add_job_order(lambda job: float("nan")), "job_order returned NaN"),
+        (lambda s: s.add_task_order(lambda task: ("text", (np.float32("nan"),))), "task_order returned NaN"),
+    ],
+)
+def test_an_answer_that_the_session_cannot_use_is_an_error(on_open, text):
+    with pytest.raises(PluginError, match=text):
+        play(on_open)
+
+
+@pytest.mark.parametrize("method", ["tenant_key", "job_key"])
+def test_a_key_of_fair_sharing_may_hold_text_but_no_nan(method):
+    def run(key):
+        engine = Engine(plugins=[type("Mine", (), {"tenant_key": lambda self, _: (), method: lambda self, _: key})])
+        engine.apply(OTHER, make_pod("p").obj(), make_pod("q").obj())
+        engine.run()
+        return engine
+
+    assert len(run(("text", 1.5)).bindings) == 2
+    with pytest.raises(PluginError, match=rf"{method} returned \(str, NaN\)"):
+        run(("text", np.float64("nan")))
