@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from gangsched.engine.model.share_deadlock import deadlock_text
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import did_you_mean
@@ -56,11 +57,7 @@ def deadlock_of_shares(session: Session) -> Iterator[str]:
     limits = {job: each.cause.limit for job, each in session.changed.items() if each.cause}
     refused = (job for job, limit in limits.items() if limit is not None and limit.name == "deserved")
     if stuck := [job.uid for job in refused if not job.queue.queue.capability and _minimum_fits(job, session.total)]:
-        yield (
-            f"deadlock of {stuck[0]}{' and others' if len(stuck) > 1 else ''}: nothing runs, but under the plugin "
-            "proportion the waiting pods of other queues keep its queue's deserved share below what its gang "
-            "requests; use the plugin capacity instead"
-        )
+        yield deadlock_text(stuck, "use the plugin capacity instead")
 
 
 def _minimum_fits(job: JobInfo, total: Vector) -> bool:

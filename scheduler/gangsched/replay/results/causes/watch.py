@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Hashable, Iterator, Sequence
-from functools import cache
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from functools import cache, partial
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -13,7 +13,7 @@ from gangsched.engine.model.report import CycleReport
 from gangsched.host.observer import Observer
 from gangsched.replay.playing.ledger import Ledger
 from gangsched.replay.results.causes.holds import Holds
-from gangsched.replay.results.causes.lacking import Domain, Lacking
+from gangsched.replay.results.causes.lacking import Domain, Lack, Lacking
 from gangsched.replay.results.causes.model import (
     ABSENT,
     ALWAYS,
@@ -166,28 +166,14 @@ class CauseWatch(Observer):
     def history(self, records: Records) -> History:
         self.end_instant()
         nodes = [node for _, node in self._versions.values()]
-        latest = sorted({node.name: node for node in nodes}.values(), key=attrgetter("name"))
-
-        def accepts(need: Need) -> list[bool]:
-            return [not any(broken_rules(need.spec, node)) for node in nodes]
-
-        def domains(domain: Hashable) -> Sequence[Sequence[str]]:
-            assert isinstance(domain, Domain)
-            sets = node_sets(Domain(domain.label, domain.network))
-            return [names for names in sets if not domain.beside or domain.beside in names]
-
-        @cache
-        def node_sets(domain: Domain) -> list[list[str]]:
-            return domain.node_sets(latest, self._hypernodes.values())
-
         return History(
             end=records.end,
             nodes=nodes,
             node_changes=self._node_changes,
             stays=list(self._stays(records.end)),
             waits=list(self._waits(records)),
-            accepts=accepts,
-            domains=domains,
+            accepts=partial(_accepts, nodes),
+            domains=_domains_of(nodes, self._hypernodes.values()),
             orders=self._orders,
         )
 
@@ -216,3 +202,53 @@ class CauseWatch(Observer):
                     if start < until:
                         yield Wait(start, until, shape, hold, job, after_eviction=number > 0)
                     start, at = until, at + 1
+
+
+def standstill(engine: Engine, ledger: Ledger, records: Records) -> History:
+    """Return a history of one instant, the replay's last. It needs no ``CauseWatch``.
+
+    Its waits are those of the jobs that a kube profile could start: they have enough pods, and nothing gates those.
+    """
+    lacking, held, nodes = Lacking(engine), engine.api_server.admission.held, list(ledger.nodes.values())
+
+    def is_ready(pod: Pod) -> bool:
+        return pod.scheduler_name in engine.core.frameworks and not pod.scheduling_gates and pod.key not in held
+
+    waits = []
+    for job in records.whole_jobs:
+        lack = lacking.of(EntityKey(root_key(job))) if job.end is None else Lack()
+        if lack.pods and lack.quorum and all(map(is_ready, lack.pods)):
+            waits.append(Wait(0, 1, lack.shape, ALWAYS[Cause.QUEUE], job, after_eviction=job.placed is not None))
+    bound = (each for each in ledger.all_pods() if each.bound is not None)
+    running = (each for each in bound if each.finished is None and each.gone is None)
+    return History(
+        end=1,
+        nodes=nodes,
+        node_changes=[NodeChange(0, node.name, version) for version, node in enumerate(nodes)],
+        stays=[Stay(0, 1, each.node, request_of(each.pod.incoming.requested)) for each in running],
+        waits=waits,
+        accepts=partial(_accepts, nodes),
+        domains=_domains_of(nodes, ()),
+    )
+
+
+def _accepts(nodes: Sequence[Node], need: Need) -> list[bool]:
+    return [not any(broken_rules(need.spec, node)) for node in nodes]
+
+
+def _domains_of(
+    nodes: Sequence[Node], hypernodes: Iterable[HyperNode]
+) -> Callable[[Hashable], Sequence[Sequence[str]]]:
+    """Return ``History.domains`` for the latest version of each of ``nodes``."""
+    latest = sorted({node.name: node for node in nodes}.values(), key=attrgetter("name"))
+
+    def domains(domain: Hashable) -> Sequence[Sequence[str]]:
+        assert isinstance(domain, Domain)
+        sets = node_sets(Domain(domain.label, domain.network))
+        return [names for names in sets if not domain.beside or domain.beside in names]
+
+    @cache
+    def node_sets(domain: Domain) -> list[list[str]]:
+        return domain.node_sets(latest, hypernodes)
+
+    return domains

@@ -1,0 +1,76 @@
+"""The warning about gangs that Proportion's limit keeps off an idle cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from gangsched import replay_trace
+from gangsched_framework.objects import QUEUE_NAME, Queue
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
+
+GPU = "nvidia.com/gpu"
+on_both_paths = pytest.mark.parametrize("full_engine", [False, True])
+
+
+def gang(name, queue, gpus=6, pods=3, **more):
+    return {"name": name, "queue": queue, "submit": 0, "duration": 3600, "gpus": gpus, "pods": pods, **more}
+
+
+RIVALS = [gang("a", "vision"), gang("b", "speech")]
+
+
+def played(trace, nodes="1x8gpu", policy="proportion", **options):
+    """The names in the warning about a deadlock, or None, and how many jobs have started."""
+    notes = []
+    run = replay_trace(trace, nodes, policy=policy, on_note=notes.append, **options)
+    named = [note.partition("deadlock of ")[2].partition(":")[0] for note in notes if "deadlock" in note]
+    assert len(named) <= 1
+    return next(iter(named), None), sum(job["placed"] is not None for job in run.whole_jobs)
+
+
+@on_both_paths
+def test_two_gangs_above_their_shares_are_named_and_drf_starts_them(full_engine):
+    assert played(RIVALS, full_engine=full_engine) == ("a and 1 other job", 0)
+    assert played(RIVALS, policy="drf", full_engine=full_engine) == (None, 2)
+
+
+@on_both_paths
+@pytest.mark.parametrize(
+    "jobs, nodes, named",
+    [
+        ([gang("a", "vision", 12), gang("b", "speech", 12)], "1x8gpu", None),
+        ([gang("a", "vision", 15), gang("b", "speech", 15)], "2x8gpu", None),  # a node holds only one pod of 5 GPUs
+        ([gang("a", "vision", 12), gang("b", "speech")], "1x8gpu", "b"),
+    ],
+)
+def test_a_job_that_is_too_large_is_not_named(jobs, nodes, named, full_engine):
+    assert played(jobs, nodes, full_engine=full_engine) == (named, 0)
+
+
+@on_both_paths
+def test_a_job_above_its_queues_capability_is_not_named(full_engine):
+    queues = [Queue("vision", capability={GPU: 5 * 10**9}), Queue("speech", guarantee={GPU: 10**9})]
+    assert played(RIVALS, queues=queues, full_engine=full_engine) == ("b", 0)
+
+
+@on_both_paths
+@pytest.mark.parametrize("until, named", [("30m", None), ("2h", "a and 1 other job")])
+def test_nothing_is_named_while_a_job_will_still_end(until, named, full_engine):
+    jobs = [gang("small", "vision", 1, 1), *RIVALS]
+    assert played(jobs, until=until, full_engine=full_engine) == (named, 1)
+
+
+def tree(queue):
+    """Three children of 3 GPUs, of which two must run."""
+    yield make_composite_pod_group(queue).min_group_count(2).annotation(QUEUE_NAME, queue).obj()
+    for child in (f"{queue}-{number}" for number in range(3)):
+        yield make_pod_group(child).min_count(1).parent(queue).obj()
+        yield make_pod(child).requests(gpu=3).in_group(child).obj()
+
+
+@pytest.mark.parametrize("retry", ["on-release", "backoff"])
+@pytest.mark.parametrize("service, named", [(1, "vision and 1 other job"), (3, None)])
+def test_a_tree_counts_with_its_minimum_beside_what_runs_for_ever(service, named, retry):
+    present = [make_node("n").capacity(gpu=8, pods=110).obj(), make_pod("web").requests(gpu=service).node("n").obj()]
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": [*present, *tree("vision"), *tree("speech")]}]
+    assert played(events, None, queues=[Queue("vision"), Queue("speech")], retry=retry)[0] == named
