@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cache
+from itertools import zip_longest
 from random import Random
 from typing import Any
 from zlib import crc32
@@ -19,6 +20,7 @@ from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.backfill import missing_pods
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup, Queue
@@ -231,5 +233,9 @@ def _naive_head(order: FairOrder, active: FairTenants, core: Scheduler) -> Entit
 def _next_request(order: FairOrder, entity: Entity, core: Scheduler) -> Vector:
     if isinstance(entity, QueuedPodInfo):
         return order.accounts.vector(entity.pod)
-    ordered = entity.ordered(core.world.forest.tree(entity.key))
-    return order.accounts.vector(next(iter(ordered.values()))[0].pod)
+    forest = core.world.forest
+    tree = forest.tree(entity.key)
+    requests = [order.accounts.vector(info.pod) for infos in entity.ordered(tree).values() for info in infos]
+    if max(1, missing_pods(tree, forest)) >= len(requests):
+        return requests[0]
+    return tuple(min(amounts) for amounts in zip_longest(*requests, fillvalue=0))  # any of them may be the one to start

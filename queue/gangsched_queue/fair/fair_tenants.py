@@ -17,15 +17,15 @@ from attrs import define, field
 from gangsched_framework.accounting.account import Moved
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.fair_order import FairOrder, Key
-from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.entities import Entity, member_order
+from gangsched_queue.entities import Entity
+from gangsched_queue.fair.least_request import least_request_of
 from gangsched_queue.fair.tenant_order import tenant_order_for
 from gangsched_queue.stores.entity_heap import EntityHeap, HeapEntry
 
 _Request = tuple[Vector, int]
-"""The request of the next pod, and the priority of its entity."""
+"""The least request of the next pod, and the priority of its entity."""
 
 
 @define(eq=False)
@@ -274,18 +274,7 @@ class FairTenants:
                 del self._tenants[tenant.name]
 
     def _requested(self, entity: Entity) -> Vector:
-        """The request of the entity's next pod. For a tree, that is the first pod that its cycle would try."""
-        if isinstance(entity, QueuedPodInfo):
-            return self._order.accounts.vector(entity.pod)
-        leaf = min(entity.by_leaf, key=self._forest.position) if len(entity.by_leaf) > 1 else next(iter(entity.by_leaf))
-        members = entity.by_leaf[leaf].values()
-        pod = next(iter(members)).pod
-        spec = pod.spec
-        for info in members:
-            if info.pod.spec is not spec:  # the members differ, so their order matters
-                pod = min(members, key=member_order).pod
-                break
-        return self._order.accounts.vector(pod)
+        return least_request_of(entity, self._forest, self._order.accounts, whole_minimum=False)
 
     def _check(self) -> None:
         """Assert that every cached key, class and position is up to date (tests only)."""

@@ -8,17 +8,16 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable
-from functools import reduce
 from typing import NamedTuple
 
 import numpy as np
 
-from gangsched_framework.accounting.vectors import Vector, plus
-from gangsched_framework.backfill import JobShape, missing_pods, shape_of_job
+from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.backfill import JobShape, shape_of_job
 from gangsched_framework.fair_order import FairOrder, Key
-from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
+from gangsched_queue.fair.least_request import least_request_of, missing_of
 
 Entry = tuple[Key, int, Entity]
 """A job's sort key, its sequence number to break ties, and the job."""
@@ -47,12 +46,7 @@ class Traits(NamedTuple):
         missing = missing_of(entity, forest)
         minimum = max(1, missing)
         started = not missing
-        request: Vector = ()
-        if fair is not None:
-            vectors = [fair.accounts.vector(pod) for pod in pods]
-            if minimum < len(pods):
-                vectors = [tuple(minimum * min(amounts) for amounts in zip(*vectors, strict=False))]
-            request = reduce(plus, vectors)
+        request = () if fair is None else least_request_of(entity, forest, fair.accounts, whole_minimum=True)
         new = not entity.unschedulable_count or entity.consecutive_errors > 0 or minimum > len(pods)
         return Traits(
             shape_of_job(entity.key, pods, missing, entity.priority, forest),
@@ -62,11 +56,6 @@ class Traits(NamedTuple):
             not started and not entity.set_aside,
             entity.awaits_release,
         )
-
-
-def missing_of(entity: Entity, forest: Forest) -> int:
-    """The fewest further pods with which a job reaches its minimum."""
-    return 1 if isinstance(entity, QueuedPodInfo) else missing_pods(forest.tree(entity.key), forest)
 
 
 class Lane:
