@@ -67,12 +67,11 @@ class Framework:
         self.registrations = run_queueing.registrations_of(list(self.plugins.values()))
         sort = self._at("queueSort")
         tiers = _dynamic_tiers(sort)
-        preempts = self._preempts_within_limits(tiers)
         self.key_watch: KeyWatch | None = None
         """Knows whether a user's queue order reads the clock or a custom kind; None for the in-tree orders."""
         if isinstance(handle.clock, WatchedClock):
             self.key_watch = KeyWatch(handle.clock, handle.gpu_seconds, declared_kinds(sort))
-        self.fair_order = FairOrder(handle.accounts, tiers, preempts, self.key_watch) if tiers else None
+        self.fair_order = self._fair_order_of(tiers, registry) if tiers else None
         """The dynamic form of queueSort; None if the profile uses the static form."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest
         """The sort key of activeQ. Under a dynamic queueSort, this key only puts the longest-waiting entity first."""
@@ -126,15 +125,18 @@ class Framework:
                     category_of(plugin)  # raises for an unknown category
                     self.plugins[ref.name] = self.own_plugins[ref.name] = plugin
 
-    def _preempts_within_limits(self, tiers: Sequence[Any]) -> bool:
-        """Return whether a PostFilter plugin may evict pods, and PreFilter enforces each limit of the queue order.
+    def _fair_order_of(self, tiers: Sequence[Any], registry: Registry) -> FairOrder:
+        """Combine the dynamic queueSort plugins. Those that have a method ``refuses`` set a limit.
 
-        ``tiers`` are the dynamic queueSort plugins. Those that have a method ``refuses`` set a limit.
+        A plugin that is disabled at PreFilter keeps its order, and loses its limit. One that has no PreFilter keeps its
+        limit, and only the queue checks it. No job may then be popped beyond that limit in order to preempt.
         """
         checked = {plugin.name for plugin in self._at("preFilter")}
-        enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
+        unchecked = [plugin.name for plugin in tiers if hasattr(plugin, "refuses") and plugin.name not in checked]
+        without_limit = [name for name in unchecked if registry.implements(name, "preFilter")]
         post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
-        return enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
+        preempts = without_limit == unchecked and any(getattr(plugin, "evicts", True) for plugin in post_filters)
+        return FairOrder(self._handle.accounts, tiers, preempts, self.key_watch, without_limit)
 
     def _at(self, point: str) -> tuple[Any, ...]:
         """The plugins to call at a point. A plugin that declares itself inert there is left out."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.accounting.vectors import Vector, written_amounts
 from gangsched_framework.amount_text import natural_number
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.volcano.reasons import natural
@@ -39,6 +39,15 @@ class Book:
     def padded(self, vector: Vector) -> list[float]:
         """A vector with an amount for every resource."""
         return [*vector, *[0] * (len(self.accounts.names) - len(vector))]
+
+    def beyond_guarantees(self, tenant: str) -> dict[str, list[float]]:
+        """What the tenant holds beyond its guarantee, under its own name; nothing if it has no guarantee."""
+        account = self.accounts.tenants.get(tenant)
+        if account is None or account.queue is None or not account.queue.guarantee:
+            return {}
+        guarantee = written_amounts(account.queue.guarantee)
+        held = zip(self.accounts.names, self.padded(account.allocated), strict=True)
+        return {tenant: [amount - guarantee.get(name, 0) for name, amount in held]}
 
     def jobs_holding(self) -> dict[EntityKey, None]:
         """Jobs with anything allocated."""

@@ -96,6 +96,17 @@ class CapacityBook(Book):
                     return f"queue {each.name}: {name} {shown[0]} would exceed capability {shown[1]}"
         return ""
 
+    def beyond_guarantees(self, tenant: str) -> dict[str, list[float]]:
+        """What the tenant, and each ancestor that has a guarantee, holds beyond its own."""
+        branch = self.branches().get(tenant)
+        if branch is None or not self.hierarchical or self._not_ready:
+            return super().beyond_guarantees(tenant)
+        return {
+            each.name: [each.demand.allocated.get(name) - each.guarantee.get(name) for name in self.accounts.names]
+            for each in branch.path()
+            if each.guarantee.names()
+        }
+
     def sates(self, tenant: TenantAccount) -> bool:
         """Always False: a quota does not depend on the tenant's request, so it may not cover that request."""
         return False

@@ -34,6 +34,8 @@ class Capacity:
         """Updates the quotas, and marks the affected tenants as moved."""
         self.refuses = self.book.beyond
         """Says why a request would exceed the real capability of the tenant or an ancestor, by committed amounts."""
+        self.beyond_guarantees = self.book.beyond_guarantees
+        """Says how much preemption may take from a tenant."""
         self.clears = self._gate.clears
         self.rests_on = self._gate.rests_on
         self.events_to_register = self._gate.events

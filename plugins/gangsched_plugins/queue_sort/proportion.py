@@ -36,6 +36,8 @@ class Proportion:
         """Gives a reason if the tenant has used up everything that it deserves."""
         self.refuses = self.book.beyond
         """Gives a reason if a request would exceed what the tenant deserves, by committed amounts."""
+        self.beyond_guarantees = self.book.beyond_guarantees
+        """Says how much preemption may take from a tenant."""
         self.clears = self._gate.clears
         self.rests_on = self._gate.rests_on
         self.events_to_register = self._gate.events

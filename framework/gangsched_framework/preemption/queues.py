@@ -1,0 +1,51 @@
+"""What preemption by priority may take from other queues, under a fair sort that honours guarantees."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import reduce
+
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.fair_order import FairOrder, GuaranteePlugin
+from gangsched_framework.handle import PluginRunner
+from gangsched_framework.preemption.rule import PreemptionUnit
+
+
+class KeepsGuarantees:
+    """A rule of preemption that takes no other queue below its guarantee. Within its own queue, a job may evict all."""
+
+    def __init__(self, accounts: Accounts, sort: GuaranteePlugin) -> None:
+        self._accounts = accounts
+        self._sort = sort
+
+    @staticmethod
+    def of(framework: PluginRunner) -> KeepsGuarantees | None:
+        """Return the rule for a profile, or None if no guarantee applies. The search then stays as upstream's."""
+        order: FairOrder | None = getattr(framework, "fair_order", None)
+        if order is None or order.guarantor is None:
+            return None
+        if not any(tenant.queue and tenant.queue.guarantee for tenant in order.accounts.tenants.values()):
+            return None
+        return KeepsGuarantees(order.accounts, order.guarantor)
+
+    def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterator[PreemptionUnit]:
+        """Yield the units that may all be evicted together, the least important first."""
+        accounts = self._accounts
+        # What a job takes within its own queue, or below a common parent, stays in that queue.
+        exempt = self._sort.beyond_guarantees(accounts.tenant_name(preemptor.pods[0]) or "")
+        taken: dict[str, Vector] = {}
+        for unit in running:
+            counted = [pod for pod in unit.pods if accounts.is_placed(pod.key)]  # a terminating pod is lost already
+            job = accounts.job_of(counted[0].key) if counted else None
+            spare = {} if job is None else self._sort.beyond_guarantees(job.tenant.name)
+            request: Vector = reduce(plus, map(accounts.vector, counted), ())
+            with_unit = {queue: plus(taken.get(queue, ()), request) for queue in spare if queue not in exempt}
+            if all(_is_within(lost, spare[queue]) for queue, lost in with_unit.items()):
+                taken |= with_unit
+                yield unit
+
+
+def _is_within(lost: Vector, spare: Sequence[float]) -> bool:
+    """A queue that is below its guarantee of one resource may still lose pods that do not use that resource."""
+    return all(amount <= most for amount, most in zip(lost, spare, strict=False) if amount)
