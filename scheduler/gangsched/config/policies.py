@@ -101,4 +101,9 @@ def _with_preset(profile: Profile, policy: str, registry: Registry, origins: dic
     if origins.get(strategy) == "default":  # a strategy that the user wrote stays
         args[names.NODE_RESOURCES_FIT] = {**args[names.NODE_RESOURCES_FIT], "scoringStrategy": _PACK}
         origins[strategy] = origin
+    mode = f"{prefix}.args.{names.HDRF}.mode"
+    if names.HDRF in POLICIES[policy].plugins and origins.get(mode, "default") == "default":
+        # In Volcano's mode, which is the plugin's default, a queue starves in the H-DRF paper's own example.
+        args[names.HDRF] = {**args.get(names.HDRF, {}), "mode": "paper"}
+        origins[mode] = origin
     return evolve(profile, points=points, args=args)
