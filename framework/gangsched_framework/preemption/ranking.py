@@ -17,6 +17,8 @@ RankNodes = Callable[[Sequence[NodeInfo], Iterable[str]], Sequence[Sequence[Node
 """Takes nodes, and the names of those that earlier pods of the trial have taken. Returns ranks of nodes, best first."""
 RANK_NODES = "DefaultPreemption/rankNodes"
 """The key under which a PodGroupPostFilter plugin offers a ``RankNodes`` in the state, while it calls ``schedule``."""
+ONE_TURN = "Reclaim/oneTurn"
+"""While the state holds True under this key, ``schedule`` places only the tree's minimum, or else its next turn."""
 
 _KINDS = (POD, POD_GROUP, COMPOSITE_POD_GROUP)
 """The cheapest first. A member that is evicted alone counts as a pod."""

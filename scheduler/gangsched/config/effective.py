@@ -13,6 +13,7 @@ from gangsched.config.load import ConfigSource
 from gangsched.config.model import Overrides
 from gangsched.config.plugin_arguments import PluginArguments, argument_texts, with_arguments
 from gangsched.config.policies import with_policy
+from gangsched.config.turns import doubts_about_turns, with_default_evaluation
 from gangsched.config.user_plugins import enable_supplied
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.registry import Registry
@@ -43,9 +44,10 @@ def effective_config(
     as_written, config = config, with_policy(config, policy, retry, registry)
     config = enable_supplied(evolve(config, gates=gates), registry)
     config = with_arguments(config, registry, plugin_args)
-    idle = [*replaced_by_preset(as_written, config, registry)]
+    given = Overrides(policy, retry, check_choices(group_scheduling or {}), argument_texts(plugin_args))
+    config = with_default_evaluation(override(config, given.group_scheduling), registry)
+    idle = [*replaced_by_preset(as_written, config, registry), *doubts_about_turns(config, registry)]
     idle += idle_behind_kueue(config, registry) if config.queues_in_kueue else ()
     if idle:
         config = evolve(config, warnings=tuple(dict.fromkeys((*config.warnings, *idle))))
-    given = Overrides(policy, retry, check_choices(group_scheduling or {}), argument_texts(plugin_args))
-    return evolve(override(config, given.group_scheduling), overrides=(config.overrides or Overrides()).then(given))
+    return evolve(config, overrides=(config.overrides or Overrides()).then(given))

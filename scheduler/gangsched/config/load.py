@@ -24,6 +24,7 @@ from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import PRESET_PLUGINS
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
 from gangsched.config.scheduler_plugins import left_out_text, with_group_preemption, without_scheduler_plugins
+from gangsched.config.turns import with_default_evaluation
 from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.config.volcano import VolcanoReader, is_volcano
@@ -117,7 +118,7 @@ def _kube_config(
 ) -> SchedulerConfig:
     """Each profile's ``not_modelled`` names what was left out of it."""
     document, left_out = without_scheduler_plugins(with_group_preemption(written, registry), registry)
-    config = _Builder(document, gates, registry).config(node_order)
+    config = with_default_evaluation(_Builder(document, gates, registry).config(node_order), registry)
     if left_out:
         pairs = zip(config.profiles, left_out, strict=True)
         config = evolve(config, profiles=tuple(evolve(profile, not_modelled=own) for profile, own in pairs))

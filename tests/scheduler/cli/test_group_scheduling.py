@@ -124,7 +124,7 @@ BAD = {
     "no name": ("=x", 'unknown field "groupScheduling."'),
     "an unknown value": (
         "evaluation=double",
-        'groupScheduling.evaluation: found the text "double", but expected greedy or doubleRun',
+        'groupScheduling.evaluation: found the text "double", but expected greedy, doubleRun or turns',
     ),
     "no value": (
         "childOrder=",
@@ -136,7 +136,7 @@ BAD = {
     ),
     "true for a word": (
         "evaluation=true",
-        "groupScheduling.evaluation: found true, but expected greedy or doubleRun",
+        "groupScheduling.evaluation: found true, but expected greedy, doubleRun or turns",
     ),
     "a line break": ("a\nb=1", 'unknown field "groupScheduling.a\\nb"'),
 }

@@ -94,7 +94,7 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     ),
     "a list for a choice": (
         TOP + "groupScheduling:\n  evaluation: [greedy]",
-        ":4: groupScheduling.evaluation: found a list, but expected greedy or doubleRun",
+        ":4: groupScheduling.evaluation: found a list, but expected greedy, doubleRun or turns",
     ),
     "text for the choices": (
         TOP + "groupScheduling: doubleRun",

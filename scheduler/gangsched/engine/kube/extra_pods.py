@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from gangsched.engine.model.results import GroupResult
+from gangsched.engine.model.results import NEXT_TURN, GroupResult
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey
@@ -19,7 +19,14 @@ def want_room(result: GroupResult, waiting: Mapping[EntityKey, Sequence[QueuedPo
     """
     if not result.ok or result.info.group.minimum is None or not _satisfied(result.info, forest):
         return False
-    return len(result.placed()) < sum(map(len, waiting.values()))
+    return len(result.placed()) < sum(map(len, waiting.values())) and not _has_next_turn(result)
+
+
+def _has_next_turn(result: GroupResult) -> bool:
+    """Whether the turn ended before all pods were tried. The others may then find nodes without any eviction."""
+    if result.status is NEXT_TURN or (result.pods and result.pods[-1].status is NEXT_TURN):
+        return True
+    return any(map(_has_next_turn, result.children))
 
 
 def _satisfied(tree: PodGroupInfo, forest: Forest) -> bool:

@@ -27,8 +27,9 @@ from gangsched.engine.kube.extra_pods import want_room
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.kube.reconcile import TreeError, reconcile, validate
+from gangsched.engine.kube.turns import take_turn
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
-from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, Leaves, Refusal
+from gangsched.engine.model.results import NEXT_TURN, NOMINATION_CLEARED, Failure, GroupResult, Leaves, Refusal
 from gangsched.engine.placing.commit import Preemptor
 from gangsched.engine.placing.ranked import RankedAlgorithm
 from gangsched.engine.placing.seam import ORACLE, Simulation
@@ -39,7 +40,7 @@ from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Assignment
 from gangsched_framework.preemption.guard import NOT_CACHED
-from gangsched_framework.preemption.ranking import RANK_NODES
+from gangsched_framework.preemption.ranking import ONE_TURN, RANK_NODES
 from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulable
 from gangsched_framework.values import value
 
@@ -154,6 +155,8 @@ class GroupCycle:
 
         state = PodGroupCycleState()
         result = algorithm.run_root(tree, leaves, state)
+        if algorithm.takes_turns:
+            result = take_turn(algorithm, result, leaves, START)
         if context.log.on:
             self._log("decided", root=result.status.code.value, reason=result.status.message)
         if context.trace.on:
@@ -256,7 +259,8 @@ class GroupCycle:
         waits_at_permit = bool(context.committer.waiting.by_uid) and self._waits_at_permit()
         for info in tree.walk():
             status = final.groups.after[info.key]
-            if not (status.ok and waits_at_permit):  # ``Permits`` marks such a group when the waits have ended
+            # ``Permits`` marks a group that waits at Permit when the waits have ended.
+            if status is not NEXT_TURN and not (status.ok and waits_at_permit):
                 context.committer.write_group(info.group, status)
             verdicts[info.key] = GroupVerdict(status, waiting_on_preemption)
         if context.log.on:
@@ -305,7 +309,8 @@ class GroupCycle:
         """Run the algorithm again and revert it. Upstream: the ``PodGroupSchedulingFunc`` that ``podGroupCycle`` makes.
 
         A PodGroupPostFilter plugin calls this after it has removed victims from the snapshot. The run counts as a
-        success only if it places more than ``more_than`` pods.
+        success only if it places more than ``more_than`` pods. If the plugin has written ``ONE_TURN``, the run places
+        only the minimum, or else the next turn.
         """
         transaction = evolve(attempt.transaction, prepare=True)
         mark = self.context.snapshot.mark()
@@ -317,10 +322,13 @@ class GroupCycle:
             transaction.accelerator = ORACLE  # an accelerator chooses by scores alone
         algorithm = PodGroupAlgorithm(transaction, self.context.groups)
         result = algorithm.run_root(attempt.tree, attempt.leaves, PodGroupCycleState())
+        is_one_turn = bool(state.read(ONE_TURN))
+        if is_one_turn:
+            result = take_turn(algorithm, result, attempt.leaves, mark, for_victims=True)
         transaction.revert(mark)
         if result.ok and len(result.placed()) <= more_than:
             return RootAttempt(unschedulable("no further pod would find a node"), (), ())
-        found = result.found()
+        found = result.placed() if is_one_turn else result.found()
         assignments = tuple(Assignment(each.info.pod, each.node) for each in found)
         return RootAttempt(result.status, assignments, tuple(each.state for each in found))
 

@@ -13,12 +13,15 @@ from collections.abc import Sequence
 
 from attrs import define, field
 
+from gangsched.engine.kube.extent import ALL_MINIMUMS_FIRST, DOUBLE_RUN, EVERYTHING, Extent
 from gangsched.engine.kube.min_resources import min_resources_refusal
+from gangsched.engine.kube.optional import may_starve_a_sibling
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, PlacementSearch, infeasible, refusal_within
-from gangsched.engine.model.results import GroupResult, Leaves, PodOutcome
+from gangsched.engine.model.results import NEXT_TURN, GroupResult, Leaves, PodOutcome
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched.engine.placing.seam import ORACLE
 from gangsched.engine.placing.transaction import START, Transaction
+from gangsched_framework.backfill import missing_pods
 from gangsched_framework.cycle_state import PlacementCycleState, PodGroupCycleState
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.placement import Progress
@@ -40,33 +43,46 @@ class PodGroupAlgorithm:
     choices: GroupScheduling
     _leaves: Leaves = field(factory=dict)
     """The queued pods of the tree that is being evaluated."""
-    _minimum_only: bool = False
-    """True in the first pass of ``doubleRun``: each group stops as soon as it has its minimum."""
+    _extent: Extent = EVERYTHING
+    """How far the present pass goes."""
     _skip_checks: bool = False
     """An accelerator: True if PlacementFeasible need not run after a step that succeeded, unless it is the last step.
     For the plain algorithm, read it as False."""
     _can_skip_checks: bool = field(init=False)
     """Whether the plugins declare that a successful step never stops a group (``declarations.KeepsToPlacement``)."""
+    takes_turns: bool = field(init=False)
+    """Whether ``evaluation`` is ``turns``, and the queue has a fair sort that can give the turns."""
 
     def __attrs_post_init__(self) -> None:
-        promised = self.transaction.framework.capabilities.goes_on_when_placed
+        framework = self.transaction.framework
+        promised = framework.capabilities.goes_on_when_placed
         self._can_skip_checks = promised and self.choices.pre_check and self.transaction.accelerator is not ORACLE
+        self.takes_turns = self.choices.evaluation == "turns" and framework.fair_order is not None
 
     def run_root(self, tree: PodGroupInfo, leaves: Leaves, state: PodGroupCycleState) -> GroupResult:
         """Evaluate the whole tree. Upstream: ``runRootSchedulingAlgorithm``.
 
         Upstream always reverts at the end, and assumes the pods again to bind them. Here they stay assumed.
         """
-        if tree.group.min_resources is not None and (
-            refusal := min_resources_refusal(tree.group, self.transaction.snapshot)
-        ):
+        snapshot = self.transaction.snapshot
+        if tree.group.min_resources is not None and (refusal := min_resources_refusal(tree.group, snapshot)):
             return GroupResult(tree, refusal)
+        result = self.walk(tree, leaves, state, DOUBLE_RUN if self.choices.evaluation == "doubleRun" else EVERYTHING)
+        if self.takes_turns and result.status.rejected and may_starve_a_sibling(tree, leaves, snapshot.forest):
+            self.transaction.trace.add("pass", tree.key, "again, with the minimums first")
+            again = self.walk(tree, leaves, PodGroupCycleState(), ALL_MINIMUMS_FIRST)
+            if again.ok:
+                return again
+        return result
+
+    def walk(self, tree: PodGroupInfo, leaves: Leaves, state: PodGroupCycleState, extent: Extent) -> GroupResult:
+        """Walk the tree as far as ``extent`` says. If the root fails, no pod stays assumed."""
         self._leaves = leaves
-        self._begin_pass(self.choices.evaluation == "doubleRun")
-        mark = self.transaction.snapshot.mark() if self._minimum_only else START
+        self._begin_pass(extent)
+        mark = self.transaction.snapshot.mark() if extent.stops_at_minimum else START
         result = self._evaluate(tree, state)
-        if self._minimum_only and result.ok:
-            self._begin_pass(False)
+        if extent.stops_at_minimum and result.ok:
+            self._begin_pass(extent.second_pass())
             self.transaction.trace.add("pass", tree.key, "second: what is left, beside the minimum")
             self._fill(result, state)
             if not result.ok:
@@ -76,10 +92,10 @@ class PodGroupAlgorithm:
             result.status = unschedulable(GROUP_UNSCHEDULABLE)
         return result
 
-    def _begin_pass(self, minimum_only: bool) -> None:
-        self._minimum_only = minimum_only
-        # The first pass has to see when the minimum is met, and a trace must show every PlacementFeasible call.
-        self._skip_checks = self._can_skip_checks and not (minimum_only or self.transaction.trace.on)
+    def _begin_pass(self, extent: Extent) -> None:
+        self._extent = extent
+        # A pass that stops at the minimum has to see when it is met, and a trace must show every PlacementFeasible.
+        self._skip_checks = self._can_skip_checks and not (extent.stops_at_minimum or self.transaction.trace.on)
 
     def _evaluate(self, group: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
         """Evaluate a group in the best of its placements. Upstream: ``podGroupSchedulingRecursiveAlgorithm``.
@@ -96,10 +112,13 @@ class PodGroupAlgorithm:
         placements, status = framework.run_generate_placements(state, group, parent)
         if status is not None:
             return GroupResult(group, status)
+        if len(placements) > 1:
+            placements = self._extent.among(group.key, placements)
         if len(placements) != 1:
             search = PlacementSearch(transaction, framework, group, self._leaves, state, placements, self._in_placement)
             # The accelerator cannot stop at the minimum, nor return the cycle states that preemption needs.
-            return search.run(ORACLE if self._minimum_only or transaction.prepare else transaction.accelerator)
+            is_plain = self._extent.stops_at_minimum or transaction.prepare
+            return search.run(ORACLE if is_plain else transaction.accelerator)
         placement = placements[0]  # a single placement needs no comparison, so evaluate it directly
         if transaction.trace.on:
             transaction.trace.add("placement", group.key, placement.name)
@@ -138,7 +157,7 @@ class PodGroupAlgorithm:
         if _stops(verdict):
             result.status = _rejected_before_first_pod(verdict)
             return result
-        while remaining and not (self._minimum_only and verdict.code is _SUCCESS):
+        while remaining and not (self._extent.stops_at_minimum and verdict.code is _SUCCESS):
             tried = self._place_next(result, pods, state, in_bulk=self._skip_checks)
             remaining -= len(tried)
             if tried[-1].status is None:
@@ -180,7 +199,7 @@ class PodGroupAlgorithm:
         result = GroupResult(group, SUCCESS)
         verdict = self._check_before(group, state, remaining, scheduled)
         for child in group.children:
-            if _stops(verdict) or (self._minimum_only and verdict.code is _SUCCESS):
+            if _stops(verdict) or (self._extent.stops_at_minimum and verdict.code is _SUCCESS):
                 break
             answer = self._evaluate(child, PodGroupCycleState(state))
             if answer.status.code is _ERROR:
@@ -196,7 +215,7 @@ class PodGroupAlgorithm:
         result.status = _final(verdict)
         return result
 
-    # --- the second pass (evaluation: doubleRun), which upstream lacks ------------------------------------------------
+    # --- the second pass (evaluation: doubleRun or turns), which upstream lacks ---------------------------------------
 
     def _fill(self, result: GroupResult, state: PodGroupCycleState) -> None:
         """Place a group's pods beyond its minimum, in the placement that the first pass chose.
@@ -218,14 +237,17 @@ class PodGroupAlgorithm:
     def _fill_leaf(self, result: GroupResult, state: PlacementCycleState) -> None:
         pods = self._leaves.get(result.info.key, ())
         while len(result.pods) < len(pods) and result.ok:
-            self._place_next(result, pods, state)
+            if self._extent.is_over(result.info.key):
+                result.pods += [PodOutcome(info, status=NEXT_TURN) for info in pods[len(result.pods) :]]
+            else:
+                self._place_next(result, pods, state)
 
     def _fill_composite(self, result: GroupResult, state: PlacementCycleState) -> None:
         """Fill the children that succeeded in the first pass, and evaluate those that it did not reach."""
         tried = len(result.children)
         for at, child in enumerate(result.info.children):
             if at >= tried:
-                result.children.append(self._evaluate(child, PodGroupCycleState(state)))
+                result.children.append(self._add_child(result.info, child, PodGroupCycleState(state)))
             elif result.children[at].ok:
                 self._fill(result.children[at], PodGroupCycleState(state))
             answer = result.children[at]
@@ -235,15 +257,24 @@ class PodGroupAlgorithm:
                 return
             result.any_scheduled = result.any_scheduled or (answer.ok and answer.any_scheduled)
 
+    def _add_child(self, parent: PodGroupInfo, child: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
+        """Evaluate a child that its parent's minimum did not need. One that runs keeps its Success after a turn."""
+        if self._extent.is_over(parent.key) and missing_pods(child, self.transaction.snapshot.forest):
+            return GroupResult(child, NEXT_TURN)
+        answer = self._evaluate(child, state)
+        if answer.ok and self._extent.stops_at_minimum:
+            self._fill(answer, state)
+        return answer
+
     # --- PlacementFeasible --------------------------------------------------------------------------------------------
 
     def _check_before(self, group: PodGroupInfo, state: PlacementCycleState, count: int, scheduled: int) -> Status:
         """Run PlacementFeasible before the first pod or child, unless ``preCheck`` is off.
 
-        It always runs for an empty group, which gets no later check. It also runs in the first pass of ``doubleRun``,
+        It always runs for an empty group, which gets no later check. It also runs in a pass that stops at the minimum,
         where a group that already has its minimum must place no pod.
         """
-        if self.choices.pre_check or self._minimum_only or not count:
+        if self.choices.pre_check or self._extent.stops_at_minimum or not count:
             return self._feasible(group, state, count, scheduled)
         return SUCCESS
 

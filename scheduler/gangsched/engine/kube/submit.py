@@ -19,7 +19,7 @@ from gangsched.engine.model.decisions import (
 )
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.report import PodVerdict, Refused
-from gangsched.engine.model.results import Failure, PodOutcome
+from gangsched.engine.model.results import NEXT_TURN, Failure, PodOutcome
 from gangsched.engine.placing.commit import Committer
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.events import Action, ClusterEvent, Resource
@@ -138,7 +138,11 @@ class Submitter:
         return outcome
 
     def fail(self, info: QueuedPodInfo, failure: Failure) -> Refused:
-        """Requeue the pod, and write its event and condition. Upstream: ``handleSchedulingFailure``."""
+        """Requeue the pod, and write its event and condition. Upstream: ``handleSchedulingFailure``.
+
+        A pod that only waits for its job's next turn has not failed, so it gets neither.
+        """
+        is_failure = failure.status is not NEXT_TURN
         described = self._described
         if described is None or described.failure is not failure:
             described = self._described = _Described.of(failure)
@@ -152,7 +156,8 @@ class Submitter:
         current = self.world.pods.get(key)
         if current is None:  # deleted during its cycle
             queue.done(pod.uid)
-            emit(RecordEvent("Warning", "FailedScheduling", key, described.note))
+            if is_failure:
+                emit(RecordEvent("Warning", "FailedScheduling", key, described.note))
             return described.verdict
         if current is not pod and current.uid != pod.uid:
             queue.done(pod.uid)  # a new pod has taken its name, so nothing is written
@@ -166,8 +171,9 @@ class Submitter:
             queue.add_unschedulable(info)
             if nominate or self.world.nominator.node_of or (nominate is None and old.nominated_node_name):
                 self.world.nominator.add(current, nominate)
-        emit(RecordEvent("Warning", "FailedScheduling", key, described.note))
-        self.committer.write_pod(current, failure)
+        if is_failure:
+            emit(RecordEvent("Warning", "FailedScheduling", key, described.note))
+            self.committer.write_pod(current, failure)
         if info.unschedulable_plugins is described.unschedulable:
             return described.verdict
         # PreEnqueue gated the pod during the requeue, which added a rejector.

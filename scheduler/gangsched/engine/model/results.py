@@ -18,6 +18,8 @@ Leaves = Mapping[EntityKey, Sequence[QueuedPodInfo]]
 """The queued pods of each leaf of a tree, in the order they are tried."""
 
 NOMINATION_CLEARED = ""
+NEXT_TURN = Status(Code.PENDING, ("waits for its job's next turn",))
+"""The status of a pod or group that was not tried, because the turn was over. It gets no event and no condition."""
 
 
 @define(eq=False)

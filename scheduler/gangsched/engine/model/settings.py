@@ -20,7 +20,7 @@ BASE_GATES = {
 Retry = Literal["backoff", "on-release"]
 """What brings a rejected job back: its timer, as in kube-scheduler, or a release of resources."""
 
-Evaluation = Literal["greedy", "doubleRun"]
+Evaluation = Literal["greedy", "doubleRun", "turns"]
 ChildOrder = Literal["name", "creation", "smallest", "hardest"]
 ExtraPodPreemption = Literal["nonePlaced", "anyFailed"]
 
@@ -30,7 +30,8 @@ class GroupScheduling:
     """What upstream still debates about groups (KEP-6012, KEP-4671). The defaults are today's rules.
 
     Attributes:
-        evaluation: ``doubleRun`` places every minimum of the tree before the first extra pod.
+        evaluation: ``doubleRun`` places every minimum of the tree before the first extra pod. With ``turns``, the
+            default under a fair sort, a job adds its extra pods and children in turns with the other waiting jobs.
         child_order: By name, by creation as v1.37.2 does, the fewest waiting pods first, or the hardest to place first.
         pre_check: Run PlacementFeasible before the first child, too.
         extra_pod_preemption: When a tree that has its minimum preempts for more pods. With ``nonePlaced``, it does if

@@ -23,6 +23,7 @@ from gangsched.engine.model.decisions import (
     SetGroupCondition,
 )
 from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.results import NEXT_TURN
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
 from gangsched.live.client.clock import Clock, Timers
@@ -221,7 +222,7 @@ class LiveHost:
         # Upstream keeps the nominations of members that it did not try, although their gang can no longer use them.
         hopeless = report.groups and not any(group.waiting_on_preemption for group in report.groups.values())
         for pod, verdict in report.pods.items():
-            if verdict.status is not None:
+            if verdict.status is not None and verdict.status is not NEXT_TURN:
                 self._count("unschedulable" if verdict.status.rejected else "error", began)
                 if hopeless:
                     self._clear_nomination(cache.refs[Key("Pod", pod)])
