@@ -39,8 +39,8 @@ class Outcome:
     ``complete`` is False if the time limit stopped the run, and ``progress`` is then the fraction of its pods that it
     had finished. ``bindings`` has each pod's node, for the comparison with the oracle.
 
-    ``groups_per_second`` counts each PodGroup of the attempted pods once. ``cycle_seconds`` has the wall time of each
-    cycle, which includes applying its decisions.
+    ``groups_per_second`` counts each PodGroup of those ``pods`` once, whether it was placed or not. ``cycle_seconds``
+    has the wall time of each cycle, which includes applying its decisions. ``evicted`` has each victim's preemptor.
     """
 
     pods: int
@@ -51,6 +51,7 @@ class Outcome:
     progress: float = 1.0
     groups_per_second: float = 0.0
     cycle_seconds: Sequence[float] = field(default=(), repr=False)
+    evicted: Mapping[str, str] = field(factory=dict)
 
 
 class Trial(Protocol):

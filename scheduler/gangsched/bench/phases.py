@@ -56,13 +56,22 @@ class _TimeIsUp(Exception):
 class PhasedTrial:
     """Runs the leading untimed phases when it is built, and the rest in ``run``.
 
-    Figures are per pod of ``measured`` that a timed phase attempted. A ``timer`` must be the one that made ``engine``.
+    Figures are per pod of ``measured``, tried or not, so that equal work has an equal divisor under every policy. With
+    ``only_attempted``, or if the limit stops the run, they count only those that a timed phase attempted. A ``timer``
+    must be the one that made ``engine``.
     """
 
     def __init__(
-        self, engine: Engine, phases: Sequence[Phase], measured: frozenset[str], timer: PluginTimer | None = None
+        self,
+        engine: Engine,
+        phases: Sequence[Phase],
+        measured: frozenset[str],
+        timer: PluginTimer | None = None,
+        *,
+        only_attempted: bool = False,
     ) -> None:
         self._timer = timer
+        self._only_attempted = only_attempted
         self.engine = engine
         self._measured = measured
         self._group_of = {pod.key: pod.group_key for phase in phases for pod in phase.add if isinstance(pod, Pod)}
@@ -114,10 +123,11 @@ class PhasedTrial:
                 "there is nothing to measure: no pod was attempted while the clock ran, that "
                 "is, in the timed part of the benchmark"
             )
-        pods = len(attempted)
+        counted = self._measured if complete and not self._only_attempted else attempted
+        pods = len(counted)
         finished = pods if complete else max(1, pods - self._nominated(attempted))
         progress = 1.0 if complete else finished / len(self._measured)
-        groups = {self._group_of.get(key) for key in attempted} - {None}
+        groups = {self._group_of.get(key) for key in counted} - {None}
         return Outcome(
             pods,
             watch.wall / finished,
@@ -127,6 +137,7 @@ class PhasedTrial:
             progress,
             groups_per_second=len(groups) / watch.wall,
             cycle_seconds=cycle_seconds,
+            evicted=self.engine.evicted,
         )
 
     def _nominated(self, keys: Iterable[str]) -> int:

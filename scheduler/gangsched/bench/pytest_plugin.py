@@ -25,9 +25,10 @@ _CYCLE_LINE = (
 
 @pytest.fixture
 def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[..., Any]]:
-    """Benchmark scheduling: ``gangsched_benchmark(*manifests, case=None, rounds=5, limit=10, **engine_options)``.
+    """Benchmark scheduling: ``gangsched_benchmark(*manifests, case=None, rounds=…, limit=10, **engine_options)``.
 
-    With ``by_plugin=True``, one more round measures the CPU time of each plugin.
+    Without ``rounds``, it runs ``--benchmark-min-rounds`` rounds. With ``by_plugin=True``, one more round measures the
+    CPU time of each plugin.
     """
     from gangsched.bench.fixture import benchmark_engine
 
@@ -35,11 +36,18 @@ def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[...
         benchmark = request.getfixturevalue("benchmark")
     except pytest.FixtureLookupError:
         raise pytest.UsageError("gangsched_benchmark needs pytest-benchmark: pip install pytest-benchmark") from None
-    yield partial(benchmark_engine, benchmark)
+    yield partial(benchmark_engine, benchmark, rounds=_min_rounds(request))
     if rows := _rows_in(benchmark.extra_info):
         request.config.stash.setdefault(_MEASURED, {})[benchmark.fullname] = rows
     if benchmark.stats is not None and "cycle_us_p50" in benchmark.extra_info:
         request.config.stash.setdefault(_CYCLES, {})[benchmark.fullname] = _CYCLE_LINE.format_map(benchmark.extra_info)
+
+
+def _min_rounds(request: pytest.FixtureRequest) -> int:
+    """Return the rounds that pytest-benchmark is asked for. As in its own fixture, the marker outranks the flag."""
+    marker = request.node.get_closest_marker("benchmark")
+    of_marker = marker.kwargs.get("min_rounds") if marker else None
+    return int(of_marker or request.config.getoption("benchmark_min_rounds"))
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -14,7 +14,8 @@ from gangsched.bench.fixture import benchmark_engine, benchmark_trials
 from gangsched.bench.outcome import Outcome
 from gangsched_framework.api import unschedulable
 from gangsched_framework.errors import GangschedWarning
-from gangsched_framework.testing import make_node, make_pods
+from gangsched_framework.objects import QUEUE_NAME, Queue
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.kueue_manifests import flavor, job, node, queue
 
 NODE = make_node("n").capacity(cpu=64, pods=110).obj()
@@ -95,6 +96,35 @@ def test_a_round_counts_pod_groups_and_times_each_cycle(monkeypatch):
     outcome = benchmark_engine(Benchmark(), case="CPGGang/20Nodes_4x2x3", rounds=1, limit=99)
     assert outcome.groups_per_second * outcome.seconds * outcome.pods == pytest.approx(8)
     assert outcome.cycle_seconds == [1] * 4
+
+
+@pytest.mark.parametrize("policy", ["fifo", "proportion"])
+def test_the_rates_count_the_submitted_work_also_if_a_policy_never_tries_it(policy):
+    objects = [make_node("n").capacity(gpu=4, pods=110).obj(), Queue("q")]
+    for name in "abcdef":
+        objects.append(make_pod_group(name).min_count(2).annotation(QUEUE_NAME, "q").obj())
+        objects += make_pods(2, name).requests(gpu=1).in_group(name).obj()
+    outcome = benchmark_engine(Benchmark(), objects, policy=policy, rounds=1)
+    assert (len(outcome.bindings), outcome.pods) == (4, 12)
+    assert outcome.groups_per_second * outcome.seconds * outcome.pods == pytest.approx(6)
+
+
+def test_the_result_has_the_victims():
+    low, high = make_pod("low").requests(cpu=64).obj().bound_to("n"), make_pod("high").requests(cpu=1).priority(9).obj()
+    assert benchmark_engine(Benchmark(), NODE, low, high, rounds=1).evicted == {"default/low": "pod/default/high"}
+
+
+@pytest.mark.parametrize(
+    "options, rounds",
+    [({}, 3), ({"rounds": 1}, 1), pytest.param({}, 2, marks=pytest.mark.benchmark(min_rounds=2))],
+)
+def test_the_rounds_are_those_of_the_call_or_else_the_marker_or_else_the_flag(request, monkeypatch, options, rounds):
+    monkeypatch.setattr(request.config.option, "benchmark_min_rounds", 3)
+    benchmark, asked = request.getfixturevalue("benchmark"), []
+    benchmark.skipped = True  # it would warn that it has measured nothing
+    monkeypatch.setattr("gangsched.bench.fixture.benchmark_trials", lambda _, __, rounds, ___: asked.append(rounds))
+    request.getfixturevalue("gangsched_benchmark")(NODE, **options)
+    assert asked == [rounds]
 
 
 def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():

@@ -30,7 +30,8 @@ class LoadedCase:
 
     def trial(self, *, timer: PluginTimer | None = None) -> PhasedTrial:
         engine = Engine(**self.engine_options) if timer is None else timer.engine(**self.engine_options)
-        return PhasedTrial(engine, self.plan.phases, frozenset(self.plan.measured), timer)
+        # A file may create pods that are gated, or that are first tried after its clock has stopped.
+        return PhasedTrial(engine, self.plan.phases, frozenset(self.plan.measured), timer, only_attempted=True)
 
 
 @frozen
