@@ -29,7 +29,9 @@ class Removal(NamedTuple):
     rule: str = ""
     reaction: str = ""
     group: str = ""
-    """The key of the pod's group, if it had one."""
+    """The key of the pod's group, if it had one that has not been deleted since."""
+    group_size: int = 0
+    """How many pods that group had, with this one."""
 
 
 class EvictionEffects:
@@ -47,6 +49,24 @@ class EvictionEffects:
         """The workloads that have lost a pod and may really react in another way, each with the reason."""
         self.removals: dict[str, dict[str, Removal]] = {}
         """By ``holder_of`` the pod, and then by the pod's key. ``why`` tells from them what happened."""
+        self._plain_pods: dict[str, dict[str, None]] = {}
+        """By group, the pods without an owner that it has lost. A new pod of that name may have dropped the removal."""
+
+    def note_removal(self, holder: str, pod: str, removal: Removal) -> None:
+        self.removals.setdefault(holder, {})[pod] = removal
+        if removal.group and holder == f"Pod/{pod}":
+            self._plain_pods.setdefault(removal.group, {})[pod] = None
+
+    def removals_from(self, group: str) -> dict[str, Removal]:
+        """Return the removals of a PodGroup's pods that have no owner, by the pod's key."""
+        latest = {pod: self.removals.get(f"Pod/{pod}", {}).get(pod) for pod in self._plain_pods.get(group, ())}
+        return {pod: removal for pod, removal in latest.items() if removal is not None and removal.group == group}
+
+    def forget_group(self, group: str) -> None:
+        """Detach the removals from a deleted group, so that a new group of its name does not inherit them."""
+        for pod, removal in self.removals_from(group).items():
+            self.removals[f"Pod/{pod}"][pod] = removal._replace(group="", group_size=0)
+        self._plain_pods.pop(group, None)
 
     def forget_workload(self, key: str) -> None:
         for table in (self.failed, self.restarted, self.explanations, self.caveats):
@@ -81,9 +101,9 @@ class EvictionEffects:
     def restore_state(self, state: State) -> None:
         self.failed, self.restarted = dict(state["failed"]), dict(state.get("restarted", {}))
         self.explanations, self.caveats = dict(state.get("explanations", {})), dict(state.get("caveats", {}))
-        self.removals = {}
+        self.removals, self._plain_pods = {}, {}
         for key, pod, *fields in state.get("removals", ()):
-            self.removals.setdefault(key, {})[pod] = Removal(*fields)
+            self.note_removal(key, pod, Removal(*fields))
 
 
 def holder_of(pod: Pod) -> str:

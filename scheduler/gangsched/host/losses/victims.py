@@ -97,8 +97,10 @@ class Victims:
         self.note_left(pod.key)
 
     def _note_removal(self, pod: Pod, by: str, *, is_suspended: bool = False) -> None:
-        removal = Removal(self._jobs.core.now, pod.node_name, by, is_suspended, group=str(pod.group_key or ""))
-        self.effects.removals.setdefault(holder_of(pod), {})[pod.key] = removal
+        core, group = self._jobs.core, pod.group_key
+        size = len(core.world.forest.pods(group)) if group else 0
+        removal = Removal(core.now, pod.node_name, by, is_suspended, group=str(group or ""), group_size=size)
+        self.effects.note_removal(holder_of(pod), pod.key, removal)
 
     def note_left(self, key: str) -> None:
         """Note that a pod has left its node. It need not be a victim."""

@@ -59,6 +59,8 @@ class Leftovers:
         key = key_of(type(obj).__name__, obj.namespace, obj.name)
         facts.forget_deleted(key)
         self._lifecycle.victims.effects.removals.pop(key, None)
+        if isinstance(obj, Group):
+            self._lifecycle.victims.effects.forget_group(obj.key)
         self._core.world.gpu_times.forget_job(obj)
 
     def _sweep(self, facts: Facts, deleted: Collection[str]) -> None:

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.host.jobs.owners import owner_chain
+from gangsched.host.jobs.owners import owner_chain, top_owner_key
 from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.manifests.dumps.facts import has_server_uid, workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.podless import ended_text
 from gangsched.why.evidence.observed import is_observed
-from gangsched.why.happened.simulated import happened_in_model
+from gangsched.why.happened.simulated import happened_in_model, happened_to_groups
 from gangsched.why.model import Answer, Forecast, Happened
 from gangsched.why.search import after_preemption
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.wording import listed
-from gangsched_framework.objects import POD
+from gangsched_framework.objects import POD, POD_GROUP, EntityKey
+
+_EVICTIONS = ("preemption", "eviction", "drain", "kueue")
 
 
 def failed_with_pods(case: Case) -> Answer | None:
@@ -48,6 +50,9 @@ def with_happened(case: Case, answer: Answer) -> Answer:
     state, summary, details = answer.state, answer.summary, answer.details
     if happened.outcome == "failed" and state.endswith("running") and not answer.cause and not _names_a_pod(case):
         state, summary = "finished", "It has failed."  # in the simulation, by a rule that keeps its other pods
+    if state == "finished" and _is_evicted_group(case, happened):
+        state = "evicted"
+        summary = f"It has lost all its pods, and no controller replaces them. That came after {happened.after}."
     if state == "finished":
         is_gone = case.workload.startswith("Pod/") and not answer.pods
         if happened.after and (happened.outcome or is_gone) and case.workload not in _failed_in_model(case):
@@ -58,6 +63,30 @@ def with_happened(case: Case, answer: Answer) -> Answer:
     if any(loss.cause in ("preemption", "volcano", "kueue") for loss in happened.losses):
         answer = evolve(answer, remedies=after_preemption(answer.remedies))
     return evolve(answer, state=state, summary=summary, details=details, happened=happened)
+
+
+def _is_evicted_group(case: Case, happened: Happened) -> bool:
+    """Whether the case is a group without a workload that has no pods because they were evicted, and none ended."""
+    if case.pods or happened.cause not in _EVICTIONS or any(map(workload_key, case.goal.job.groups)):
+        return False
+    leaves = _leaves(case)
+    return bool(leaves) and all(_has_lost_all(case, leaf) for leaf in leaves)
+
+
+def _has_lost_all(case: Case, leaf: EntityKey) -> bool:
+    """Whether an empty PodGroup has lost as many pods as it had. A plain pod that succeeds leaves no other trace."""
+    if removals := case.given.engine.api_server.eviction_effects.removals_from(leaf).values():
+        return len(removals) >= max(removal.group_size for removal in removals)
+    group = case.given.jobs.forest.group(leaf)
+    has_run = group is not None and any(each.status == "True" for each in group.conditions)
+    return not has_run
+
+
+def _leaves(case: Case) -> list[EntityKey]:
+    """The PodGroups of the case's jobs, or only those at and below the group that the user has named."""
+    if case.part is not None:
+        return list(case.given.jobs.forest.leaves_below(case.part))
+    return [group.key for job in case.jobs for group in job.groups if group.kind == POD_GROUP]
 
 
 def _failed_in_model(case: Case) -> dict[str, str]:
@@ -107,5 +136,8 @@ def _in_model(case: Case) -> Happened | None:
         pod = case.name.partition("/")[2]
         holder = next((key for key, pods in removals.items() if pod in pods), "")
         return happened_in_model(cluster, holder, pod)
-    holders = dict.fromkeys(map(holder_of, case.pods)) or _subjects(case)
-    return next(filter(None, (happened_in_model(cluster, key) for key in holders)), None)
+    # A plain pod is its own holder, and nothing leads to it once it is gone. So its group tells of it.
+    with_holder = [pod for pod in case.pods if top_owner_key(pod) or pod.group_key is None]
+    holders = dict.fromkeys(map(holder_of, with_holder)) if case.pods else _subjects(case)
+    of_holder = next(filter(None, (happened_in_model(cluster, key) for key in holders)), None)
+    return of_holder or happened_to_groups(cluster, _leaves(case))

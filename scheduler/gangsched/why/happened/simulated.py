@@ -1,6 +1,8 @@
-"""Tells what the simulation itself has done to a workload or a pod."""
+"""Tells what the simulation itself has done to a workload, a group or a pod."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable
 
 from gangsched.host.jobs.workloads import End
 from gangsched.host.losses.eviction_effects import EVICTION_API, Removal
@@ -39,6 +41,17 @@ def happened_in_model(cluster: Cluster, holder: str, pod: str = "") -> Happened 
         rule=ruled.rule,
         reaction=SUSPENDS if ruled.is_suspended else ruled.reaction,
     )
+
+
+def happened_to_groups(cluster: Cluster, leaves: Iterable[str]) -> Happened | None:
+    """Tell of the plain pods that these PodGroups have lost. No rule acts on a group, so the answer names none."""
+    effects = cluster.engine.api_server.eviction_effects
+    removals = [pair for leaf in leaves for pair in effects.removals_from(leaf).items()]
+    if not removals:
+        return None
+    removals.sort(key=lambda pair: pair[1].time)
+    cause, _, gist = _worded(cluster, "", removals[-1][1])
+    return Happened(outcome="", cause=cause, after=gist, losses=tuple(_loss(cluster, *pair) for pair in removals))
 
 
 def _deciding(removals: list[Removal]) -> Removal:
