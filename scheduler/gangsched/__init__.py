@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from gangsched.experiments.sweeps import Sweep, sweep
     from gangsched.host.default import Host
     from gangsched.host.loops import EvictionLoop
-    from gangsched.host.view import ClusterView, JobView, NodeView
+    from gangsched.host.view import ClusterView, GroupView, JobView, NodeView
     from gangsched.replay.options import ReplayOptions
     from gangsched.replay.run import Replay, replay_trace
     from gangsched.whatif.result import WhatIf
@@ -50,6 +50,7 @@ __all__ = [
     "GangschedError",
     "GangschedWarning",
     "GroupVerdict",
+    "GroupView",
     "Host",
     "InputError",
     "JobView",
@@ -97,7 +98,7 @@ _NAMES_BY_MODULE = {
     "gangsched.experiments.sweeps": ("Sweep", "sweep"),
     "gangsched.host.default": ("Host",),
     "gangsched.host.loops": ("EvictionLoop",),
-    "gangsched.host.view": ("ClusterView", "JobView", "NodeView"),
+    "gangsched.host.view": ("ClusterView", "GroupView", "JobView", "NodeView"),
     "gangsched.replay.options": ("ReplayOptions",),
     "gangsched.replay.run": ("Replay", "replay_trace"),
     "gangsched.whatif.result": ("WhatIf",),

@@ -14,6 +14,7 @@ from gangsched.documents.errors import describe
 from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
+from gangsched.host.group_views import GroupView, GroupViews
 from gangsched.host.jobs.index import JobIndex, state_of
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.manifests.dumps.facts import workload_key
@@ -24,7 +25,7 @@ from gangsched_framework.objects import Group, Node, Pod, Queue
 from gangsched_framework.reprs import census, counted
 from gangsched_framework.resources import Resources, amounts_text
 
-__all__ = ["ClusterView", "JobView", "NodeView"]
+__all__ = ["ClusterView", "GroupView", "JobView", "NodeView"]
 
 
 @frozen
@@ -66,6 +67,8 @@ class JobView:
     """The name of its queue. Under Kueue that is its LocalQueue, as ``namespace/name`` if the name is ambiguous."""
     pods: tuple[Pod, ...]
     """Its pods that have not ended."""
+    groups: tuple[GroupView, ...] = ()
+    """The groups of the trees that its pods are in, each before its children. Another workload may share a tree."""
 
     def __repr__(self) -> str:
         pods = f"{self.bound} of {counted(len(self.pods), 'pod')} bound"
@@ -105,6 +108,7 @@ class ClusterView:
         # A view is made again only when its pods have changed.
         self._node_views: dict[str, NodeView] = {}
         self._job_views: dict[str, JobView] = {}
+        self._group_views = GroupViews()
 
     def __repr__(self) -> str:
         return f"<ClusterView {summary_of(self._engine)}>"
@@ -163,10 +167,12 @@ class ClusterView:
         self._engine.api_server.catch_up_pods()
         by_workload, views = self._index.by_workload(), self._job_views
         _drop_changed(views, by_workload.take_changed())
+        _drop_changed(views, self._group_views.drop_changed(self._index))
         names = by_workload.labels()
         for name in filterfalse(views.__contains__, names):
             pods = by_workload.pods(name)
-            views[name] = JobView(name, self._index.queue_of(pods[0]), tuple(pods))
+            groups = self._group_views.of_job(self._index, name, pods)
+            views[name] = JobView(name, self._index.queue_of(pods[0]), tuple(pods), groups)
         for name in names if self._index.gates else ():  # a gate's queues change without a change to any pod
             if (queue := self._index.queue_of(views[name].pods[0])) != views[name].queue:
                 views[name] = evolve(views[name], queue=queue)

@@ -151,10 +151,14 @@ class World:
     def _has_place(self, pod: Pod) -> bool:
         return pod.node_name != "" or pod.key in self._assumed
 
-    def regroup(self, key: EntityKey) -> None:
-        """Recount the pods below a group that was added, changed or deleted. Their tenant or priority may differ."""
+    def note_group(self, key: EntityKey) -> None:
+        """Tell the host's index of jobs, if there is one, that a group came, went or changed."""
         if self.changed_pods is not None:
             self.changed_groups[key] = None
+
+    def regroup(self, key: EntityKey) -> None:
+        """Recount the pods below a group that was added, changed or deleted. Their tenant or priority may differ."""
+        self.note_group(key)
         for leaf in self.forest.leaves_below(key):
             if self.nominator.node_of:
                 self.nominator.regroup(leaf)

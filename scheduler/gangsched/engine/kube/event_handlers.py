@@ -160,6 +160,8 @@ class EventHandlers:
         forest.update_group(new)
         if _inherited_by_pods(old) != _inherited_by_pods(new):
             self._regroup(new.key)
+        else:
+            self.world.note_group(new.key)
         self._group_updated(old, new)
 
     def update_group_status(self, key: EntityKey, condition: Condition) -> None:

@@ -169,6 +169,7 @@ class JobIndex:
             self._file(key)
         # The pods below a changed group may have another root or queue now.
         for group in changed_groups:
+            self._groupings["group"].note(group)
             for leaf in dict.fromkeys((group, *self._forest.leaves_below(group))):
                 for pod in self._groupings["group"].pods(leaf):
                     self._file(pod.key)
@@ -199,13 +200,14 @@ class Grouping:
             del self._keys[old][key]
             if not self._keys[old]:
                 del self._keys[old]
-            self._note(old)
+            self.note(old)
         if (pod := self._index.pod(key)) is not None:
             new = self._labels[key] = self._label_of(pod)
             self._keys.setdefault(new, {})[key] = None
-            self._note(new)
+            self.note(new)
 
-    def _note(self, label: str) -> None:
+    def note(self, label: str) -> None:
+        """Have ``take_changed`` report the label."""
         if self._changed is not None:
             self._changed[label] = None
 

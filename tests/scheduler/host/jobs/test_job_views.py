@@ -9,7 +9,7 @@ from gangsched import Engine
 from gangsched.host.jobs.job_shares import with_whole_jobs
 from gangsched_framework.accounting.shares import JobShare
 from gangsched_framework.objects import QUEUE_NAME
-from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 from tests import kueue_manifests as kueue
 from tests.scheduler.host.running import at, ran
 from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, quota
@@ -37,6 +37,55 @@ def test_a_jobs_pods_are_in_the_order_of_their_arrival_and_the_held_ones_last():
     engine.delete(member("a"))
     engine.apply(member("a"), evolve(member("z"), labels={"updated": "yes"}))
     assert jobs(engine)[0][2] == ["z", "m", "a", "held"]
+
+
+def groups(engine, job="compositepodgroup/default/serve"):
+    views = engine.cluster.jobs[job].groups
+    return {each.name.rpartition("/")[2]: (each.bound, each.minimum, each.has_minimum) for each in views}
+
+
+def served():
+    """A tree that needs one of its two replicas, on a node with room for one."""
+    engine = Engine()
+    engine.apply(
+        make_node("n").capacity(gpu=3, pods=9).obj(), make_composite_pod_group("serve").min_group_count(1).obj()
+    )
+    for name in "ab":
+        engine.apply(make_pod_group(name).parent("serve").min_count(2).obj())
+        engine.apply(make_pods(2, name).requests(gpu=1).in_group(name).obj())
+    assert groups(engine) == {"serve": (0, 1, False), "a": (0, 2, False), "b": (0, 2, False)}
+    engine.run()
+    return engine
+
+
+def test_a_job_shows_which_of_its_groups_have_their_minimum():
+    engine = served()
+    before = engine.cluster.jobs["compositepodgroup/default/serve"]
+    assert groups(engine) == {"serve": (2, 1, True), "a": (2, 2, True), "b": (0, 2, False)}
+    engine.delete("pod/a-0")
+    assert groups(engine) == {"serve": (1, 1, False), "a": (1, 2, False), "b": (0, 2, False)}
+    assert [(each.parent, each.bound) for each in before.groups] == [(None, 2), (before.name, 2), (before.name, 0)]
+
+
+def test_a_jobs_groups_follow_a_child_without_pods():
+    engine, empty = served(), make_pod_group("c").parent("serve")
+    for minimum in (1, 3):
+        groups(engine)
+        engine.apply(empty.min_count(minimum).obj())
+        assert groups(engine)["c"] == (0, minimum, False)
+    engine.delete("podgroup/c")
+    assert "c" not in groups(engine)
+
+
+def test_a_workload_sees_the_pods_that_others_have_in_its_group():
+    engine = Engine()
+    own = evolve(make_pod("own").in_group("g").obj(), workload=("Job", "train"))
+    engine.apply(make_node("n").capacity(pods=9).obj(), own.bound_to("n"))
+    assert groups(engine, "job/default/train") == {}
+    engine.apply(make_pod_group("g").min_count(2).obj())
+    assert groups(engine, "job/default/train") == {"g": (1, 2, False)}
+    engine.apply(make_pod("other").in_group("g").obj().bound_to("n"))
+    assert groups(engine, "job/default/train") == {"g": (2, 2, True)}
 
 
 def test_a_node_shows_its_free_resources_and_pod_slots_as_they_change():
