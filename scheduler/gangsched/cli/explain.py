@@ -11,17 +11,18 @@ from gangsched.cli.inputs import warn
 from gangsched.cli.options import (
     Words,
 )
-from gangsched.cli.output import print_document, print_text
+from gangsched.cli.output import narrow_width, print_document, print_text, screen_width
 from gangsched.cli.views.explain_text import explain_document, explain_text
 from gangsched.cli.views.tree_text import minimum_text, view_tree
 from gangsched.engine.inspection import Inspector
+from gangsched.why.answers.waiting_jobs import groups_with_pods
 from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
 
-_OUTPUTS = ("table", "json", "yaml")
+_OUTPUTS = ("table", "wide", "json", "yaml")
 _KINDS = {
     POD: ("pod", "pods", "po"),
     POD_GROUP: ("podgroup", "podgroups", "pg"),
@@ -43,8 +44,8 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     Schedules the manifests as run does, then tries the pod alone. For each node it shows the first plugin that refuses
     the pod, or every plugin's score as raw → normalized×weight. A bound pod is first taken off its node.
 
-    For podgroup/NAME or compositepodgroup/NAME, it shows the group's tree and pods. If the pod or group waits, the
-    output ends with the steps of its next scheduling attempt.
+    For podgroup/NAME or compositepodgroup/NAME, it shows the group's tree and pods as run does, and with
+    -o wide the scheduler's own verdicts. If the pod or group waits, the steps of its next scheduling attempt follow.
 
     Exit code 0 even if jobs wait; 2 for bad input, an unknown name or an evicted pod.
 
@@ -62,11 +63,17 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         without_unread_volumes(engine)
     own_pods = (pod for pod in given_cluster.pods.values() if not given_cluster.facts.was_routed(pod))
     warn(coscheduling_preemption([*given_cluster.view.forest.groups(), *own_pods]))
+    had_pods = groups_with_pods(engine)
     reports = [] if no_run else engine.run()
     warn(engine.surprises)
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)
-        print_text(tree.text()) if output == "table" else print_document(tree.document(), output)
+        if output == "table":
+            print_text(tree.text(engine, had_pods, screen_width()))
+        elif output == "wide":
+            print_text(tree.wide_text())
+        else:
+            print_document(tree.document(), output)
         return
     key = subject.full_name
     admission = engine.api_server.admission
@@ -82,10 +89,11 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
             )
         warn([f"pod {key} is explained as if it existed, but it is not created: {obstacle.text}"])
     explanation = engine.explain(key)
-    if output == "table":
+    if output in ("table", "wide"):
         leaf = engine.cluster.pods[key].group_key
         above = Inspector(engine.core).forest.climb(leaf, 4) if leaf and not explanation.node else ()
-        print_text(explain_text(explanation, map(minimum_text, above)))
+        width = narrow_width() if output == "table" else None
+        print_text(explain_text(explanation, map(minimum_text, above), width))
     else:
         print_document(explain_document(explanation), output)
 

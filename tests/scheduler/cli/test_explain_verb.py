@@ -221,7 +221,7 @@ def tree(tmp_path: Path) -> str:
 
 @pytest.mark.parametrize("name", ["cpg/root", "podgroup/a", "PodGroup/default/b"])
 def test_a_group_shows_its_tree_as_run_does_and_what_an_attempt_would_do_now(tree: str, name: str) -> None:
-    text = gangsched("explain", name, "-f", tree).stdout
+    text = gangsched("explain", name, "-f", tree, "-o", "wide").stdout
     run = gangsched("run", "-f", tree, "-o", "wide").stdout.splitlines()
     table, pods, minimums, attempt = text.split("\n\n")
     assert "podgroup/default/b has a minimum of 2 pods" in minimums
@@ -230,6 +230,32 @@ def test_a_group_shows_its_tree_as_run_does_and_what_an_attempt_would_do_now(tre
     assert [line.split()[0] for line in pods.splitlines()] == ["POD", "default/a-0", "default/b-0", "default/b-1"]
     assert attempt.splitlines()[0] == "an attempt of compositepodgroup/default/root now:"
     assert "refused: 0/1 nodes are available: 1 Insufficient cpu." in attempt
+
+
+PARTLY_BOUND = str(Path(__file__).parents[3] / "examples/partial-quorum")
+
+
+def test_a_tree_starts_with_the_tables_of_run() -> None:
+    groups, pods, attempt, _ = gangsched("explain", "pg/pg1", "-f", PARTLY_BOUND).stdout.split("\n\n")
+    assert [groups, pods] == gangsched("run", "-f", PARTLY_BOUND).stdout.split("\n\n")[1:3]
+    assert attempt.startswith("an attempt of compositepodgroup/default/root now:")
+
+
+def test_the_tables_of_a_tree_have_no_other_job(tree: str) -> None:
+    text = gangsched("explain", "cpg/root", "-f", tree).stdout
+    assert ("default/a-0" in text, "other" in text, "plain" in text) == (True, False, False)
+
+
+@pytest.mark.parametrize("output", ["table", "wide"])
+def test_it_says_what_unschedulable_means_only_for_a_tree_with_bound_pods(tree: str, output: str) -> None:
+    texts = (gangsched("explain", "cpg/root", "-f", file, "-o", output).stdout for file in (PARTLY_BOUND, tree))
+    assert ["bound pods keep their nodes" in " ".join(text.split()) for text in texts] == [True, False]
+
+
+@pytest.mark.parametrize("name", ["cpg/root", "pod/pg1-pod-0", "pod/pg3-pod-0"])
+def test_it_fits_the_screen(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    assert max(map(len, gangsched("explain", name, "-f", PARTLY_BOUND).stdout.splitlines())) <= 80
 
 
 def test_the_document_of_a_group_is_a_part_of_that_of_a_run_and_its_attempt(tree: str) -> None:

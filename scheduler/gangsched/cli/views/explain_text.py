@@ -2,32 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from gangsched.cli.views.cycle_text import step_document, step_lines
-from gangsched.documents.columns import columns, duration
+from gangsched.documents.columns import duration
+from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.engine.model.settings import SECOND
+from gangsched.engine.model.trace import TraceStep
 from gangsched.replay.playing.explained import Moment
 from gangsched.traces.times import seconds
 from gangsched.why.explain import Explanation, NodeExplanation
 from gangsched.why.waiting import Waiting
+from gangsched_framework.errors import on_one_line
 
 _NONE = "-"
 
 
-def explain_text(explanation: Explanation, notes: Iterable[str] = ()) -> str:
+def explain_text(explanation: Explanation, notes: Iterable[str] = (), width: int | None = None) -> str:
     """A few lines about the pod, a table of the feasible nodes with their scores, and a table of the rejected nodes."""
-    parts = ["\n".join((*_head(explanation), *(f"  {note}" for note in notes)))]
+    parts = [_indented((*_head(explanation), *(f"  {note}" for note in notes)), width)]
     feasible = [node for node in explanation.nodes if node.feasible]
     refused = [node for node in explanation.nodes if not node.feasible]
     if feasible:
-        parts.append(_scores(feasible))
+        parts.append(_scores(feasible, width))
     if refused:
-        parts.append(_refusals(refused))
+        parts.append(_refusals(refused, width))
     if explanation.attempt:
-        parts.append("\n".join((f"an attempt of {explanation.entity} now:", *step_lines(explanation.attempt))))
+        parts.append(attempt_text(explanation.entity, explanation.attempt, width))
     return "\n\n".join(parts)
+
+
+def attempt_text(entity: str, steps: Sequence[TraceStep], width: int | None = None) -> str:
+    """The steps of a cycle that was only rehearsed."""
+    return _indented((f"an attempt of {entity} now:", *step_lines(steps)), width)
+
+
+def _indented(lines: Iterable[str], width: int | None) -> str:
+    """Join the lines. One that is too long continues further in, since its indent shows its depth in the tree."""
+    fitted = []
+    for line in map(on_one_line, lines):
+        text = line.lstrip(" ")
+        depth = len(line) - len(text)
+        fitted.append(textwrap.indent(wrapped(text, None if width is None else width - depth), " " * depth))
+    return "\n".join(fitted)
 
 
 def _head(explanation: Explanation) -> Iterator[str]:
@@ -72,20 +91,21 @@ def _waits(waiting: Waiting) -> Iterator[str]:
         yield f"last message: {waiting.message}"
 
 
-def _scores(nodes: list[NodeExplanation]) -> str:
+def _scores(nodes: list[NodeExplanation], width: int | None) -> str:
     """A table with a column for each plugin. A cell shows the raw score, then the normalized score times the weight."""
     plugins = list(dict.fromkeys(score.plugin for node in nodes for score in node.scores))
     rows: list[tuple[str, ...]] = [("NODE", "TOTAL", *plugins)]
     for node in nodes:
         by_plugin = {score.plugin: score for score in node.scores}
         cells = [f"{s.raw} → {s.normalized}×{s.weight}" for s in (by_plugin.get(p) for p in plugins) if s is not None]
-        rows.append((node.node, _NONE if node.total is None else str(node.total), *cells))
-    return columns(rows)
+        padding = [""] * (len(plugins) - len(cells))
+        rows.append((node.node, _NONE if node.total is None else str(node.total), *cells, *padding))
+    return blocks(rows, width)
 
 
-def _refusals(nodes: list[NodeExplanation]) -> str:
+def _refusals(nodes: list[NodeExplanation], width: int | None) -> str:
     rows = [(node.node, node.plugin or _NONE, node.code.value, node.message) for node in nodes]
-    return columns([("NODE", "REFUSED BY", "CODE", "MESSAGE"), *rows])
+    return with_text([("NODE", "REFUSED BY", "CODE", "MESSAGE"), *rows], width)
 
 
 def explain_document(explanation: Explanation) -> dict[str, Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Container, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 
 from gangsched.api import Engine
 from gangsched.cli.views.run_view import evictions, is_shown
@@ -22,6 +22,7 @@ from gangsched_framework.objects import EntityKey, Pod
 
 Row = tuple[str, ...]
 _DIGITS = re.compile(r"[0-9]+")
+_VICTIMS = ("FOR", "EVICTED")
 
 
 def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: int, namespace: str | None = None) -> str:
@@ -34,23 +35,49 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
     pools = engine.api_server.autoscaler.counts() if engine.api_server.autoscaler else []
     evicted = evictions(engine, namespace)
     tables: dict[Row, list[Row]] = {
-        ("GROUP", "STATE", "BOUND", "MIN", "CAUSE"): [
-            row for job in ordered if job.root for row in _group_rows(jobs, job.root, answers.get(job))
-        ],
-        ("PODS", "STATE", "NODES OR CAUSE"): list(_pod_rows(ordered, answers)),
+        **_job_tables(jobs, ordered, answers),
         ("JOB", "STATE", "CAUSE"): [(each.titled(each.job), each.state, each.brief) for each in podless],
         ("POOL", "ADDED", "REMOVED", "EVICTED"): [tuple(map(str, each.values())) for each in pools],
-        ("FOR", "EVICTED"): _victim_rows(evicted),
+        _VICTIMS: _victim_rows(evicted),
     }
     present = [job for job in ordered if job.pods or job in answers]
     parts = [_head(cluster, present, len(podless), len(evicted), namespace)]
-    parts += [fitted_columns([header, *rows], width) for header, rows in tables.items() if rows]
+    parts += _fitted(tables, width)
     bound = (cluster.pods[key] for key in engine.bindings if is_shown(key, namespace))
     if simulated := sum(map(cluster.facts.is_observed, bound)):
         parts.append(f"Simulated: the model binds {counted(simulated, 'pod')} that the cluster has not bound.")
     if any(job in answers for job in ordered):
         parts.append("For remedies, run gangsched why KIND/NAME. For the scheduler's own messages, add -o wide.")
     return "\n\n".join(parts)
+
+
+def tree_summary(
+    engine: Engine,
+    groups: Iterable[EntityKey],
+    had_pods: Container[EntityKey | None],
+    evicted: Mapping[str, str],
+    width: int,
+) -> str:
+    """The summary's tables for the groups of one tree, and for its victims ``evicted``."""
+    cluster = Cluster(engine)
+    of_tree = list(dict.fromkeys(map(cluster.jobs.of_group, groups)))  # under Volcano, each PodGroup is a job
+    answers = waiting_jobs(cluster, had_pods, among=of_tree)
+    tables = {**_job_tables(cluster.jobs, of_tree, answers), _VICTIMS: _victim_rows(evicted)}
+    return "\n\n".join(_fitted(tables, width))
+
+
+def _job_tables(jobs: Jobs, shown: Sequence[Job], answers: dict[Job, Answer]) -> dict[Row, list[Row]]:
+    """The rows of the groups and those of the pods, each by their header."""
+    return {
+        ("GROUP", "STATE", "BOUND", "MIN", "CAUSE"): [
+            row for job in shown if job.root for row in _group_rows(jobs, job.root, answers.get(job))
+        ],
+        ("PODS", "STATE", "NODES OR CAUSE"): list(_pod_rows(shown, answers)),
+    }
+
+
+def _fitted(tables: Mapping[Row, list[Row]], width: int) -> list[str]:
+    return [fitted_columns([header, *rows], width) for header, rows in tables.items() if rows]
 
 
 def _victim_rows(evicted: Mapping[str, str]) -> list[Row]:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import textwrap
+from collections.abc import Container, Sequence
 from typing import Any
 
 from attrs import evolve, frozen
 
 from gangsched.api import Engine
-from gangsched.cli.views.cycle_text import step_document, step_lines
+from gangsched.cli.views.cycle_text import step_document
+from gangsched.cli.views.explain_text import attempt_text
+from gangsched.cli.views.run_summary import tree_summary
 from gangsched.cli.views.run_text import run_text
-from gangsched.cli.views.run_view import RunView, view_run
+from gangsched.cli.views.run_view import PENDING, SUCCESS, RunView, view_run
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.trace import TraceStep
@@ -18,6 +21,11 @@ from gangsched.why.wording import counted
 from gangsched_framework.entity_key import POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import Group
+
+_STAYS_BOUND = (
+    "An attempt tries only the pods that wait. If it binds none, the scheduler calls the whole job Unschedulable, "
+    "but the bound pods keep their nodes."
+)
 
 
 @frozen
@@ -32,11 +40,23 @@ class TreeView:
     attempt: tuple[TraceStep, ...]
     groups: tuple[Group, ...] = ()
 
-    def text(self) -> str:
+    def text(self, engine: Engine, had_pods: Container[EntityKey | None], width: int) -> str:
+        """As ``run`` shows it, then the steps. ``had_pods`` holds the groups that had pods before the run."""
+        groups = (group.key for group in self.groups)
+        parts = [tree_summary(engine, groups, had_pods, self.view.evicted, width)]
+        if self.attempt:
+            parts.append(attempt_text(self.root, self.attempt, width))
+        if self.attempt and self.view.entities[0].bound:
+            parts.append(textwrap.fill(_STAYS_BOUND, width))
+        return "\n\n".join(parts)
+
+    def wide_text(self) -> str:
         """As ``run -o wide`` shows it, then the minimums and the steps."""
         parts = [run_text(self.view), "\n".join(map(minimum_text, self.groups))]
         if self.attempt:
-            parts.append("\n".join((f"an attempt of {self.root} now:", *step_lines(self.attempt))))
+            parts.append(attempt_text(self.root, self.attempt))
+        if any(group.bound and group.verdict not in (SUCCESS, PENDING) for group in self.view.entities[0].groups):
+            parts.append(f"VERDICT is that of the latest attempt. {_STAYS_BOUND}")
         return "\n\n".join(parts)
 
     def document(self) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Hashable
+from collections.abc import Container, Hashable, Iterable
 
 from gangsched.engine.inspection import Inspector
 from gangsched.why.answers.findings import answer_of
@@ -18,17 +18,18 @@ def groups_with_pods(engine: Simulator) -> set[EntityKey | None]:
 
 
 def waiting_jobs(
-    cluster: Cluster, had_pods: Container[EntityKey | None], namespace: str | None = None
+    cluster: Cluster, had_pods: Container[EntityKey | None], namespace: str | None = None, among: Iterable[Job] = ()
 ) -> dict[Job, Answer]:
     """The cause of every job that waits now, in name order, without remedies.
 
     ``had_pods`` are the groups that had pods before the run. If such a group is empty now, it was evicted and does not
-    wait.
+    wait. If ``among`` has jobs, the others are left out.
     """
     jobs = cluster.jobs
     answers: dict[Job, Answer] = {}
     alike: dict[Hashable, Finding] = {}
-    for name, job in sorted(jobs.by_name.items()):
+    by_name = {job.name: job for job in among} or jobs.by_name
+    for name, job in sorted(by_name.items()):
         emptied = not job.pods and any(group.key in had_pods for group in job.groups)
         if not emptied and namespace in (None, name.split("/")[1]) and jobs.waits(job):
             goal = jobs.goal(job)
