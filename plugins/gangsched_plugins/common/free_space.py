@@ -15,6 +15,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.minimums import Minimum, Ways, least_request, ways_to
 from gangsched_framework.objects import Pod
 from gangsched_plugins import names
+from gangsched_plugins.common.slot_count import SlotCount
 
 Column = NDArray[np.int64]
 Space = Callable[[str], Column]
@@ -41,14 +42,18 @@ class FreeSpace:
         args = framework.profile.args.get(names.NODE_RESOURCES_FIT, {})
         self._ignored = {*(args.get("ignoredResources") or ()), *(args.get("ignoredResourceGroups") or ())}
         self.table = table = handle.snapshot.table
+        self.forest = handle.forest
         self._cursor = table.row_cursor()
         self._classes = table.classes
         self._masks: dict[Hashable, Mask] = {}
+        self._domains: dict[str, tuple[NDArray[np.int32], Mask]] = {}
         self._fits_empty: dict[JobShape, bool] = {}
         self._ways: dict[Minimum, tuple[list[JobShape], bool]] = {}
         self._free: dict[str, Column] = {}
         self._most_free: dict[str, int] = {}
         self._fits_now: dict[JobShape, bool] = {}
+        self.now = self.count(self.free)
+        """The slots that are free now."""
         self.version = 0
 
     def refresh(self) -> None:
@@ -57,8 +62,10 @@ class FreeSpace:
         if self._cursor.read() != [] or nodes_changed:
             self.version += 1
             self._free, self._most_free, self._fits_now = {}, {}, {}
+            self.now = self.count(self.free)
             if nodes_changed or len(self._masks) + len(self._fits_empty) + len(self._ways) > _MAX_CACHED:
                 self._classes, self._masks, self._fits_empty, self._ways = self.table.classes, {}, {}, {}
+                self._domains = {}
 
     def allocatable(self, resource: str) -> Column:
         ignored = "/" in resource and not self._ignored.isdisjoint((resource, resource.partition("/")[0]))
@@ -79,19 +86,32 @@ class FreeSpace:
             slots = np.minimum(slots, space(resource) // min(amount, _UNLIMITED))
         return np.maximum(slots, 0)
 
+    def count(self, space: Space) -> SlotCount:
+        """Return a count of the slots in ``space``, which remembers its answers."""
+        return SlotCount(self, space)
+
+    def domains(self, topology_key: str) -> tuple[NDArray[np.int32], Mask]:
+        """Return the number of each node's label value, and for each number whether its nodes have the label at all."""
+        if topology_key not in self._domains:
+            values = self.table.classes.by_labels((topology_key,))
+            are_labelled = np.array([topology_key in node.labels for node in values.nodes], np.bool_)
+            self._domains[topology_key] = values.ids, are_labelled
+        return self._domains[topology_key]
+
     def possible_ways(self, minimum: Minimum) -> Ways:
         """Return the ways to a job's minimum that fit on the empty cluster."""
         return ways_to(minimum, lambda _, way: not way.pods or self.fits_empty_cluster(shape_of_way(way)))
 
     def alternatives(self, shape: JobShape) -> list[JobShape]:
         """Return a shape without a choice for each possible way in which the job could start, smallest first."""
-        return [shape] if shape.choice is None else self._shapes_of(shape.choice)[0]
+        return [shape] if shape.choice is None else self.shapes_of(shape.choice)[0]
 
-    def _shapes_of(self, choice: Minimum) -> tuple[list[JobShape], bool]:
+    def shapes_of(self, choice: Minimum) -> tuple[list[JobShape], bool]:
         """Return the shapes of the possible ways, and whether the job has no others."""
         if (known := self._ways.get(choice)) is None:
             ways = self.possible_ways(choice)
-            known = self._ways[choice] = list(map(shape_of_way, ways.found)), ways.are_all
+            shapes = [shape_of_way(way) for way in ways.found if way.pods]  # a group that has its minimum needs no pod
+            known = self._ways[choice] = shapes, ways.are_all and len(shapes) == len(ways.found)
         return known
 
     def fits(self, shape: JobShape, space: Space) -> bool:
@@ -101,7 +121,7 @@ class FreeSpace:
     def has_a_way(self, shape: JobShape, is_met: Callable[[Need], bool]) -> bool:
         """Return whether the job may have a way to its minimum whose needs are all met."""
         if shape.choice is not None:
-            shapes, are_all = self._shapes_of(shape.choice)
+            shapes, are_all = self.shapes_of(shape.choice)
             if are_all:
                 return any(all(map(is_met, each.needs)) for each in shapes)
         return all(map(is_met, shape.needs))
@@ -110,7 +130,7 @@ class FreeSpace:
         fits = self._fits_now.get(shape)
         if fits is None:
             too_large = any(amount > self._most(name) for need in shape.needs for name, amount in need.request)
-            fits = self._fits_now[shape] = not too_large and self.fits(shape, self.free)
+            fits = self._fits_now[shape] = not too_large and self.now.has_a_way(shape)
         return fits
 
     def fits_empty_cluster(self, shape: JobShape) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, written_amounts
@@ -12,6 +13,7 @@ from gangsched_framework.volcano.reasons import natural
 from gangsched_plugins.fairshare.amounts import Amounts
 
 
+@lru_cache(maxsize=4096)  # the queue asks about every waiting job after each release, and drops the text
 def readable(name: str, amount: float) -> str:
     """An amount in Volcano's units as text."""
     return natural_number(name, natural(name, amount))

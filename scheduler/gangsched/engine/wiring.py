@@ -95,7 +95,7 @@ def wire(
     enabled = [name for profile in profiles for name in profile.plugin_names()]
     handle.custom_kinds = registry.custom_kinds([*enabled, *(volcano.plugins if volcano else ())])
     _build_frameworks(profiles, registry, handle)
-    queue = _queue(handle, settings)
+    queue = _queue(handle, registry, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
     accelerators = None if settings.oracle else _accelerators(handle, registry, algorithm, settings, queue, outbox)
     committer = Committer(world, clock, outbox, handle.at_permit)
@@ -161,7 +161,7 @@ def _world(schedulers: set[str], settings: Settings, gates: Mapping[str, bool], 
     return World(forest, frozenset(schedulers), clock=clock)
 
 
-def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
+def _queue(handle: EngineHandle, registry: Registry, settings: Settings) -> SchedulingQueue:
     queue_settings = QueueSettings(
         initial_backoff=settings.initial_backoff,
         max_backoff=settings.max_backoff,
@@ -187,7 +187,9 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
                 )
             backlog.backfill[name] = cast("BackfillPlugin", framework.plugins[ref.name])
     if backlog is not None and not settings.oracle:
-        backlog.no_space = NoSpace(handle)
+        backlog.no_space = no_space = NoSpace(handle, registry)
+        if not backlog.backfill:  # a Backfill plugin learns from failed attempts
+            backlog.steps = no_space
     return queue
 
 

@@ -2,18 +2,30 @@
 
 from __future__ import annotations
 
-from gangsched.engine.accel.retries.space_for_priority import SpaceForPriority
+from gangsched.engine.accel.retries.space_for_priority import Slots, SpaceForPriority
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape
+from gangsched_framework.framework import Framework
+from gangsched_framework.next_step import NextStep
+from gangsched_framework.registry import Registry
 
 _MAX_PRIORITIES = 256
+_RULES_OF_STEPS = {"placementGenerate": "TopologyPlacementGenerator", "placementFeasible": "GangScheduling"}
+"""A ``NextStep`` describes what these plugins demand. Another plugin at their points may demand less."""
 
 
 class NoSpace:
-    """True for a shape if its jobs are sure to be rejected, without preempting anything, until the next release."""
+    """True for a shape if its jobs are sure to be rejected, without preempting anything, until the next release.
 
-    def __init__(self, handle: EngineHandle) -> None:
+    It also implements the backlog's ``StepTest``, for the profiles in ``profiles_with_steps``.
+    """
+
+    def __init__(self, handle: EngineHandle, registry: Registry | None = None) -> None:
         self._handle, self._world = handle, handle.world
+        self.profiles_with_steps = frozenset(
+            name for name, each in handle.frameworks.items() if registry is not None and _takes_steps(each, registry)
+        )
+        self.exact_limits = frozenset(() if registry is None else _exact_limits(handle, registry))
         self._by_priority: dict[tuple[str, int], SpaceForPriority] = {}
         self._spaces = {
             name: plugin.free_space(name)
@@ -30,7 +42,7 @@ class NoSpace:
             for name, framework in handle.frameworks.items()
         }
 
-    def space_for(self, profile: str, priority: int) -> SpaceForPriority | None:
+    def space_for(self, profile: str, priority: int) -> Slots | None:
         """Return the space that a tree of this priority could get by preemption, or None if it cannot be counted.
 
         It cannot while a cycle is open, because its assumed pods may yet be reverted.
@@ -43,7 +55,7 @@ class NoSpace:
             space = SpaceForPriority(self._handle, self._spaces[profile], priority)
             self._by_priority[profile, priority] = space
         space.refresh()
-        return space
+        return space.slots
 
     def _may_end_in_error(self, shape: JobShape | None = None) -> bool:
         """Whether there is no node, or a pod is on an unknown one. An Error has another backoff than a rejection.
@@ -62,7 +74,40 @@ class NoSpace:
         if space is None:
             return False
         space.refresh()
-        if space.fits_now(shape) or self._may_end_in_error(shape):
+        return not space.fits_now(shape) and self.is_only_rejected(shape)
+
+    def lacks_space_for(self, step: NextStep, shape: JobShape) -> bool:
+        """Return whether a job of this shape is sure to be rejected, because its next step has no space."""
+        space = self._spaces.get(shape.scheduler_name)
+        if space is None or self._world.held is not None:
+            return False
+        space.refresh()
+        return not space.now.may_take(step) and self.is_only_rejected(shape)
+
+    def is_only_rejected(self, shape: JobShape) -> bool:
+        """Return whether an attempt that binds nothing is sure to preempt nothing, and to end without an Error."""
+        if self._world.held is not None or self._may_end_in_error(shape):
             return False
         checks = self._powerless[shape.scheduler_name]
         return all(powerless is not None and powerless(shape.priority) for powerless in checks)
+
+
+def _takes_steps(framework: Framework, registry: Registry) -> bool:
+    points = framework.profile.points
+    return all(
+        [ref.name for ref in points.get(point, ())] == [name] and not registry.is_third_party(name)
+        for point, name in _RULES_OF_STEPS.items()
+    )
+
+
+def _exact_limits(handle: EngineHandle, registry: Registry) -> list[str]:
+    """The plugins that set the queues' limits, if each profile enforces exactly those for each pod. Otherwise none."""
+    order = next(iter(handle.frameworks.values())).fair_order  # one QueueSort serves all profiles
+    names = [] if order is None else [plugin.name for plugin in order.plugins]
+    if any(map(registry.is_third_party, names)):
+        return []
+    limits = [name for name in names if registry.implements(name, "preFilter")]
+    for framework in handle.frameworks.values():
+        if not {ref.name for ref in framework.profile.points.get("preFilter", ())}.issuperset(limits):
+            return []
+    return limits

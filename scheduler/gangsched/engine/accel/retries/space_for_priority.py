@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape, Need
+from gangsched_framework.next_step import NextStep
 from gangsched_framework.objects import Pod
 from gangsched_framework.preemption.units import UnitFinder
 from gangsched_framework.resources import PODS
+
+
+class Slots(Protocol):
+    """The count of slots that NodeResourcesFit offers. Each answer is False only if a cycle is sure to fail."""
+
+    def meets(self, need: Need) -> bool: ...
+    def has_a_way(self, shape: JobShape) -> bool: ...
+    def may_take(self, step: NextStep) -> bool: ...
 
 
 class SpaceForPriority:
@@ -29,7 +38,7 @@ class SpaceForPriority:
         self._victims: dict[int, list[Pod]] = {}  # by row
         self._held_by_victims: dict[str, NDArray[np.int64]] = {}
         self._available: dict[str, NDArray[np.int64]] = {}
-        self._slots: dict[Hashable, int] = {}
+        self.slots: Slots = free_space.count(self._amounts_of)
 
     def refresh(self) -> None:
         """Find the possible victims on the nodes that have changed, or on all if a running pod's group has."""
@@ -38,7 +47,7 @@ class SpaceForPriority:
         if self._version == handle.world.version and not is_regrouped:
             return
         self._version, self._regrouped = handle.world.version, handle.forest.regrouped
-        self._available, self._slots = {}, {}
+        self._available, self.slots = {}, self._free_space.count(self._amounts_of)
         self._free_space.refresh()
         units = UnitFinder(handle.forest, handle.snapshot)
         may_have_victims = units.any_below(self._priority)
@@ -51,17 +60,6 @@ class SpaceForPriority:
             self._victims[row] = [pod for pod in pods if min(pod.priority, units.priority(pod)) < self._priority]
             for resource, amounts in self._held_by_victims.items():
                 amounts[row] = _requested(self._victims[row], resource)
-
-    def meets(self, need: Need) -> bool:
-        """Return whether the need's pods have space. Needs that differ only in their count share the work."""
-        kind = need.request, need.node_rules, need.one_per_node
-        if (slots := self._slots.get(kind)) is None:
-            slots = self._slots[kind] = int(self._free_space.slots(need, self._amounts_of).sum())
-        return slots >= need.count
-
-    def has_a_way(self, shape: JobShape) -> bool:
-        """Return whether a job whose needs are met also has space for one whole way to its minimum."""
-        return shape.choice is None or bool(self._free_space.has_a_way(shape, self.meets))
 
     def _amounts_of(self, resource: str) -> NDArray[np.int64]:
         if resource not in self._available:

@@ -14,10 +14,12 @@ from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.retries.batches import NEVER, Batch, Member
 from gangsched.engine.accel.retries.memo import Memo, MemoKey
 from gangsched.engine.accel.retries.no_space import NoSpace
+from gangsched.engine.accel.retries.space_for_priority import Slots
 from gangsched.engine.accel.retries.tree_classes import Outcome, Tree, TreeClass
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape, Need, missing_pods, shape_of_job
 from gangsched_framework.framework import Framework
+from gangsched_framework.next_step import NextStep
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.stateless import only_ranks_nodes
@@ -44,7 +46,7 @@ class SpaceCheck:
 
     def switch_on(self, is_allowed: Callable[[], bool], exact_at: int) -> None:
         if not self._registry.controller_plugins:  # a user's controller may read the messages
-            self.is_allowed, self._exact_at, self.no_space = is_allowed, exact_at, NoSpace(self._handle)
+            self.is_allowed, self._exact_at, self.no_space = is_allowed, exact_at, NoSpace(self._handle, self._registry)
             self._profiles = [name for name, each in self._handle.frameworks.items() if self._has_known_plugins(each)]
 
     def leave_time_for(self, backoff: int) -> None:
@@ -91,7 +93,15 @@ class _Alike:
 
     key: MemoKey
     shape: JobShape
+    step: NextStep | None
+    """Set if a group of the trees has a topology constraint."""
     trees: int = 0
+
+    def may_start(self, space: Slots) -> bool:
+        """Return whether a tree whose needs are met also has space for one whole way to its minimum."""
+        if self.step is not None:
+            return space.may_take(self.step)
+        return self.shape.choice is None or space.has_a_way(self.shape)
 
 
 class TreesWithoutSpace(TreeClass):
@@ -104,6 +114,7 @@ class TreesWithoutSpace(TreeClass):
         super().__init__(identity, memo, framework, first)
         self.outcome = None
         self._check = check
+        self._knows_steps = check.no_space is not None and first.key.profile in check.no_space.profiles_with_steps
         self._by_need: dict[Need | None, list[_Alike]] = {}  # None: the nodes meet all their needs
         self._by_key: dict[MemoKey, _Alike] = {}
         self._of_tree: dict[EntityKey, _Alike] = {}
@@ -119,7 +130,7 @@ class TreesWithoutSpace(TreeClass):
         for alike in [alike for need in met for alike in self._by_need.pop(need) if alike.trees]:
             unmet = next((need for need in alike.shape.needs if not space.meets(need)), None)
             self._by_need.setdefault(unmet, []).append(alike)
-        self._with_space = [alike for alike in self._by_need.get(None, ()) if space.has_a_way(alike.shape)]
+        self._with_space = [alike for alike in self._by_need.get(None, ()) if alike.may_start(space)]
         self._to_try = None
         return True
 
@@ -140,8 +151,11 @@ class TreesWithoutSpace(TreeClass):
     def add(self, tree: Tree, delays: tuple[int, ...]) -> None:
         root, forest = tree.entity.key, self._memo.world.forest
         if (alike := self._by_key.get(tree.key)) is None:
-            shape = shape_of_job(root, tree.pods, missing_pods(forest.tree(root), forest), tree.key.priority, forest)
-            alike = self._by_key[tree.key] = _Alike(tree.key, shape)
+            groups = forest.tree(root)
+            shape = shape_of_job(root, tree.pods, missing_pods(groups, forest), tree.key.priority, forest)
+            is_confined = self._knows_steps and any(each.group.topology_key for each in groups.walk())
+            step = NextStep.of(groups, tree.pods, forest) if is_confined else None
+            alike = self._by_key[tree.key] = _Alike(tree.key, shape, step)
             self._by_need.setdefault(None, []).append(alike)
             self.version = None  # so that ``refresh`` files it
         alike.trees += 1

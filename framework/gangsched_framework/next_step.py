@@ -1,0 +1,94 @@
+"""A job's *next step*: what a cycle must place in order to bind anything.
+
+That is the job's minimum until it has started. From then on, it is a whole optional child, or one more pod of a group
+that has its minimum. Unlike a ``JobShape``, a step knows which pods must share a topology domain.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import lru_cache, reduce
+from itertools import zip_longest
+from typing import NamedTuple
+
+from attrs import frozen
+
+from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.backfill import minimum_of, missing_pods
+from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.minimums import Minimum, Way
+from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.state.hierarchy import Forest
+
+
+@frozen(cache_hash=True)
+class Part:
+    """What a group lacks. All of it must lie in one domain of ``topology_key``, unless that is empty."""
+
+    minimum: Minimum
+    topology_key: str
+    children: tuple[Part, ...] = ()
+
+    @staticmethod
+    def of(minimum: Minimum) -> Part:
+        children = tuple(Part.of(each) for each in minimum.parts if isinstance(each, Minimum))
+        return _shared(Part(minimum, minimum.group.topology_key, children))
+
+
+class Anchor(NamedTuple):
+    """A group with running pods and a topology constraint. Its further pods must join the running ones' domain."""
+
+    group: EntityKey
+    topology_key: str
+
+
+@frozen(cache_hash=True)
+class NextStep:
+    """A cycle binds nothing unless it places one of ``options`` whole, within the domain of its anchor."""
+
+    options: tuple[tuple[Part, Anchor | None], ...]
+
+    @staticmethod
+    def of(tree: PodGroupInfo, pods: Sequence[Pod], forest: Forest) -> NextStep | None:
+        """Return the next step of a tree with these waiting pods. None if the job's shape says as much."""
+        if tree.is_leaf and not tree.group.topology_key:
+            return None
+        waiting: dict[EntityKey | None, list[Pod]] = {}
+        for pod in pods:
+            waiting.setdefault(pod.group_key, []).append(pod)
+
+        def options_in(info: PodGroupInfo, anchor: Anchor | None) -> Iterator[tuple[Part, Anchor | None]]:
+            leaves = [leaf.key for leaf in info.leaves()]
+            if info.group.topology_key and any(map(forest.scheduled_count, leaves)):
+                anchor = Anchor(info.key, info.group.topology_key)
+            if missing_pods(info, forest):
+                own = [pod for leaf in leaves for pod in waiting.get(leaf, ())]
+                yield Part.of(minimum_of(info, own, forest)), anchor
+            elif info.is_leaf:
+                for pod in {pod.spec: pod for pod in waiting.get(info.key, ())}.values():
+                    yield Part.of(Minimum.of_leaf(info.group, [pod], 1)), anchor
+            else:
+                for child in info.children:
+                    yield from options_in(child, anchor)
+
+        return NextStep(tuple(dict.fromkeys(options_in(tree, None))))
+
+    def least_request(self, request_of: Callable[[Pod], Vector]) -> Vector:
+        """Return the amount of each resource that every way to take this step requests at least."""
+
+        def of_part(part: Minimum | Way) -> Vector:
+            if isinstance(part, Way):
+                return reduce(plus, map(request_of, part.pods), ())
+            return _sum_of_smallest([of_part(each) for each in part.parts], part.count)
+
+        return _sum_of_smallest([of_part(part.minimum) for part, _ in self.options], 1)
+
+
+def _sum_of_smallest(requests: Sequence[Vector], count: int) -> Vector:
+    return tuple(sum(sorted(amounts)[:count]) for amounts in zip_longest(*requests, fillvalue=0))
+
+
+@lru_cache(maxsize=4096)
+def _shared(part: Part) -> Part:
+    """Return one object for all equal parts, so that a dict finds it without comparing fields."""
+    return part

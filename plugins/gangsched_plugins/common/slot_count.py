@@ -1,0 +1,98 @@
+"""Counts the slots in one state of the cluster, in all and by topology domain. A *slot* is space for one pod."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from gangsched_framework.backfill import JobShape, Need
+from gangsched_framework.columns import Mask
+from gangsched_framework.next_step import Anchor, NextStep, Part
+
+if TYPE_CHECKING:
+    from gangsched_plugins.common.free_space import Column, FreeSpace, Space
+
+_ANY_NUMBER = 1 << 62
+
+
+class SlotCount:
+    """Answers for ``space``, which must not change. With ``within``, only those nodes count.
+
+    Every answer is an upper bound: False means that a cycle is sure to fail, and True promises nothing.
+    """
+
+    def __init__(self, nodes: FreeSpace, space: Space, within: Mask | None = None) -> None:
+        self._nodes, self._space, self._within = nodes, space, within
+        self._totals: dict[Hashable, int] = {}
+        self._by_domain: dict[Hashable, Column] = {}
+        self._copies: dict[Part, int] = {}
+        self._of_domain: dict[tuple[str, int], SlotCount] = {}
+
+    def meets(self, need: Need) -> bool:
+        """Return whether the need's pods have space. Needs that differ only in their count share the work."""
+        kind = need.request, need.node_rules, need.one_per_node
+        if (slots := self._totals.get(kind)) is None:
+            slots = self._totals[kind] = int(self._by_node(need).sum())
+        return slots >= need.count
+
+    def has_a_way(self, shape: JobShape) -> bool:
+        """Return whether the job has space for one whole way to its minimum, whatever the topology."""
+        return self._nodes.has_a_way(shape, self.meets)
+
+    def may_take(self, step: NextStep) -> bool:
+        """Return whether some option of the step has space, with each group in one domain of its topology."""
+        for part, anchor in step.options:
+            count = self if anchor is None else self._around(anchor)
+            if count is None or count._copies_of(part):
+                return True
+        return False
+
+    def _around(self, anchor: Anchor) -> SlotCount | None:
+        """The count for the domain of the anchor's running pods. None if they are not in exactly one domain."""
+        key, table, forest = anchor.topology_key, self._nodes.table, self._nodes.forest
+        domains = table.classes.by_labels((key,))
+        names = {name for leaf in forest.leaves_below(anchor.group) for name in forest.scheduled_nodes(leaf).values()}
+        if not names <= table.row_of.keys():
+            return None
+        numbers = {int(domains.ids[table.row_of[name]]) for name in names}
+        if len(numbers) != 1 or key not in domains.nodes[number := numbers.pop()].labels:
+            return None
+        if (key, number) not in self._of_domain:
+            self._of_domain[key, number] = SlotCount(self._nodes, self._space, domains.ids == number)
+        return self._of_domain[key, number]
+
+    def _copies_of(self, part: Part) -> int:
+        """Return how many parts like this one have space at most."""
+        if (copies := self._copies.get(part)) is None:
+            shapes, are_all = self._nodes.shapes_of(part.minimum)
+            copies = sum(self._copies_of_way(each, part.topology_key) for each in shapes) if are_all else _ANY_NUMBER
+            if copies and part.children:
+                # The children may have a narrower topology than their parent. Equal ones compete for the same domains.
+                placeable = sum(min(alike, self._copies_of(child)) for child, alike in Counter(part.children).items())
+                if placeable < part.minimum.count:
+                    copies = 0
+            self._copies[part] = copies
+        return copies
+
+    def _copies_of_way(self, shape: JobShape, topology_key: str) -> int:
+        by_need = [self._slots_by_domain(need, topology_key) // need.count for need in shape.needs]
+        return int(np.minimum.reduce(by_need).sum())
+
+    def _slots_by_domain(self, need: Need, topology_key: str) -> Column:
+        """Without a key, all nodes form one domain. Otherwise those that lack the label are in none."""
+        kind = need.request, need.node_rules, need.one_per_node, topology_key
+        if (slots := self._by_domain.get(kind)) is None:
+            if topology_key:
+                ids, are_labelled = self._nodes.domains(topology_key)
+                slots = np.bincount(ids, self._by_node(need), len(are_labelled)).astype(np.int64) * are_labelled
+            else:
+                slots = self._by_node(need).sum(keepdims=True)
+            self._by_domain[kind] = slots
+        return slots
+
+    def _by_node(self, need: Need) -> Column:
+        slots = self._nodes.slots(need, self._space)
+        return slots if self._within is None else slots * self._within

@@ -1,0 +1,51 @@
+"""Gives a rejected job the test with which its retries may be skipped: space or a limit for its next step.
+
+A skipped job keeps the messages of its last attempt. So it gets only the test for what rejected it then. If the other
+obstacle takes over, the job is tried, and its messages say so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import Protocol
+
+from gangsched_framework.backfill import JobShape
+from gangsched_framework.fair_order import FairOrder
+from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.next_step import NextStep
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue.entities import Entity
+from gangsched_queue.on_release.lanes import Traits
+
+_OF_MINIMUMS = frozenset({"GangScheduling"})
+"""This plugin rejects a group's other pods, whatever has stopped the first."""
+
+
+class StepTest(Protocol):
+    """What the engine knows about retries.
+
+    ``profiles_with_steps`` are those whose cycles bind nothing less than a ``NextStep``. ``exact_limits`` names the
+    plugins whose PreFilter refuses whatever ``FairOrder.refuses`` does.
+    """
+
+    @property
+    def profiles_with_steps(self) -> Set[str]: ...
+    @property
+    def exact_limits(self) -> Set[str]: ...
+    def lacks_space_for(self, step: NextStep, shape: JobShape) -> bool: ...
+    def is_only_rejected(self, shape: JobShape) -> bool: ...
+
+
+def with_step(traits: Traits, entity: Entity, forest: Forest, fair: FairOrder | None, test: StepTest) -> Traits:
+    """Return the traits of a rejected job with ``step`` or ``step_request``, where they say more than the others."""
+    if isinstance(entity, QueuedPodInfo) or traits.shape.scheduler_name not in test.profiles_with_steps:
+        return traits
+    step = NextStep.of(forest.tree(entity.key), entity.pods, forest)
+    if step is None:
+        return traits
+    rejectors = {plugin for info in entity.members() for plugin in info.unschedulable_plugins} - _OF_MINIMUMS
+    if fair is None or rejectors.isdisjoint(plugin.name for plugin in fair.plugins):
+        return traits._replace(step=step)
+    if rejectors <= test.exact_limits:
+        return traits._replace(step_request=step.least_request(fair.accounts.vector))
+    return traits

@@ -1,0 +1,196 @@
+"""A waiting job is retried only if its next step can fit: in one rack, as a whole child, and within its limit."""
+
+import pytest
+
+from gangsched import Engine, replay_trace
+from gangsched.engine.kube.group_cycle import GroupCycle
+from gangsched.engine.model.conditions import POD_SCHEDULED
+from gangsched_framework.objects import Queue
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from tests.properties.test_next_step import gang, job, node, trace, without_steps
+
+QUEUE = "scheduling.volcano.sh/queue-name"
+
+
+def cluster(*gpus, policy="fifo", **options):
+    """Two nodes to a rack, and two racks to a block."""
+    engine = Engine(policy=policy, **options)
+    for at, count in enumerate(gpus):
+        node = make_node(f"n{at}").capacity(gpu=count, pods=110)
+        engine.apply(node.label("rack", f"r{at // 2}").label("block", f"b{at // 4}").obj())
+    engine.apply(Queue("a"), Queue("b"))
+    return engine
+
+
+def pods(group, count, gpus):
+    return make_pods(count, f"{group}-of-{gpus}").requests(gpu=gpus).in_group(group).obj()
+
+
+def cycles_at_a_release(engine):
+    """The jobs that are tried after a pod has gone that held no GPU."""
+    engine.run_ready()
+    pod = make_pod("brief").node("n0").obj()
+    engine.apply(pod)
+    engine.delete(pod)
+    return [report.entity.name for report in engine.run_ready()]
+
+
+def gang_that_fits_no_rack(**options):
+    engine = cluster(4, 4, 4, 4, **options)
+    engine.apply(make_pod_group("job").topology("rack").min_count(3).obj(), pods("job", 3, 4))
+    return engine
+
+
+def gang_whose_own_rack_is_full():
+    engine = cluster(4, 4, 4, 4)
+    engine.apply(make_pod_group("job").topology("rack").min_count(1).obj(), pods("job", 3, 4))
+    return engine
+
+
+def tree_without_room_for_a_whole_child():
+    engine = cluster(4, 4, 4)
+    engine.apply(make_composite_pod_group("job").min_group_count(1).obj())
+    for child in "xy":
+        engine.apply(make_pod_group(child).parent("job").min_count(2).obj(), pods(child, 2, 4))
+    return engine
+
+
+def tree_whose_children_need_the_same_rack():
+    engine = cluster(4, 4, 4, 0, 4, 0)
+    engine.apply(make_composite_pod_group("job").min_group_count(2).obj())
+    for child in "xy":
+        engine.apply(make_pod_group(child).parent("job").topology("rack").min_count(2).obj(), pods(child, 2, 4))
+    return engine
+
+
+def tree_that_fits_no_block():
+    engine = cluster(4, 4, 0, 0, 4, 4)
+    engine.apply(make_composite_pod_group("job").topology("block").min_group_count(2).obj())
+    for child in "xy":
+        engine.apply(make_pod_group(child).parent("job").topology("rack").min_count(2).obj(), pods(child, 2, 4))
+    return engine
+
+
+def gang_that_fits_only_on_nodes_without_a_rack():
+    engine = cluster(4, 4)
+    engine.apply(make_node("loose").capacity(gpu=16, pods=110).obj())
+    engine.apply(make_pod_group("job").topology("rack").min_count(3).obj(), pods("job", 3, 4))
+    return engine
+
+
+RIVAL = make_pod("rival").requests(gpu=99).annotation(QUEUE, "b").obj()
+RIVAL_IN_OWN_QUEUE = make_pod("rival").requests(gpu=99).annotation(QUEUE, "a").obj()
+"""Applying this lets queue a deserve the whole cluster, and is no release."""
+
+
+def tree_beyond_its_share():
+    """Queue a deserves 8 of 16 GPUs. The smallest pods are within that, but each child needs 9."""
+    engine = cluster(8, 8, policy="proportion")
+    engine.apply(RIVAL, make_composite_pod_group("job").annotation(QUEUE, "a").min_group_count(1).obj())
+    for child in "xy":
+        engine.apply(make_pod_group(child).parent("job").min_count(2).obj(), pods(child, 1, 1), pods(child, 1, 8))
+    return engine
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize(
+    "build",
+    [
+        gang_that_fits_no_rack,
+        gang_whose_own_rack_is_full,
+        tree_without_room_for_a_whole_child,
+        tree_whose_children_need_the_same_rack,
+        tree_that_fits_no_block,
+        gang_that_fits_only_on_nodes_without_a_rack,
+        tree_beyond_its_share,
+    ],
+)
+def test_a_vain_retry_is_skipped_and_a_useful_one_is_not(build, monkeypatch):
+    engine = build()
+    assert cycles_at_a_release(engine) == []
+    assert cycles_at_a_release(engine.fork()) == []
+
+    bound = len(engine.bindings)
+    engine.apply(make_node("more").capacity(gpu=32, pods=110).label("rack", "r0").label("block", "b0").obj())
+    engine.run_ready()
+    assert len(engine.bindings) > bound
+
+    without_steps(monkeypatch)
+    assert cycles_at_a_release(build()) == ["job"]
+
+
+class AnyNodes:
+    def generate_placements(self, state, group, parent):
+        return (parent,), None
+
+
+@pytest.mark.parametrize("options", [{"plugins": [AnyNodes]}, {"policy": "easy"}, {"accelerators": False}], ids=str)
+def test_other_rules_of_placement_backfill_and_the_oracle_get_every_attempt(options):
+    assert cycles_at_a_release(gang_that_fits_no_rack(**options)) == ["job"]
+
+
+@pytest.mark.parametrize("forks", [False, True])
+def test_a_job_that_was_skipped_at_its_limit_waits_for_a_release_like_a_rejected_one(forks):
+    engine = tree_beyond_its_share()
+    assert cycles_at_a_release(engine) == []
+    engine = engine.fork() if forks else engine
+
+    engine.apply(RIVAL_IN_OWN_QUEUE)
+
+    assert engine.run_ready() == []
+    assert "job" in cycles_at_a_release(engine)
+    assert engine.bindings
+
+
+def test_reading_the_queue_does_not_cost_a_job_its_turn():
+    engine = tree_beyond_its_share()
+    engine.run_ready()
+    engine.apply(Queue("c"))  # a release
+    assert "job" in [entity.key.name for entity in engine.queue_state().parked]
+
+    engine.apply(RIVAL_IN_OWN_QUEUE)
+    engine.run_ready()
+
+    assert engine.bindings
+
+
+def messages(engine):
+    waiting = (pod for pod in engine.core.world.pods.values() if pod.group_key is not None)
+    return " ".join(pod.condition(POD_SCHEDULED).message for pod in waiting)
+
+
+def test_a_job_is_tried_when_the_other_obstacle_takes_over_so_that_its_reason_stays_true():
+    engine = cluster(6, 0, 6, 0, 4, 0, policy="proportion")
+    engine.apply(make_composite_pod_group("job").annotation(QUEUE, "a").min_group_count(1).obj())
+    for child in "xy":
+        group = make_pod_group(child).parent("job").topology("rack").min_count(2).obj()
+        engine.apply(group, pods(child, 1, 1), pods(child, 1, 8))
+    engine.run_ready()
+    assert "Insufficient" in messages(engine)
+
+    # The first rack gets room, but a rival leaves the queue only 8 GPUs.
+    engine.apply(RIVAL, Queue("b", weight=2), make_node("n0").capacity(gpu=14, pods=110).label("rack", "r0").obj())
+    engine.run_ready()
+    assert "deserved" in messages(engine)
+    assert "Insufficient" not in messages(engine)
+
+    engine.delete(RIVAL)
+    engine.apply(make_node("n0").capacity(gpu=8, pods=110).label("rack", "r0").obj())
+    engine.run_ready()
+    assert "Insufficient" in messages(engine)
+    assert "deserved" not in messages(engine)
+
+
+def test_under_backoff_a_replay_runs_fewer_retries_and_counts_them_all(monkeypatch):
+    nodes = [node(f"n{at}", 8, rack=f"r{at // 2}") for at in range(4)]
+    events = job(0, gang("large", [8, 8, 8], key="rack"), 10)
+    for at in range(6):  # each leaves the racks in another state, so no cached failure applies
+        events += job(1 + 40 * at, gang(f"small-{at}", [1 + at]), 20)
+    decide, ran = GroupCycle.decide, []
+    monkeypatch.setattr(GroupCycle, "decide", lambda cycle: ran.append(cycle) or decide(cycle))
+
+    fast, few = replay_trace(trace(nodes, events), quiet=True).summary, len(ran)
+    without_steps(monkeypatch)
+
+    assert fast == replay_trace(trace(nodes, events), quiet=True).summary
+    assert few < len(ran) - few
