@@ -102,7 +102,7 @@ def replay_keywords(gates: str, groups: str, gangs: str, job_gangs: str, **same:
 @click.option(
     "-o",
     "--output",
-    type=Words(["table", "json"]),
+    type=Words(["table", "wide", "json"]),
     default="table",
     show_default=True,
     help="How to print the summary.",
@@ -183,7 +183,7 @@ def replay(
             from gangsched.cli.views.explain_text import moments_text
 
             print_text(moments_text(moments) + "\n")
-        print_text(replay_text(played.figures, narrow_width()))
+        print_text(replay_text(played.figures, narrow_width(), wide=output == "wide"))
         _print_waits(waits)
     return code
 

@@ -7,14 +7,10 @@ from typing import Any
 
 from attrs import field, frozen
 
-from gangsched.documents.columns import columns, duration, grouped
-from gangsched.documents.narrow import blocks, fits, wrapped
 from gangsched.replay.playing.excess import Stretches, of_gpus
 from gangsched.replay.playing.share_log import QueueHistory, ShareLog
-from gangsched.replay.results.spread import PERCENTS, Spread
+from gangsched.replay.results.spread import Spread
 from gangsched.traces.times import SECOND, seconds
-from gangsched_framework.errors import on_one_line
-from gangsched_framework.resources import MEMORY
 
 DEFINITIONS = {
     "queues": "waiting is defined as above, over the jobs of the queue. "
@@ -129,42 +125,3 @@ def _summary(history: QueueHistory, end: int) -> QueueSummary:
         share,
         {name: history.excess.get(name, 0) / SECOND for name in sorted(history.allocated)},
     )
-
-
-def queues_text(summary: QueuesSummary, width: int | None = None) -> str:
-    """A table with a row for each queue. Its mean amounts are of one resource: a device if there is any, else CPU."""
-    resource = _shown_resource(summary)
-    rows = _queue_rows(summary, resource, unit=f" {resource}")
-    figures = range(1, len(rows[0]))
-    table = columns(rows, right=figures)
-    if not fits(table, width):  # name the resource once, and put the waits and the shares in two blocks
-        table = blocks(_queue_rows(summary, resource), width, right=figures, split=rows[0].index("CONTENDED"))
-        table += "\n" + wrapped(f"The columns HELD and DESERVED count {on_one_line(resource)}.", width)
-    indices = [
-        ("Jain's index of shares", _index(summary.jain_share)),
-        ("Jain's index of waiting", _index(summary.jain_waiting)),
-    ]
-    return f"{table}\n\n{columns(indices)}"
-
-
-def _queue_rows(summary: QueuesSummary, resource: str, unit: str = "") -> list[tuple[str, ...]]:
-    ranks = [f"P{percent}" for percent in PERCENTS]
-    rows: list[tuple[str, ...]] = [("QUEUE", "PLACED", "WAIT MEAN", *ranks, "CONTENDED", "SHARE", "HELD", "DESERVED")]
-    for queue in summary.queues:
-        times = (queue.waiting.mean, *queue.waiting.percentiles)
-        waits = [duration(value) if queue.waiting.count else "-" for value in times]
-        share = "-" if queue.share is None else f"{queue.share:.3f}"
-        amounts = [f"{part.get(resource, 0):.4g}{unit}" for part in (queue.allocated, queue.deserved)]
-        head = queue.name, grouped(queue.waiting.count)
-        rows.append((*head, *waits, duration(queue.contending), share, *amounts))
-    return rows
-
-
-def _index(value: float | None) -> str:
-    return "-" if value is None else f"{value:.4f}"
-
-
-def _shown_resource(summary: QueuesSummary) -> str:
-    names = {name: None for queue in summary.queues for name in queue.deserved}
-    devices = sorted(name for name in names if "/" in name)
-    return devices[0] if devices else "cpu" if "cpu" in names or MEMORY not in names else MEMORY

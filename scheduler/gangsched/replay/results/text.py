@@ -12,7 +12,7 @@ from gangsched.replay.results.causes.text import causes_text
 from gangsched.replay.results.cost import money
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.match import Match
-from gangsched.replay.results.queue_summary import queues_text
+from gangsched.replay.results.queue_text import queues_text
 from gangsched.replay.results.records import JobRecord, NeverPlaced, Records, Stuck
 from gangsched.replay.results.spread import PERCENTS, Spread
 from gangsched.replay.results.summary import PreemptionSummary, ReplaySummary
@@ -22,23 +22,12 @@ _MOST_REASONS = 10
 _TITLES = {"gpu": "GPU", "cpu": "CPU", "memory": "memory"}
 
 
-def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
-    """The table ``gangsched replay`` prints; no bindings. With a ``width``, the lines fit in it."""
+def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool = False) -> str:
+    """Return the tables that ``gangsched replay`` prints. With a ``width``, the lines fit in it.
+
+    ``wide`` adds the hash of the decisions, and more figures for each queue.
+    """
     result = summary.records
-    counts = [
-        ("", "SUBMITTED", "PLACED", "FINISHED"),
-        *_whole_job_counts(result.whole_jobs),
-        ("gangs", *map(grouped, (summary.gangs_submitted, summary.gangs_placed, summary.gangs_finished))),
-        ("pods", *map(grouped, (summary.pods_submitted, summary.pods_placed, summary.pods_finished))),
-    ]
-    spreads = [
-        ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX"),
-        ("waiting", *_spread(summary.waiting)),
-        *([("recorded waiting", *_spread(summary.recorded_waiting))] if summary.recorded_waiting.count else []),
-        *([("queued", *_spread(summary.queued))] if summary.queued != summary.waiting else []),
-        ("completion", *_spread(summary.completion)),
-        ("bounded slowdown", *_ratios(summary.bounded_slowdown)),
-    ]
     used = (name for name in _TITLES if summary.utilisation_of(name)[0])
     asked = dict.fromkeys([summary.main_resource or "gpu", *used])
     facts = [
@@ -48,12 +37,12 @@ def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
         *_gpu_time(summary),
         ("node hours", _hours(result.node_time)),
         *([("cost per day", money(summary.cost.per_day))] if summary.cost is not None else []),
-        ("decisions", grouped(result.decisions)),
-        ("decisions_hash", result.decisions_hash),
     ]
+    if wide:
+        facts += [("decisions", grouped(result.decisions)), ("decisions_hash", result.decisions_hash)]
     if result.skipped:
         facts.insert(0, ("skipped", f"{grouped(result.skipped)}, first: {result.first_skipped}"))
-    parts = [columns(counts, right=(1, 2, 3)), blocks(spreads, width, right=(1, 2, 3, 4, 5)), with_text(facts, width)]
+    parts = [_counts(summary), _times(summary, width), with_text(facts, width)]
     match = Match.of(result)
     sentences = [fill(text, min(width or 100, 100)) for text in (match.sentence(), Estimated.of(result).sentence())]
     parts[2:2] = filter(None, [sentences[0], match.table(width), sentences[1]])
@@ -66,14 +55,39 @@ def replay_text(summary: ReplaySummary, width: int | None = None) -> str:
         parts.append(_preemption(summary.preemption))
     if result.deadlock:
         parts.append(_deadlock(result.deadlock, width))
-    if summary.queues is not None:
-        parts.append(queues_text(summary.queues, width))
+    if summary.queues is not None and summary.queues.queues:
+        parts.append(queues_text(summary.queues, result.end, summary.main_resource, width, wide=wide))
     unplaced = summary.never_placed + summary.never_placed_pods
     if needed := [each for each in unplaced if not each.is_optional]:
         parts.append(_never_placed("NEVER PLACED", needed, width))
     if optional := [each for each in unplaced if each.is_optional]:
         parts.append(_never_placed("OPTIONAL, NOT PLACED", optional, width))
-    return "\n\n".join(parts)
+    return "\n\n".join(filter(None, parts))
+
+
+def _counts(summary: ReplaySummary) -> str:
+    rows = [("", "SUBMITTED", "PLACED", "FINISHED"), *_whole_job_counts(summary.records.whole_jobs)]
+    if summary.gangs_submitted:
+        rows.append(("gangs", *map(grouped, (summary.gangs_submitted, summary.gangs_placed, summary.gangs_finished))))
+    rows.append(("pods", *map(grouped, (summary.pods_submitted, summary.pods_placed, summary.pods_finished))))
+    return columns(rows, right=(1, 2, 3))
+
+
+def _times(summary: ReplaySummary, width: int | None) -> str:
+    """The table of the jobs' times. It has no row for a time that no job has, and is '' without any row."""
+    spreads = {
+        "waiting": summary.waiting,
+        "recorded waiting": summary.recorded_waiting,
+        "queued": summary.queued,
+        "completion": summary.completion,
+    }
+    if summary.queued == summary.waiting:
+        del spreads["queued"]
+    rows = [(title, *_spread(spread)) for title, spread in spreads.items() if spread.count]
+    if summary.bounded_slowdown["count"]:
+        rows.append(("bounded slowdown", *_ratios(summary.bounded_slowdown)))
+    header = ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX")
+    return blocks([header, *rows], width, right=range(1, len(header))) if rows else ""
 
 
 def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]:
@@ -92,13 +106,11 @@ def _last_event(records: Records) -> str:
 
 
 def _spread(spread: Spread) -> list[str]:
-    if not spread.count:
-        return ["-"] * (len(PERCENTS) + 2)
     return [duration(value) for value in (spread.mean, *spread.percentiles, spread.maximum)]
 
 
 def _ratios(spread: Mapping[str, float]) -> list[str]:
-    return [f"{value:,.2f}" if spread["count"] else "-" for name, value in spread.items() if name != "count"]
+    return [f"{value:,.2f}" for name, value in spread.items() if name != "count"]
 
 
 def _utilisation(summary: ReplaySummary, resource: str) -> str:
@@ -158,7 +170,8 @@ def _never_placed(title: str, gangs: Sequence[NeverPlaced], width: int | None) -
     """A table of the reasons why gangs were never placed, the most frequent first, each with an example."""
     examples: dict[str, list[str]] = {}
     for gang in gangs:
-        examples.setdefault(gang.why, []).append(f"{gang.gang} ({gang.name})" if gang.name else gang.gang)
+        why = gang.why.rstrip(", ")  # upstream ends a group's message with a comma if no reason follows
+        examples.setdefault(why, []).append(f"{gang.gang} ({gang.name})" if gang.name else gang.gang)
     ordered = sorted(examples.items(), key=lambda item: (-len(item[1]), item[0]))
     rows = [(title, "FIRST", "WHY")]
     rows += [(grouped(len(names)), names[0], why) for why, names in ordered[:_MOST_REASONS]]

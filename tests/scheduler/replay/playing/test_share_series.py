@@ -86,7 +86,7 @@ def test_the_run_folder_holds_the_series(trace: str, tmp_path: Path) -> None:
 
 
 def test_the_table_has_a_row_a_queue(trace: str) -> None:
-    text = gangsched("replay", trace).stdout
+    text = gangsched("replay", trace, "-o", "wide").stdout
     lines = text.splitlines()
     header = next(line for line in lines if line.startswith("QUEUE"))
     assert header.split()[:3] == ["QUEUE", "PLACED", "WAIT"]

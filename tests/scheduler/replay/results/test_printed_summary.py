@@ -1,6 +1,7 @@
 """The text of a replay's summary, and the JSON and the tables of the same replay."""
 
 import pytest
+from attrs import evolve
 
 from gangsched.replay.results.cost import money
 from gangsched.replay.results.estimated import Estimated
@@ -57,10 +58,17 @@ victims           1
   of priority 0   1
 lost GPU time     160 GPU seconds
 
-QUEUE   PLACED   WAIT MEAN   P50   P90   P99   CONTENDED   SHARE                   HELD               DESERVED
-x            1          0s    0s    0s    0s         50s   0.000   4.364 nvidia.com/gpu   2.303 nvidia.com/gpu
-y            2         15s    0s   30s   30s      2m 20s   0.179   2.909 nvidia.com/gpu   2.848 nvidia.com/gpu
-z            0           -     -     -     -      3m 10s   0.000       0 nvidia.com/gpu   2.485 nvidia.com/gpu
+QUEUE   PLACED   WAIT MEAN   P50   P90   P99    HELD   DESERVED   EXCESS
+x            1          0s    0s    0s    0s   960.0      506.7    573.3
+y            2         15s    0s   30s   30s   640.0      626.7    320.0
+z            0           -     -     -     -     0.0      546.7      0.0
+HELD, DESERVED and EXCESS are GPU seconds over the whole replay.
+EXCESS, in all 893.3, is what a queue held beyond what it deserved at the time.
+
+QUEUE   CONTENDED   SHARE MEANWHILE
+x             50s             0.000
+y          2m 20s             0.179
+z          3m 10s             0.000
 
 Jain's index of shares    0.3333
 Jain's index of waiting   0.5000
@@ -80,17 +88,35 @@ def words(lines):
 
 
 def test_the_text_has_every_figure(eventful):
-    assert str(eventful) == TEXT.format(**eventful.summary)
+    assert replay_text(eventful.figures, wide=True) == TEXT.format(**eventful.summary)
+
+
+def test_the_hash_and_the_figures_of_contention_are_left_to_the_wide_text(eventful):
+    assert not any(word in str(eventful) for word in ("decisions", "CONTENDED", "Jain"))
+
+
+def test_the_queues_of_a_long_replay_count_hours():
+    jobs = [row(name, 0, 7200, 8, queue=name) for name in "xy"]
+    assert words(block(noted(jobs, nodes="1x8gpu", policy="fifo", queues=[]), "QUEUE"))[:4] == [
+        "QUEUE PLACED WAIT MEAN P90 HELD DESERVED EXCESS",
+        "x 1 0s 0s 16.0 8.0 8.0",
+        "y 1 2h 2h 16.0 24.0 0.0",
+        "HELD, DESERVED and EXCESS are GPU hours over the whole replay.",
+    ]
+
+
+def test_no_reason_ends_in_a_comma(eventful):
+    (unplaced,) = eventful.figures.never_placed
+    figures = evolve(eventful.figures, never_placed=(evolve(unplaced, why="0 scheduled, 1 remaining, "),))
+    assert replay_text(figures).endswith("1 remaining")
 
 
 def test_a_narrow_terminal_gets_the_queues_in_two_blocks(eventful):
-    assert block(eventful, "QUEUE   CONTENDED", 60) == [
-        "QUEUE   CONTENDED   SHARE    HELD   DESERVED",
-        "x             50s   0.000   4.364      2.303",
-        "y          2m 20s   0.179   2.909      2.848",
-        "z          3m 10s   0.000       0      2.485",
-        "The columns HELD and DESERVED count nvidia.com/gpu.",
+    assert block(eventful, "QUEUE    HELD", 50)[:2] == [
+        "QUEUE    HELD   DESERVED   EXCESS",
+        "x       960.0      506.7    573.3",
     ]
+    assert max(map(len, replay_text(eventful.figures, 50).splitlines())) <= 50
     assert max(map(len, block(eventful, "The replay's", 60))) <= 60
 
 
@@ -127,30 +153,28 @@ def test_only_the_figures_that_a_summary_has_are_defined(eventful):
     }
 
 
-def test_a_replay_in_which_nothing_runs_has_dashes(tmp_path):
+def test_a_replay_in_which_nothing_runs_has_no_empty_rows(tmp_path):
     replay = replayed(tmp_path, [add(0, node("n1")), add(5, pod("a", "9"))], queues=[])
-    assert words(str(replay).split("\n\n")[1].splitlines()[1:]) == [
-        "waiting - - - - -",
-        "queued 0s 0s 0s 0s 0s",
-        "completion - - - - -",
-        "bounded slowdown - - - - -",
-    ]
+    assert words(str(replay).split("\n\n")[1].splitlines()[1:]) == ["queued 0s 0s 0s 0s 0s"]
+    assert "gangs" not in str(replay)
     assert replay.summary["bounded_slowdown"] == {"count": 0, "mean": 0, "p50": 0, "p90": 0, "p99": 0, "max": 0}
 
 
 @pytest.mark.parametrize(
     ("job", "nodes", "lines", "held"),
     [
-        ({"gpus": 0, "cpu": 2}, "1xcpu=8", ["CPU utilisation 25.0%"], "2 cpu"),
-        ({"gpus": 0, "memory": "1Ki"}, "1xmemory=4Ki", ["memory utilisation 25.0%"], "1024 memory"),
-        ({"gpus": 2, "cpu": 4}, "1x8gpu,cpu=8", ["GPU utilisation 25.0%", "CPU utilisation 50.0%"], f"2 {GPU}"),
+        ({"gpus": 0, "cpu": 2}, "1xcpu=8", ["CPU utilisation 25.0%"], "200.0 CPU"),
+        ({"gpus": 0, "memory": "1Gi"}, "1xmemory=4Gi", ["memory utilisation 25.0%"], "100.0 GiB"),
+        ({"gpus": 2, "cpu": 4}, "1x8gpu,cpu=8", ["GPU utilisation 25.0%", "CPU utilisation 50.0%"], "200.0 GPU"),
         ({"gpus": 2}, "1xcpu=8", ["GPU utilisation - (no node has GPUs)"], None),
     ],
 )
 def test_the_text_shows_the_resources_that_the_jobs_use(job, nodes, lines, held):
     replay = noted([row("a") | job], nodes=nodes, policy="fifo", full_engine=True, queues=[])
     assert [line for line in words(block(replay, "virtual time")) if "utilisation" in line] == lines
-    assert words(block(replay, "QUEUE"))[1:] == ([f"default 1 0s 0s 0s 0s 0s - {held} {held}"] if held else [])
+    amount, _, unit = (held or "").partition(" ")
+    legend = f"HELD, DESERVED and EXCESS are {unit} seconds over the whole replay."
+    assert words(block(replay, "QUEUE"))[1:3] == ([f"default 1 0s 0s {amount} {amount} 0.0", legend] if held else [])
 
 
 @pytest.mark.parametrize(("count", "last"), [(10, "1 default/p9"), (12, "2 other reasons")])
