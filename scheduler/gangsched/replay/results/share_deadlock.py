@@ -13,7 +13,7 @@ from gangsched_framework.accounting.shares import Natural, QueueShare
 from gangsched_framework.resources import CPU, PODS
 from gangsched_plugins.names import PROPORTION
 
-_REMEDY = "use --policy drf, or keep the order without the limit by disabling Proportion under preFilter"
+_REMEDY = "use --policy drf, or replace the preset by a configuration that disables Proportion under preFilter"
 _TOLERANCE = 1e-4
 """Proportion's own, a tenth of a millicore or of a thousandth of a device."""
 

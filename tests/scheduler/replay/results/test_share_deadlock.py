@@ -74,3 +74,14 @@ def test_a_tree_counts_with_its_minimum_beside_what_runs_for_ever(service, named
     present = [make_node("n").capacity(gpu=8, pods=110).obj(), make_pod("web").requests(gpu=service).node("n").obj()]
     events = [{"gangsched_trace": 1}, {"t": 0, "add": [*present, *tree("vision"), *tree("speech")]}]
     assert played(events, None, queues=[Queue("vision"), Queue("speech")], retry=retry)[0] == named
+
+
+@on_both_paths
+def test_the_order_without_the_limit_starts_both_gangs(full_engine):
+    plugins = {"queueSort": {"enabled": [{"name": "Proportion"}]}, "preFilter": {"disabled": [{"name": "Proportion"}]}}
+    config = {
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "profiles": [{"plugins": plugins}],
+    }
+    assert played(RIVALS, policy=None, config=config, full_engine=full_engine) == (None, 2)
