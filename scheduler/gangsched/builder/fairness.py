@@ -17,7 +17,7 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def fairness(entries: Sequence[Entry]) -> dict[str, Any]:
-    """For each policy, the final shares and the order in which jobs started."""
+    """For each policy, the final shares and the order in which jobs took their turns."""
     return {policy: _under(policy, entries) for policy in ("proportion", "drf", "hdrf")}
 
 

@@ -95,14 +95,16 @@ function shareOf(queue, total, hue) {
 
 function orderOf({ order, queues }, hue) {
   const starts = order.map(({ job, queue, share, dominant }) => {
-    const title = `${job} starts; ${queue} then holds ${percent(share)} of ${resourceName(dominant)}`;
+    const title = `${job} takes a turn; ${queue} then holds ${percent(share)} of ${resourceName(dominant)}`;
     return el(`li.${hue(queue)}`, { title }, el("b", queue), ` ${percent(share)}`);
   });
   return [
     el("ol.order.row", starts),
     el(
       "p.muted",
-      order.length ? "Each job as it starts, with its queue's dominant share afterwards." : "No job starts.",
+      order.length
+        ? "Each turn in which a job starts or grows, with its queue's dominant share afterwards."
+        : "No job starts.",
     ),
     queues.filter((queue) => queue.refusal).map((queue) => el("p.error", queue.refusal)),
   ];

@@ -68,6 +68,9 @@ def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
             start, _ = starts.pop(step.subject, (0, 0))
             text += f", taking back {_names(placed[start:])}"
             del placed[start:]
+        elif step.kind == "again":
+            text += f", taking back {_names(placed)}" if placed else ""
+            placed, starts = [], {}
         if text:
             yield _INDENT * max(step.depth, 1) + text
 
@@ -111,6 +114,8 @@ def _step(step: TraceStep) -> str:
         return f"{step.subject}: placement {step.text}" if step.text else ""
     if step.kind in ("pop", "complete", "requeue"):
         return ""
+    if step.kind == "again":
+        return f"{step.subject}: walk again {step.text}"
     if step.kind == "note":
         return f"{step.subject}: {step.text}"
     return f"{step.subject}: {step.kind} {step.text}".rstrip()

@@ -12,6 +12,7 @@ from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.conditions import INITIALLY_SCHEDULED
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
+from gangsched.engine.model.results import NEXT_TURN
 from gangsched.engine.model.settings import SECOND
 from gangsched.why.waiting import why_not_queued
 from gangsched_framework.objects import EntityKey, Group, Pod
@@ -223,6 +224,8 @@ class _Viewer:
             status = early.root
         code = status.code.value if status else PENDING
         message = status.brief if status else ""
+        if status is NEXT_TURN:
+            message = self._why_not_popped(self._root(key)) or message
         pods = len(members) + sum(self._held_of[leaf] for leaf in self._leaves(key))
         yield GroupView(key, depth, code, bound, pods, message, self._scheduled(key))
         for child in self._forest.children(key):
@@ -249,6 +252,9 @@ class _Viewer:
             return PodView(pod.key, pod.group_name, SUCCESS, pod.node_name)
         nominated = pod.status.nominated_node_name
         verdict = self._seen.pods.get(pod.key)
+        if verdict is not None and verdict.status is NEXT_TURN:
+            message = self._why_untried(pod) or NEXT_TURN.message  # the queue's limit may deny the job that turn
+            return PodView(pod.key, pod.group_name, PENDING, "", nominated, (), message)
         if verdict is not None and verdict.status is not None:
             status = verdict.status
             return PodView(pod.key, pod.group_name, status.code.value, "", nominated, verdict.plugins, status.message)
@@ -260,7 +266,9 @@ class _Viewer:
             return f"is not created: {obstacle.text}" + (f": {reason}" if reason else "")
         if reason := why_not_queued(self._engine.core, self._queue, pod):
             return reason
-        root = pod.entity_key if pod.group_key is None else self._root(pod.group_key)
+        return self._why_not_popped(pod.entity_key if pod.group_key is None else self._root(pod.group_key))
+
+    def _why_not_popped(self, root: EntityKey) -> str:
         _, state = self._states.get(root, ("", None))
         return _held_text(state) if state is not None else ""
 

@@ -69,7 +69,7 @@ class PodGroupAlgorithm:
             return GroupResult(tree, refusal)
         result = self.walk(tree, leaves, state, DOUBLE_RUN if self.choices.evaluation == "doubleRun" else EVERYTHING)
         if self.takes_turns and result.status.rejected and may_starve_a_sibling(tree, leaves, snapshot.forest):
-            self.transaction.trace.add("pass", tree.key, "again, with the minimums first")
+            self.transaction.trace.add("again", tree.key, "with the minimums first, as optional pods may be in the way")
             again = self.walk(tree, leaves, PodGroupCycleState(), ALL_MINIMUMS_FIRST)
             if again.ok:
                 return again

@@ -55,7 +55,7 @@ def take_turn(
 
     steps = snapshot.steps_since(mark)
     transaction.revert(mark)
-    transaction.trace.add("pass", tree.key, "again, for one turn: the minimum, or else the next pods")
+    transaction.trace.add("again", tree.key, "for one turn, which is the minimum or else the next pods")
     opening = frozenset() if for_victims else frozenset(_opening_domains(tree, snapshot))
     turn = Turn(snapshot, contest, _rows_by_group(whole, snapshot), opening)
     result = algorithm.walk(_running_first(tree, snapshot), leaves, PodGroupCycleState(), turn)
@@ -63,7 +63,7 @@ def take_turn(
         return result
 
     # In another order, the pods can miss the nodes that they found before. The job must start all the same.
-    transaction.trace.add("pass", tree.key, "the turn does not fit, so the first walk holds")
+    transaction.trace.add("note", tree.key, "the turn does not fit, so the first walk holds")
     if (refusal := transaction.reapply(Simulation(whole, steps))) is None:
         return whole
     transaction.revert(mark)

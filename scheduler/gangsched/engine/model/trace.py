@@ -14,6 +14,7 @@ Kind = Literal[
     "feasible",
     "pod",
     "pass",
+    "again",
     "revert",
     "scores",
     "root",
@@ -27,6 +28,8 @@ Kind = Literal[
 @frozen
 class TraceStep:
     """One step. ``subject`` is a group key, an entity key or a pod's ``namespace/name``; ``depth`` its tree level.
+
+    An ``again`` step reverts all that the cycle has assumed, and starts another walk from the root.
 
     A ``note`` comes from a plugin, and its ``subject`` names what the plugin was doing.
 
