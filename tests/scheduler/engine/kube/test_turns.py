@@ -1,0 +1,184 @@
+"""Under a fair sort, a job gets its minimum, and then its optional pods and children in turns with the other jobs."""
+
+import pytest
+
+from gangsched import Engine, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.cli.views.cycle_text import cycle_text
+from gangsched.cli.views.run_view import view_run
+from gangsched.engine.model.results import NEXT_TURN
+from gangsched_framework.status import Code, unschedulable
+from tests.plugins.queue_sort.elastic import (
+    by_job,
+    composite,
+    decisions,
+    gang,
+    node,
+    play,
+    queue,
+    replicas,
+    sorted_by,
+    victims,
+)
+
+QUEUES = [queue("a"), queue("b")]
+TWO_GANGS = [node("n0", 8), *QUEUES, *gang("a", "a", 8, 1), *gang("b", "b", 8, 1)]
+
+
+def first_cycle(objects, **options):
+    engine = Engine(**{"policy": "drf", **options})
+    engine.apply(objects)
+    return engine, engine.step()
+
+
+@pytest.mark.parametrize("retry", ["on-release", "backoff"])
+@pytest.mark.parametrize("policy", ["drf", "hdrf", "fairshare", "proportion"])
+def test_two_equal_trees_get_equal_numbers_of_replicas(policy, retry):
+    engine, _ = play(
+        [node("n0", 8), *QUEUES, *replicas("a", "a", 4), *replicas("b", "b", 4)], policy=policy, retry=retry
+    )
+    assert by_job(engine.bindings) == {"a": 4, "b": 4}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        dict(policy="drf", group_scheduling={"evaluation": "greedy"}),
+        dict(policy="drf", group_scheduling={"evaluation": "doubleRun"}),
+        dict(policy="drf", plugins=["EasyBackfill"]),
+        dict(policy="fifo"),
+        dict(policy="fifo", group_scheduling={"evaluation": "turns"}),
+    ],
+)
+def test_without_turns_the_first_job_takes_all(options):
+    assert by_job(play(TWO_GANGS, **options)[0].bindings) == {"a": 8}
+
+
+def test_a_job_without_a_rival_binds_in_one_cycle():
+    running = [pod.bound_to("n0") for pod in gang("b", "b", 2, 1)[1:]]
+    engine, _ = first_cycle([node("n0", 8), *QUEUES, gang("b", "b", 2, 1)[0], *running, *gang("a", "a", 6, 1)])
+    assert by_job(engine.bindings)["a"] == 6
+
+
+def test_the_first_turn_is_the_minimum_and_a_later_one_is_one_child():
+    objects = [node("n0", 16), *QUEUES, *replicas("a", "a", 4, size=3), *gang("b", "b", 8, 4)]
+    _, reports = play(objects, policy="drf")
+    bound = [by_job(pod for pod, verdict in report.pods.items() if verdict.node) for report in reports]
+    assert bound[:4] == [{"a": 3}, {"b": 4}, {"a": 3}, {"b": 1}]
+
+
+def test_children_that_run_make_up_the_minimum_before_earlier_ones():
+    late = gang("a-z", "a", 3, 1)
+    running = [*composite("a", "a", 1), late[0], late[1].bound_to("n0"), *late[2:]]
+    engine, _ = first_cycle([node("n0", 16), *QUEUES, *running, *gang("a-b", "a", 4, 4), *gang("c", "a", 9, 9, gpu=9)])
+    engine.step()
+    assert list(engine.bindings) == ["default/a-z-1"]
+
+
+def test_a_pod_that_waits_for_its_turn_has_no_event_and_no_condition():
+    _, report = first_cycle([node("n0", 8), *QUEUES, *replicas("a", "a", 2), *gang("b", "b", 1, 1)])
+    waiting = [verdict.status for verdict in report.pods.values() if not verdict.node]
+    assert [(status.code, status.message) for status in waiting] == [(Code.PENDING, NEXT_TURN.message)] * 2
+    assert report.groups["podgroup/default/a-r1"].status is NEXT_TURN
+    assert [each for each in decisions([report], RecordEvent) if each.reason == "FailedScheduling"] == []
+    assert decisions([report], SetCondition) == []
+    assert {each.group.name for each in decisions([report], SetGroupCondition)} == {"a", "a-r0"}
+
+
+def test_a_child_that_runs_keeps_its_success_when_the_turn_is_over():
+    tree = [*composite("a", "a", 1), *gang("a-x", "a", 4, 1), *gang("a-y", "a", 1, 1)]
+    tree = [each.bound_to("n0") if each.name in ("a-x-0", "a-y-0") else each for each in tree]
+    _, reports = play([node("n0", 8), *QUEUES, *tree, *gang("b", "b", 9, 9)], policy="drf")
+    turn = next(report for report in reports if report.entity.name == "a")
+    assert turn.pods["default/a-x-3"].status is NEXT_TURN
+    assert turn.groups["podgroup/default/a-y"].status.ok
+
+
+def test_the_pods_that_find_no_node_in_the_end_get_their_real_reason():
+    engine, _ = play(TWO_GANGS, policy="drf")
+    assert "Insufficient nvidia.com/gpu" in engine.core.pod("default/a-7").condition("PodScheduled").message
+
+
+def test_a_group_chooses_its_rack_for_its_full_size():
+    cluster = [node("n0", 4, "r0"), node("n1", 8, "r1"), node("n2", 8, "r1"), *QUEUES]
+    engine, _ = play([*cluster, *gang("a", "a", 16, 1, in_rack=True), *gang("b", "b", 16, 1)], policy="drf")
+    assert by_job(engine.bindings) == {"a": 10, "b": 10}
+
+
+@pytest.mark.parametrize(
+    "queues, other, first", [(QUEUES, "b", 4), ([queue("a", 3), queue("b")], "b", 6), (QUEUES, "a", 4)]
+)
+def test_a_group_that_opens_a_rack_takes_its_part_at_once(queues, other, first):
+    jobs = [*gang("a", "a", 8, 1, in_rack=True), *gang("b", other, 8, 1, in_rack=True)]
+    engine, _ = first_cycle([node("n0", 4), node("n1", 4), *queues, *jobs])
+    assert by_job(engine.bindings) == {"a": first}
+    engine.run()
+    assert by_job(engine.bindings) == {"a": first, "b": 8 - first}
+
+
+def test_optional_pods_do_not_take_what_a_sibling_needs():
+    tree = [*composite("a", "a", 2), *gang("a-x", "a", 8, 1), *gang("a-y", "a", 2, 2)]
+    engine, _ = play([node("n0", 8), *QUEUES, *tree], policy="drf")
+    assert by_job(engine.bindings, depth=2) == {"a-x": 6, "a-y": 2}
+    greedy, _ = play([node("n0", 8), *QUEUES, *tree], policy="drf", group_scheduling={"evaluation": "greedy"})
+    assert greedy.bindings == {}
+
+
+def test_an_optional_child_gives_its_own_children_their_minimums_first():
+    spare = [*composite("a-y", "a", 2), *gang("a-y-p", "a", 8, 1), *gang("a-y-q", "a", 2, 2)]
+    engine, _ = play([node("n0", 8), *QUEUES, *composite("a", "a", 1), *gang("a-x", "a", 1, 1), *spare], policy="drf")
+    assert by_job(engine.bindings, depth=3) == {"a-x-0": 1, "a-y-p": 5, "a-y-q": 2}
+
+
+class NeedsThreePods:
+    """Refuses the second child unless the first has more than its minimum, which only the whole walk gives it."""
+
+    name = "NeedsThreePods"
+
+    def __init__(self, args, handle):
+        self.snapshot = handle.snapshot
+
+    def filter(self, state, pod, node):
+        is_early = pod.group_name == "a-y" and self.snapshot.scheduled("podgroup/default/a-x") < 3
+        return unschedulable("too early") if is_early else None
+
+
+def test_a_job_starts_at_full_size_if_its_minimum_alone_does_not_fit():
+    tree = [*composite("a", "a", 2), *gang("a-x", "a", 3, 1), *gang("a-y", "a", 1, 1)]
+    engine, _ = first_cycle([node("n0", 8), *QUEUES, *tree, *gang("b", "b", 1, 1)], plugins=[NeedsThreePods])
+    assert by_job(engine.bindings, depth=2) == {"a-x": 3, "a-y": 1}
+
+
+@pytest.mark.parametrize("taken", [0, 2000])
+def test_large_gangs_take_few_turns_and_still_end_level(taken):
+    """What a queue holds that waits for nothing does not make the turns shorter."""
+    cluster = [node("n0", 100), node("n1", 100), node("n2", taken), *QUEUES, queue("c")]
+    idle = [pod.bound_to("n2") if pod.name != "c" else pod for pod in gang("c", "c", 1, 1, gpu=taken)] if taken else []
+    engine, reports = play([*cluster, *idle, *gang("a", "a", 200, 1), *gang("b", "b", 200, 1)], policy="drf")
+    assert abs(by_job(engine.bindings)["a"] - 100) <= 2
+    assert len(reports) < 85
+
+
+def test_the_end_of_a_turn_does_not_preempt_for_extra_pods():
+    choices = {"extraPodPreemption": "anyFailed"}
+    start = [node("n0", 8), *QUEUES, *gang("low", "b", 2, 1)]
+    jobs = [*gang("a", "a", 4, 1, priority=5), *gang("b", "b", 9, 9)]
+    engine, reports = play(start, jobs, config=sorted_by("QueueDRF"), group_scheduling=choices)
+    assert by_job(engine.bindings) == {"low": 2, "a": 4}
+    assert not victims(reports)
+    assert not any(verdict.waiting_on_preemption for report in reports for verdict in report.groups.values())
+
+
+def test_the_trace_shows_what_the_second_walk_takes_back():
+    engine, report = first_cycle([node("n0", 8), *QUEUES, *gang("a", "a", 2, 1), *gang("b", "b", 1, 1)], tracing=True)
+    text = cycle_text(report, engine.queue_state())
+    assert "walk again for one turn, which is the minimum or else the next pods, taking back a-0, a-1" in text
+    assert "default/a-1: Pending: waits for its job's next turn" in text
+
+
+def test_the_table_names_the_limit_that_denies_a_job_its_next_turn():
+    engine = Engine(policy="proportion")
+    engine.apply(node("n0", 4), *QUEUES, *replicas("a", "a", 3, size=1), *gang("b", "b", 4, 1))
+    view = view_run(engine, engine.run())
+    limit = "queue a: nvidia.com/gpu 3 would exceed deserved 2"
+    assert [group.message for group in view.entities[0].groups if group.key.name == "a-r2"] == [limit]
+    assert [pod.message for pod in view.pods if pod.key == "default/a-r2-0"] == [limit]
