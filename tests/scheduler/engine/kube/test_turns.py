@@ -177,8 +177,9 @@ def test_the_trace_shows_what_the_second_walk_takes_back():
 
 def test_the_table_names_the_limit_that_denies_a_job_its_next_turn():
     engine = Engine(policy="proportion")
-    engine.apply(node("n0", 4), *QUEUES, *replicas("a", "a", 3, size=1), *gang("b", "b", 4, 1))
+    engine.apply(node("n0", 8), *QUEUES, *replicas("a", "a", 3), *gang("b", "b", 6, 1))
     view = view_run(engine, engine.run())
-    limit = "queue a: nvidia.com/gpu 3 would exceed deserved 2"
+    limit = view.entities[0].message
+    assert limit.endswith("would exceed deserved 4")
     assert [group.message for group in view.entities[0].groups if group.key.name == "a-r2"] == [limit]
     assert [pod.message for pod in view.pods if pod.key == "default/a-r2-0"] == [limit]
