@@ -115,7 +115,12 @@ STATE = _keys(
         ),
         clock=_keys(
             "enabled resumes restart_cost checkpoint slowdowns due",
-            works=[_keys("root duration members running succeeded done setup since rate end slowdown speed")],
+            works=[
+                _keys(
+                    "root duration members running done setup since rate end slowdown speed began stopped_at broken_at "
+                    "succeeded"  # up to 0.7.0
+                )
+            ],
         ),
         records=_keys(
             "count",
@@ -124,7 +129,7 @@ STATE = _keys(
                     "number queue priority duration arrived started has_minimum end is_end_final pods running lost "
                     "last_success last_removal last_cancellation queued_again queued_since below_full_size "
                     "below_full_size_since",
-                    members=[_keys("key group is_deleted parent children_with_minimum pods succeeded")],
+                    members=[_keys("key group is_deleted has_failed parent children_with_minimum pods succeeded")],
                 )
             ],
         ),

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
-from functools import partial
 
 from attrs import evolve
 
@@ -28,7 +27,6 @@ from gangsched.host.jobs.submitted_job import COMPLETED
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.loops import Loops
 from gangsched.host.losses.pod_failure import EXIT, POD_DEADLINE, PodFailure
-from gangsched.host.losses.stopped_gangs import finished_children
 from gangsched.host.losses.victims import Outcome, Victims, has_controller
 from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
@@ -82,7 +80,7 @@ class Lifecycle:
         """The controllers are among them."""
         self.records = JobRecords(self.jobs, self.observers)
         self.victims = Victims(self.jobs, self.workloads, self.records)
-        self.clock = Clock(host.core, partial(finished_children, self.records))
+        self.clock = Clock(host.core, self.records)
         self.has_work = False
         """Whether ``reconcile`` has anything to look at."""
         self.is_busy = False
@@ -187,7 +185,9 @@ class Lifecycle:
             group = evolve(group, priority=priority_with_pods(group, max(pod.priority for pod in pods.values())))
         is_new = self._forest.group(group.key) is None
         self._core.add(group)
-        if is_new and self.clock.enabled and (pods or not isinstance(group, PodGroup)):
+        if not is_new:
+            self.clock.recount_job_of(group.key)  # its minimum may have changed
+        elif self.clock.enabled and (pods or not isinstance(group, PodGroup)):
             self._time_earlier_pods(group)
 
     def _time_earlier_pods(self, group: Group) -> None:
@@ -245,13 +245,13 @@ class Lifecycle:
             for observer in () if outcome.lost or outcome.had_failed else self.observers:
                 observer.workload_failed(key)
             return
-        self.records.end(outcome.lost, "succeeded", "SuccessPolicy" if ending.rule else COMPLETED)
+        roots = self.records.complete(outcome.lost, "SuccessPolicy" if ending.rule else COMPLETED)
         for pod in sorted(outcome.lost, key=lambda pod: bool(pod.node_name)):
             self._remove(pod)
             self._end_pod(pod, PodEnd.JOB_ENDED)
             for observer in self.observers:
                 observer.stopped_by_success(pod) if pod.node_name else observer.unneeded(pod)
-        for root in outcome.ended_roots:
+        for root in (*outcome.ended_roots, *roots):
             self._remove_groups(root)
 
     def _end_pod(self, pod: Pod, reason: PodEnd) -> None:
@@ -265,10 +265,12 @@ class Lifecycle:
         self.workloads.note_loss(pod, is_replaced=reason is PodEnd.REPLACED)
         # A lost pod of a job that runs as a whole stays a member, which lowers the job's rate.
         stays_member = reason is PodEnd.REPLACED or (reason is PodEnd.LOST and self.clock.job_of(pod.key) is not None)
+        if reason is PodEnd.DELETED:
+            self.clock.stopped(pod.key)  # it leaves its node only after the clock has forgotten it
         if not stays_member:
             self.clock.forget(pod.key)
         if reason is PodEnd.DELETED:
-            self.clock.recount_job_of(pod)
+            self.clock.recount_job_of(pod.group_key)
             if pod.node_name or pod.status.conditions:  # else it may only make way for a lower index
                 self.victims.note_stopped(pod)
 
@@ -410,7 +412,6 @@ class Lifecycle:
         for victim, by in self.victims.take_gone():
             if not self._host.controllers.enabled or self.admission.pod(victim.key) is not None:
                 continue  # no replacement is needed: the controllers are off, or a pod of that name exists again
-            self.clock.recount_job_of(victim)
             has_failed = by.kind == EXIT
             outcome_of = self.victims.outcome_of_failure if has_failed else self.victims.outcome_of
             if by == POD_DEADLINE:
@@ -428,8 +429,7 @@ class Lifecycle:
         self._carry_out(outcome)
 
     def _carry_out(self, outcome: Outcome) -> None:
-        if outcome.ends_job:
-            self.records.end(outcome.lost, "failed", outcome.reason)
+        failed_trees = self.records.fail(outcome.lost, outcome.reason, outcome.ended_roots) if outcome.ends_job else ()
         for pod in (*outcome.replaced, *outcome.lost):
             self._remove(pod)
         self.clock.settle()
@@ -447,9 +447,10 @@ class Lifecycle:
             self._end_pod(pod, PodEnd.JOB_ENDED if outcome.ends_job else PodEnd.LOST)
             for observer in self.observers:
                 observer.lost(pod)
-        for observer in self.observers if outcome.ends_job and not outcome.had_failed else ():
-            observer.failed(outcome.lost)
-        for root in outcome.ended_roots:
+        if outcome.ends_job and not outcome.had_failed:
+            for observer in self.observers:
+                observer.failed(outcome.lost)
+        for root in (*outcome.ended_roots, *(failed_trees if outcome.ended_roots else ())):
             self._remove_groups(root)
 
     def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
@@ -593,3 +594,5 @@ class Lifecycle:
                 self.records.restore_state(state["records"])
             elif self.clock.enabled:  # a checkpoint of 0.6.0 or earlier
                 self.records.switch_on()
+            works = state["clock"]["works"]
+            self.records.restore_successes(pod for work in works for pod in work.get("succeeded", ()))

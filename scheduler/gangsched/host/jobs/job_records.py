@@ -6,12 +6,13 @@ leaves it. A record is dropped with the job's last pod and group, so whoever nee
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Callable, Container, Iterable, Sequence
 
 from attrs import fields
 
 from gangsched.host.jobs.index import JobIndex
-from gangsched.host.jobs.submitted_job import POD_LOST, JobEnd, JobOutcome, Member, Span, SubmittedJob
+from gangsched.host.jobs.submitted_job import JobEnd, JobOutcome, Member, Span, SubmittedJob
 from gangsched.host.observer import Observer, Observers
 from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.job_rules import queue_of
@@ -63,14 +64,64 @@ class JobRecords(Observer):
         member = self._members.get(pod.group_key or pod.entity_key)
         return None if member is None else member.job
 
+    def group_of(self, pod_key: str) -> EntityKey | None:
+        """Return the PodGroup of a pod that waits or runs, or has just left its node."""
+        member = self._member_of_pod.get(pod_key)
+        return None if member is None else member.pods[pod_key].group_key
+
+    def has_minimum(self, root: EntityKey, counts: Callable[[Pod], bool] | None = None) -> bool:
+        """Return whether the job has its minimum now, even before ``settle``. A deleted root group sets no minimum.
+
+        With ``counts``, only the running pods that it accepts count.
+        """
+        member = self._members.get(root)
+        if member is None or member.is_deleted:
+            return True
+        if counts is None and not self._changed:
+            return member.has_minimum
+        return member.meets_minimum_with(counts or (lambda _: True))
+
+    def fail(self, pods: Sequence[Pod], reason: str, whole: Container[EntityKey]) -> list[EntityKey]:
+        """Fail the jobs of these pods. In a tree, fail their PodGroups, and the tree only if it needs them.
+
+        ``whole`` has the roots that fail in any case. Returns the roots of the trees that have failed.
+        """
+        trees: dict[Member, Pod] = {}
+        for pod in pods:
+            member = self._members.get(pod.group_key or pod.entity_key)
+            if member is None or member.parent is None or member.job.root.key in whole:
+                self.end([pod], "failed", reason)
+            else:
+                member.has_failed = True
+                member.succeeded.clear()
+                trees[member.job.root] = pod
+        failed = {root.key: pod for root, pod in trees.items() if not root.can_reach_minimum()}
+        self.end(failed.values(), "failed", reason)
+        return list(failed)
+
+    def complete(self, pods: Sequence[Pod], reason: str) -> list[EntityKey]:
+        """End the jobs of a workload that has succeeded with these pods left. Returns the roots of those jobs.
+
+        A tree goes on if it has other pods, or lacks its minimum.
+        """
+        roots = []
+        for job, count in Counter(map(self.of_pod, pods)).items():
+            if job is not None and (not job.root.children or (job.pods == count and job.has_minimum)):
+                self._end(job, "succeeded", reason)
+                roots.append(job.root.key)
+        return roots
+
     def end(self, pods: Iterable[Pod], outcome: JobOutcome, reason: str) -> None:
         """End the jobs of these pods for good, whatever becomes of the pods. Only a job's first such end counts."""
         for job in map(self.of_pod, pods):
-            if job is not None and not job.is_end_final:
-                job.end, job.is_end_final = JobEnd(self._clock.time, outcome, reason), True
-                self._changed[job.root] = None
-                for observer in self._observers:
-                    observer.job_ended(job)
+            self._end(job, outcome, reason)
+
+    def _end(self, job: SubmittedJob | None, outcome: JobOutcome, reason: str) -> None:
+        if job is not None and not job.is_end_final:
+            job.end, job.is_end_final = JobEnd(self._clock.time, outcome, reason), True
+            self._changed[job.root] = None
+            for observer in self._observers:
+                observer.job_ended(job)
 
     # --- what the host tells ------------------------------------------------------------------------------------------
 
@@ -107,11 +158,12 @@ class JobRecords(Observer):
             member.job.last_removal = self._clock.time
 
     def lost(self, pod: Pod) -> None:
-        if (member := self._remove_early(pod.key)) is not None:
-            member.job.lost += 1
-
-    def failed(self, pods: Sequence[Pod]) -> None:
-        self.end(pods, "failed", POD_LOST)
+        if (member := self._member_of_pod.get(pod.key)) is None:
+            return
+        if member.parent is not None and member.group is not None:
+            member.has_failed |= len(member.pods) + len(member.succeeded) <= member.group.required
+        self._remove_early(pod.key)
+        member.job.lost += 1
 
     # --- pods ---------------------------------------------------------------------------------------------------------
 
@@ -137,6 +189,7 @@ class JobRecords(Observer):
         if (old := member.pods.get(key)) is None:
             self._member_of_pod[key] = member
             member.succeeded.pop(key, None)  # it runs again
+            member.has_failed = False
             job.pods += 1
         elif old.node_name:
             started -= 1
@@ -158,7 +211,7 @@ class JobRecords(Observer):
         """Take out a pod that has not done its work."""
         if (member := self._member_of_pod.get(key)) is not None:
             member.job.last_removal = self._clock.time
-            if member.running or member.succeeded:
+            if (member.running or member.succeeded) and not member.has_failed:
                 member.job.last_cancellation = self._clock.time
         return self._take_pod(key)
 
@@ -301,8 +354,17 @@ class JobRecords(Observer):
             for member in saved["members"]:
                 self._restore_member(job, member)
 
+    def restore_successes(self, pods: Iterable[Pod]) -> None:
+        """Count the pods that a checkpoint of 0.7.0 or earlier lists as succeeded in the clock's state."""
+        for pod in pods:
+            member = None if pod.group_key is None else self._members.get(pod.group_key)
+            if member is not None and pod.key not in member.pods and pod.key not in member.succeeded:
+                member.note_success(pod)
+                self._changed[member] = None
+
     def _restore_member(self, job: SubmittedJob, saved: State) -> None:
         member = self._members[saved["key"]] = Member(saved["key"], job, saved["group"], saved["is_deleted"])
+        member.has_failed = saved.get("has_failed", False)
         member.children_with_minimum = dict.fromkeys(saved["children_with_minimum"])
         member.pods, member.succeeded = ({pod.key: pod for pod in saved[name]} for name in ("pods", "succeeded"))
         member.running = sum(bool(pod.node_name) for pod in saved["pods"])
@@ -338,6 +400,7 @@ def _exported(job: SubmittedJob) -> State:
             "key": member.key,
             "group": member.group,
             "is_deleted": member.is_deleted,
+            "has_failed": member.has_failed,
             "parent": member.parent and member.parent.key,
             "children_with_minimum": list(member.children_with_minimum),
             "pods": list(member.pods.values()),

@@ -6,15 +6,16 @@ records, and all other code only reads them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Literal, NamedTuple
 
 from attrs import define, field
 
 from gangsched.host.jobs.needs import meets_needs
+from gangsched_framework.durations import DURATION
 from gangsched_framework.job_rules import count_with_tasks
 from gangsched_framework.needs import NEEDS
-from gangsched_framework.objects import DEFAULT_QUEUE, EntityKey, Group, Pod
+from gangsched_framework.objects import DEFAULT_QUEUE, CompositePodGroup, EntityKey, Group, Pod
 
 JobOutcome = Literal["succeeded", "failed", "deleted"]
 COMPLETED, DELETED, POD_LOST = "Completed", "Deleted", "PodLost"
@@ -46,6 +47,8 @@ class Member:
     group: Group | None = None
     """Its latest object. It is None for a pod, and for a group that has only been named so far."""
     is_deleted: bool = False
+    has_failed: bool = False
+    """Whether this PodGroup of a tree has failed, or has lost a pod that it needs. A new pod takes that back."""
     parent: Member | None = None
     children: dict[EntityKey, Member] = field(factory=dict)
     children_with_minimum: dict[EntityKey, None] = field(factory=dict)
@@ -54,7 +57,8 @@ class Member:
     """The pods that wait or run, with those that admission holds."""
     running: int = 0
     succeeded: dict[str, Pod] = field(factory=dict)
-    """As many of the pods that have succeeded as the minimum can use."""
+    """As many of the pods that have succeeded as the minimum can use. A job that runs as a whole keeps all, since
+    it would never end if its minimum were raised above those that are kept."""
     has_minimum: bool = False
 
     def walk(self) -> Iterator[Member]:
@@ -72,21 +76,45 @@ class Member:
         return None
 
     def note_success(self, pod: Pod) -> None:
-        group = self.group
-        if group is None or len(self.succeeded) < group.required or _has_minimum_by_task(group):
+        group, root = self.group, self.job.root.group
+        is_needed = group is None or len(self.succeeded) < group.required or _has_minimum_by_task(group)
+        if (is_needed or (root is not None and DURATION in root.annotations)) and not self.has_failed:
             self.succeeded[pod.key] = pod
 
     def meets_minimum(self) -> bool:
         """Return whether enough of its pods run or have succeeded, or enough of its children have their minimum."""
-        group, count = self.group, self.running + len(self.succeeded) + len(self.children_with_minimum)
+        return self._is_enough(self.running, len(self.children_with_minimum), self.pods.values())
+
+    def meets_minimum_with(self, counts: Callable[[Pod], bool]) -> bool:
+        """Like ``meets_minimum``, but count afresh, and take only those running pods that ``counts`` accepts."""
+        running = [pod for pod in self.pods.values() if pod.node_name and counts(pod)]
+        children = sum(child.meets_minimum_with(counts) for child in self.children.values())
+        return self._is_enough(len(running), children + self.dropped_children(), running)
+
+    def can_reach_minimum(self) -> bool:
+        """Return whether it has its minimum, or would have it if all that has not failed were to run."""
+        if self.is_deleted and self.any_pod() is None:
+            return self.meets_minimum()
+        if not isinstance(self.group, CompositePodGroup):
+            return not self.has_failed
+        able = sum(child.can_reach_minimum() for child in self.children.values())
+        return able + self.dropped_children() >= self.group.required
+
+    def dropped_children(self) -> int:
+        """Count the children that have succeeded, and of which nothing is left."""
+        return sum(key not in self.children for key in self.children_with_minimum)
+
+    def _is_enough(self, running: int, children: int, pods: Iterable[Pod]) -> bool:
+        """``running`` counts those of ``pods`` that have a node, and ``children`` those that have their minimum."""
+        group, count = self.group, running + len(self.succeeded) + children
         if group is None:
             return count > 0
         if count < group.required:
             return False
-        if self.children_with_minimum or not _has_minimum_by_task(group):
+        if children or not _has_minimum_by_task(group):
             return True
-        pods = [*(pod for pod in self.pods.values() if pod.node_name), *self.succeeded.values()]
-        return count_with_tasks(group, pods) >= group.required and meets_needs(group, pods)
+        present = [*(pod for pod in pods if pod.node_name), *self.succeeded.values()]
+        return count_with_tasks(group, present) >= group.required and meets_needs(group, present)
 
 
 def _has_minimum_by_task(group: Group) -> bool:

@@ -36,8 +36,7 @@ def finished_children(records: JobRecords, group: Group) -> int:
     """Count the children of a CompositePodGroup that have succeeded and are deleted."""
     if (member := records.member(group.key)) is None:
         return 0
-    dropped = sum(key not in member.children for key in member.children_with_minimum)
     just_deleted = (child for child in member.children.values() if child.is_deleted)
-    return dropped + sum(
+    return member.dropped_children() + sum(
         child.meets_minimum() and not any(each.pods for each in child.walk()) for child in just_deleted
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from attrs import evolve, frozen
@@ -11,13 +12,13 @@ from gangsched.host.daemon_sets import pinned
 from gangsched.host.jobs.index import JobIndex
 from gangsched.host.jobs.job_records import JobRecords
 from gangsched.host.jobs.needs import meets_needs
-from gangsched.host.jobs.owners import owner_chain, top_owner_key
+from gangsched.host.jobs.owners import owner_chain, owner_keys, top_owner_key
 from gangsched.host.jobs.submitted_job import POD_LOST
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.losses.eviction_effects import EvictionEffects, Removal, holder_of
 from gangsched.host.losses.pod_failure import JOB_DEADLINE, PodFailure
 from gangsched.host.losses.reactions import Reactions
-from gangsched.host.losses.stopped_gangs import highest_stopped_group
+from gangsched.host.losses.stopped_gangs import finished_children, highest_stopped_group
 from gangsched.host.options import Returning
 from gangsched.manifests.dumps.facts import OF_DUMPED, stands_for_dumped
 from gangsched.manifests.workloads.daemon_set import is_daemon
@@ -207,12 +208,19 @@ class Victims:
         return Outcome(lost=pods, ends_job=bool(pods), ended_roots=roots, had_failed=had_failed, reason=ending.reason)
 
     def _groups_to_remove(self, key: str, pods: Iterable[Pod]) -> list[EntityKey]:
-        """The root groups of the workload's last pods, and the groups that it has created for earlier ones."""
+        """The highest groups of the workload's last pods, and the groups that it has created for earlier ones."""
         applied = self._workloads.applied.get(key)
         own = (
             obj.key for obj in self._workloads.existing(applied.objects if applied else ()) if isinstance(obj, Group)
         )
-        return list(dict.fromkeys((*filter(None, map(self._jobs.root_of, pods)), *own)))
+        highest = (self._highest_group_of(key, pod) for pod in pods)
+        return list(dict.fromkeys((*filter(None, highest), *own)))
+
+    def _highest_group_of(self, key: str, pod: Pod) -> EntityKey | None:
+        """The pod's root, or its PodGroup if the workload ``key`` is only a part of somebody else's tree."""
+        root_key = self._jobs.root_of(pod)
+        root = None if root_key is None else self._jobs.core.world.forest.group(root_key)
+        return root_key if root is None or key in owner_keys(root) else pod.group_key
 
     def outcome_of_node_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
         """The outcome when the pod's node fails.
@@ -305,8 +313,13 @@ class Victims:
         """
         forest, root_key = self._jobs.core.world.forest, timed_root or self._jobs.root_of(victim)
         root = None if root_key is None else forest.group(root_key)
+
+        def count(leaf: Group) -> int:
+            member = self._records.member(leaf.key)
+            return len(forest.pods(leaf.key)) + (0 if member is None else len(member.succeeded))
+
         is_short = root is not None and not (
-            has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key)))
+            has_minimum(root, forest.child_groups, count, partial(finished_children, self._records))
             and meets_needs(root, forest.pods(root.key).values())
         )
         if timed_root is None:

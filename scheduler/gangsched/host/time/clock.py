@@ -3,6 +3,9 @@
 A job whose root group has a duration runs as a whole, and progresses only while it has its minimum. Its rate is the
 fraction of its pods that run, times the speed of its slowest node, divided by any slowdown. Any other pod with a
 duration has a timer of its own, which runs at the speed of the slowest node that its gang has when the pod starts.
+
+Work is *interrupted*, and loses its progress, if a running pod stops and those that run on are below the minimum.
+A job that lacks its minimum for another reason, such as a raised one, only pauses.
 """
 
 from __future__ import annotations
@@ -15,11 +18,10 @@ from typing import NamedTuple, Protocol
 from attrs import asdict, define, evolve, field
 
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.jobs.needs import meets_needs
+from gangsched.host.jobs.job_records import JobRecords
 from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LEFT, TIME_LIMIT, duration_of, estimate_of
-from gangsched_framework.job_rules import count_with_tasks, has_minimum
 from gangsched_framework.job_times import JobProgress, is_planned_as_whole
-from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.saved_state import State
 from gangsched_framework.speeds import NORMAL, runs_with
 
@@ -34,9 +36,8 @@ class Work:
     """How long the work takes at full size."""
     members: dict[str, int] = field(factory=dict)
     """The time limit of each pod by its key. A victim stays a member, and its replacement takes its place."""
-    running: dict[str, None] = field(factory=dict)
-    succeeded: list[Pod] = field(factory=list)
-    """The pods of the job that ended before it. They still count towards its minimum."""
+    running: dict[str, int] = field(factory=dict)
+    """When each running pod has started, by its key."""
     done: int = 0
     setup: int = 0
     """The remaining restart cost. This time must pass before the work progresses again."""
@@ -48,6 +49,12 @@ class Work:
     """The factor by which its current nodes slow the work, as a fraction. ``rate`` includes it."""
     speed: Fraction = NORMAL
     """That of its slowest node. ``rate`` includes it."""
+    began: int | None = None
+    """When it first progressed since its last interruption. None if it has not, and so has nothing to lose."""
+    stopped_at: int | None = None
+    """When a running pod of the job last stopped."""
+    broken_at: int | None = None
+    """When a stop left the job below its minimum. The interruption waits, as that instant may lower the minimum too."""
 
     def progress_to(self, time: int) -> None:
         numerator, denominator = self.rate
@@ -81,6 +88,7 @@ class Progress(Protocol):
     @property
     def on_settled(self) -> list[Callable[[Work, int], None]]: ...
     def settle(self) -> None: ...
+    def end_instant(self) -> None: ...
     def work_of(self, key: str) -> Work | None: ...
     def job_of(self, key: str) -> EntityKey | None: ...
     def end_of(self, key: str) -> int: ...
@@ -93,10 +101,8 @@ class Clock:
     ``settle`` then computes the new end times, before time moves.
     """
 
-    def __init__(self, core: Scheduler, finished_children: Callable[[Group], int]) -> None:
-        """``finished_children`` counts the children of a group that have succeeded and are deleted."""
-        self._finished_children = finished_children
-        self._core, self._forest = core, core.world.forest
+    def __init__(self, core: Scheduler, records: JobRecords) -> None:
+        self._core, self._forest, self._records = core, core.world.forest, records
         core.world.job_progress = self.progress_of
         self.enabled = False
         self.resumes = False
@@ -109,6 +115,7 @@ class Clock:
         self._works: dict[str, Work] = {}  # by the key of the root group or of the pod
         self._work_of: dict[str, Work] = {}  # by the key of each member
         self._changed: dict[Work, None] = {}
+        self._broken: dict[Work, None] = {}  # the work that has a `broken_at`
         # A heap of (end time, key in `_works`, ''). The end of a grace period is (time, victim's key, victim's uid).
         self._due: list[tuple[int, str, str]] = []
 
@@ -130,7 +137,7 @@ class Clock:
 
     def switch_off(self) -> None:
         self.enabled = False
-        self._works, self._work_of, self._changed, self._due = {}, {}, {}, []
+        self._works, self._work_of, self._changed, self._broken, self._due = {}, {}, {}, {}, []
 
     # --- pods ---------------------------------------------------------------------------------------------------------
 
@@ -167,28 +174,30 @@ class Clock:
 
     def started(self, pod: Pod) -> None:
         if (work := self._work_of.get(pod.key)) is not None:
-            work.running[pod.key] = None
+            work.running.setdefault(pod.key, self._core.now)
             self._changed[work] = None
         if work is None or work.root is None:
-            self.recount_job_of(pod)
+            self.recount_job_of(pod.group_key)
 
     def stopped(self, key: str) -> None:
-        """The pod has left its node, for whatever reason."""
-        if (work := self._work_of.get(key)) is not None:
-            work.running.pop(key, None)
-            self._changed[work] = None
+        """The pod leaves its node before its work is done."""
+        if (work := self._work_of.get(key)) is None or work.running.pop(key, None) is None:
+            return
+        self._changed[work] = None
+        job = work if work.root is not None else self.recount_job_of(self._records.group_of(key))
+        if job is not None:
+            job.stopped_at = self._core.now
 
     def succeeded(self, pod: Pod) -> None:
         self.forget(pod.key)
-        if (job := self.recount_job_of(pod)) is not None:
-            job.succeeded.append(pod)
+        self.recount_job_of(pod.group_key)
 
-    def recount_job_of(self, pod: Pod) -> Work | None:
-        """Mark the pod's job, so that ``settle`` checks again whether it has its minimum.
+    def recount_job_of(self, group: EntityKey | None) -> Work | None:
+        """Mark the group's job, so that ``settle`` asks again whether it has its minimum.
 
-        Returns the job's ``Work``, or None if it has none. The pod may have a timer of its own.
+        Returns the job's ``Work``, or None if it has none.
         """
-        root = None if pod.group_key is None else self._forest.root(pod.group_key)
+        root = None if group is None else self._forest.root(group)
         job = None if root is None else self._works.get(root)
         if job is not None:
             self._changed[job] = None
@@ -205,7 +214,7 @@ class Clock:
         else:
             del self._works[work.root or key]
             self._changed.pop(work, None)
-            self._tell(work)
+            self._tell(work, 0 if work.broken_at is None else self._interrupt(work))
 
     def _tell(self, work: Work, progress_lost: int = 0) -> None:
         for listener in self.on_settled:
@@ -225,7 +234,12 @@ class Clock:
         If its work resumes, its duration and time limit are reduced to the time left.
         """
         work = self._work_of.get(pod.key)
-        if work is None or not self.resumes or not (work.done or work.setup):
+        if work is None or not self.resumes:
+            return pod
+        if work.broken_at is not None:
+            work = evolve(work)
+            self._interrupt(work)
+        if not (work.done or work.setup):
             return pod
         setup = work.setup
         if setup and (by_speed := self._core.speeds.slowest_first(pod)):
@@ -272,7 +286,8 @@ class Clock:
             return
         left = max(0, time - self._core.now)
         duration = left if duration_of(pod) == FOREVER else max(left, duration_of(pod))
-        work = Work(None, duration, {pod.key: estimate_of(pod)}, {pod.key: None}, done=duration - left)
+        running = {pod.key: self._core.now}
+        work = Work(None, duration, {pod.key: estimate_of(pod)}, running, done=duration - left)
         self._works[pod.key] = self._work_of[pod.key] = work
         self._changed[work] = None
 
@@ -289,21 +304,58 @@ class Clock:
         of_gangs: dict[EntityKey, Fraction | None] = {}
         for work in changed:
             work.progress_to(now)
-            was_running = work.rate[0] > 0
             work.slowdown = self._slowdown(work)
             if has_speeds and work.running:
                 work.speed = self._speed(work, of_gangs)
             work.rate = self._rate(work)
-            progress_lost = 0
+            progress_lost = self._interrupt(work) if work.began is not None and self._is_interrupted(work) else 0
             if work.rate[0]:
+                work.began = now if work.began is None else work.began
                 self._plan_end(work, now + work.time_left())
-            elif was_running:
-                progress_lost = self._interrupt(work)
+            else:
+                work.end = None
             self._tell(work, progress_lost)
+
+    def end_instant(self) -> None:
+        """Settle, and interrupt the broken work. Call it when no minimum will be lowered at its time any more."""
+        self.settle()
+        for work in list(self._broken):
+            work.progress_to(self._core.now)
+            self._tell(work, self._interrupt(work))
+
+    def _is_interrupted(self, work: Work) -> bool:
+        """Update ``broken_at`` of work that has begun, and return whether its interruption is certain."""
+        now = self._core.now
+        if not work.running or (work.broken_at is not None and work.broken_at < now):
+            return True
+        if work.stopped_at != now:
+            return False
+        if self._survives(work):
+            work.broken_at = None
+            self._broken.pop(work, None)
+            return False
+        work.broken_at = now
+        self._broken[work] = None
+        return work.rate[0] > 0  # other pods have taken over
+
+    def _survives(self, work: Work) -> bool:
+        """Whether the job has its minimum without the pods that joined it in this instant, which hold no progress."""
+        now = self._core.now
+
+        def holds_progress(pod: Pod) -> bool:
+            own = self._work_of.get(pod.key)
+            is_new = own is not None and own.running.get(pod.key) == now and work.began != now
+            return not is_new and self._is_on_node(pod)
+
+        return work.root is not None and self._records.has_minimum(work.root, holds_progress)
+
+    def _is_on_node(self, pod: Pod) -> bool:
+        return (current := self._core.pod(pod.key)) is not None and bool(current.node_name)
 
     def _interrupt(self, work: Work) -> int:
         """Reset the work to the point from which it will restart. Returns the progress that is lost."""
-        work.end = None
+        work.began = work.broken_at = None
+        self._broken.pop(work, None)
         if self.resumes:
             work.setup = self.restart_cost
             lost = work.done % self.checkpoint if self.checkpoint else 0
@@ -336,26 +388,15 @@ class Clock:
         return of_gangs[gang] or work.speed
 
     def _rate(self, work: Work) -> tuple[int, int]:
-        if not work.running or (work.root is not None and not self._has_minimum(work, work.root)):
+        if not work.running:
+            return 0, 1
+        # The record counts a pod that has just stopped until it hears what becomes of that pod.
+        counts = self._is_on_node if work.stopped_at == self._core.now else None
+        if work.root is not None and not self._records.has_minimum(work.root, counts):
             return 0, 1
         slower, faster = work.slowdown
         speed = work.speed
         return len(work.running) * faster * speed.numerator, len(work.members) * slower * speed.denominator
-
-    def _has_minimum(self, work: Work, key: EntityKey) -> bool:
-        def count(leaf: Group) -> int:
-            if not work.succeeded and not leaf.min_task_member:
-                return len(self._forest.scheduled_nodes(leaf.key))
-            succeeded = (pod for pod in work.succeeded if pod.group_key == leaf.key)
-            return count_with_tasks(leaf, [*self._forest.scheduled_pods(leaf.key).values(), *succeeded])
-
-        root = self._forest.group(key)
-        if root is None or self._forest.root(key) is None:
-            return True  # pods whose group is deleted run on
-        running = filter(None, map(self._core.pod, work.running))
-        return has_minimum(root, self._forest.child_groups, count, self._finished_children) and meets_needs(
-            root, running
-        )
 
     def _plan_end(self, work: Work, end: int) -> None:
         if end != work.end:
@@ -381,6 +422,8 @@ class Clock:
 
         A victim whose work ends at the same time as its grace period counts as succeeded.
         """
+        if self._broken:  # their instant may be over
+            self._changed.update(self._broken)
         departures = []
         while (time := self.next_due()) is not None and time <= self._core.now:
             _, key, victim_uid = heappop(self._due)
@@ -415,12 +458,23 @@ class Clock:
     def restore_state(self, state: State) -> None:
         self.enabled, self.resumes, self.restart_cost = state["enabled"], state["resumes"], state["restart_cost"]
         self.checkpoint, self.slowdowns = state.get("checkpoint", 0), dict(state.get("slowdowns", {}))
-        for fields in state["works"]:
-            work = _copy(Work(**fields | {"speed": Fraction(*fields.get("speed", (1, 1)))}))
+        for saved in state["works"]:
+            work = _restored(saved)
             self._works[work.root or next(iter(work.members))] = work
             self._work_of.update(dict.fromkeys(work.members, work))
+            if work.broken_at is not None:
+                self._broken[work] = None
         self._due = list(state["due"])
 
 
 def _copy(work: Work) -> Work:
-    return evolve(work, members=dict(work.members), running=dict(work.running), succeeded=list(work.succeeded))
+    return evolve(work, members=dict(work.members), running=dict(work.running))
+
+
+def _restored(saved: State) -> Work:
+    fields = {name: value for name, value in saved.items() if name != "succeeded"}
+    fields["speed"] = Fraction(*saved.get("speed", (1, 1)))
+    if "began" not in saved:  # a checkpoint of 0.7.0 or earlier, in which no work pauses and no start has a time
+        fields["running"] = dict.fromkeys(saved["running"], -FOREVER)
+        fields["began"] = -FOREVER if saved["rate"][0] else None
+    return _copy(Work(**fields))

@@ -77,6 +77,8 @@ class _Account:
     since: int = 0
     milli_gpus: int = 0
     progresses: bool = False
+    began: int | None = None
+    """That of the work, or None if it is broken. So it changes when a stop costs the work its progress."""
     setup: int = 0
     slowdown: tuple[int, int] = (1, 1)
     done: int = 0
@@ -124,7 +126,7 @@ class GpuMeter:
 
     def close(self, whole: Integrals) -> GpuTime:
         """The totals at the end of the replay. A pod without a duration is useful, unless it had to start over."""
-        self._clock.settle()
+        self._clock.end_instant()
         end = whole.time
         for account in self._accounts.values():
             self._count(account, end)
@@ -153,9 +155,11 @@ class GpuMeter:
                 self._discard_earlier_work(self._job_of(work))
         if useful := self._count(account, now):
             account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful))
-        if account.progresses and not work.rate[0]:
+        began = work.began if work.broken_at is None else None
+        if account.began is not None and began != account.began:
             account.cause, account.threat = account.threat or Loss(decided=now), None
-            account.cause.in_grace = (now - account.cause.decided) * account.milli_gpus
+            account.cause.in_grace = (now - account.cause.decided) * account.milli_gpus if account.progresses else 0
+        account.began = began
         if progress_lost:
             self._discard(account, kept=work.done)
         account.milli_gpus = 0

@@ -434,9 +434,15 @@ class Ledger:
             self.failed_jobs += 1
 
     def job_failed(self, keys: Iterable[str]) -> None:
-        """Record that a job has failed. ``keys`` are its last pods. It counts once, even if it loses more pods."""
+        """Record that a job has failed. ``keys`` are its last pods. It counts once, even if it loses more pods.
+
+        A part of a tree counts only if the tree fails with it.
+        """
         records = [self.pods[key] for key in keys]
-        self._count_failure(self._job_of(records[0]))
+        gang = records[0].gang
+        tree = self.job_of(gang) if gang is not None and gang.group.parent_name else None
+        if tree is None or tree.time_of("failed") is not None:
+            self._count_failure(self._job_of(records[0]) if tree is None else tree)
         for record in records:
             record.failed = True
             if record.gang is not None:

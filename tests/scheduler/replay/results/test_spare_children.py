@@ -1,0 +1,100 @@
+"""A tree fails only when its other children can no longer reach its minimum, and ends with none of them alone."""
+
+import pytest
+
+from gangsched import replay_trace
+from gangsched_framework.durations import SECOND
+from tests.scheduler.host.running import at, lasting, started
+from tests.scheduler.replay.traces import composite, group, node, pod
+
+ROOT = "compositepodgroup/default/r"
+
+
+def workload(*minimums):
+    leaves = [{"name": f"of-{each}", "schedulingPolicy": {"gang": {"minCount": each}}} for each in minimums]
+    root = {"name": "root", "schedulingPolicy": {"gang": {"minGroupCount": 1}}, "podGroupTemplates": leaves}
+    spec = {"compositePodGroupTemplates": [root]}
+    return {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "Workload", "metadata": {"name": "w"}, "spec": spec}
+
+
+def child_job(name, parent, seconds=0, pods=1, **spec):
+    """A gang Job below ``parent``. ``workload`` has its template."""
+    links = {"workload-name": "w", "group-template-name": f"of-{pods}", "parent-compositepodgroup": parent}
+    meta = {"name": name, "annotations": {f"scheduling.k8s.io/{key}": text for key, text in links.items()}}
+    template = {"metadata": lasting(seconds) if seconds else {}, "spec": pod("")["spec"] | {"restartPolicy": "Never"}}
+    spec = {"parallelism": pods, "completions": pods, "template": template, **spec}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": spec}
+
+
+def failing(name, second, parent="r"):
+    return child_job(name, parent, activeDeadlineSeconds=second)
+
+
+def tree_after(*objects, later=(), **options):
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": [node("n"), workload(1, 2), *objects]}, *later]
+    run = replay_trace(events, quiet=True, **options)
+    (row,) = (each for each in run.whole_jobs if each["name"] == "r")
+    return row["outcome"], row["ended"], run.summary["failed"]
+
+
+@pytest.mark.parametrize(
+    ("minimum", "deadlines", "end"),
+    [
+        (1, [30], ("succeeded", 100, 0)),
+        (1, [130], ("succeeded", 130, 0)),
+        (1, [30, 60], ("succeeded", 100, 0)),
+        (2, [30], ("failed", 30, 1)),
+        (2, [30, 60], ("failed", 60, 1)),
+        (2, [130, 160], ("failed", 160, 1)),
+    ],
+)
+def test_a_tree_fails_with_the_last_child_that_it_needs(minimum, deadlines, end):
+    others = [failing(f"j{second}", second) for second in deadlines]
+    assert tree_after(composite("r", minimum), child_job("ok", "r", 100), *others) == end
+
+
+@pytest.mark.parametrize(("minimum", "end"), [(1, ("succeeded", 100, 0)), (2, ("failed", 30, 1))])
+def test_a_failure_takes_its_parent_along(minimum, end):
+    below = composite("mid", 2, "r"), failing("a", 30, "mid"), child_job("b", "mid", 50)
+    assert tree_after(composite("r", minimum), child_job("ok", "r", 100), *below) == end
+
+
+def test_a_tree_that_runs_as_a_whole_keeps_its_progress():
+    root = composite("r", 1)
+    root["metadata"] |= lasting(100)
+    assert tree_after(root, child_job("ok", "r"), failing("a", 30)) == ("succeeded", 100, 0)
+
+
+def test_a_child_whose_pods_come_later_can_still_do_the_work():
+    later = [{"t": 50, "add": pod("p", "1", "g", "100s")}]
+    assert tree_after(composite("r", 1), failing("a", 30), group("g", 1, "r"), later=later) == ("succeeded", 150, 0)
+
+
+@pytest.mark.parametrize(("urgent", "end"), [(1, ("succeeded", 100, 0)), (2, ("failed", 31, 1))])
+def test_victims_that_do_not_return(urgent, end):
+    leaves = group("g", 1, "r"), group("h", 1, "r"), pod("p", "2", "g", "100s"), pod("q", "2", "h", "100s")
+    later = [{"t": 30 + number, "add": pod(f"u{number}", "2", priority=9)} for number in range(urgent)]
+    assert tree_after(composite("r", 1), *leaves, later=later, evicted="lost") == end
+
+
+def record_of_root(engine):
+    return engine.api_server.job_records.member(ROOT).job
+
+
+def test_the_success_policy_of_one_job_does_not_end_its_tree():
+    policy = {"completionMode": "Indexed", "successPolicy": {"rules": [{"succeededCount": 1}]}}
+    jobs = child_job("a", "r", pods=2, **policy), child_job("ok", "r", 100)
+    engine = at(started(node("n"), workload(1, 2), composite("r", 2), jobs), 30)
+    record = record_of_root(engine)
+    engine.finish("pod/a-0-00000")
+    assert (engine.job_state("job/a"), record.end) == ("complete", None)
+    at(engine, 100)
+    assert record.time_of("succeeded") == 100 * SECOND
+
+
+def test_a_fork_knows_which_children_have_failed():
+    leaves = group("g", 1, "r"), pod("p", "1", "g", activeDeadlineSeconds=10), failing("a", 30)
+    engine = at(started(node("n"), workload(1), composite("r", 1), leaves), 20).fork()
+    record = record_of_root(engine)
+    at(engine, 30)
+    assert (record.time_of("failed"), ROOT in engine.cluster.groups) == (30 * SECOND, False)
