@@ -29,26 +29,6 @@ def exceeding(left: Amounts, right: Amounts, missing: Missing) -> tuple[str, ...
     return tuple(name for name, a, b in _common(left, right, missing) if not at_most(a, b))
 
 
-def less(left: Amounts, right: Amounts, missing: Missing) -> bool:
-    """Every resource strictly less, without ε."""
-    if missing == "infinity" and any(name not in left.others for name in right.others):
-        return False
-    return all(a < b for _, a, b in _common(left, right, missing))
-
-
-def exceeding_requested(left: Amounts, right: Amounts, requested: Amounts, tolerance: float = 0) -> tuple[str, ...]:
-    """The requested resources in which ``left`` exceeds ``right``.
-
-    The comparison is strict by default. With a ``tolerance``, a smaller excess is accepted.
-    """
-    wanted = [name for name in _requested(requested) if name in (CPU, MEMORY) or left.scalars is not None]
-    return tuple(name for name in wanted if _above(left.get(name), right.get(name), tolerance))
-
-
-def _above(a: float, b: float, tolerance: float) -> bool:
-    return a > b and (tolerance == 0 or a - b >= tolerance)
-
-
 def less_equal_partly_requested(left: Amounts, right: Amounts, requested: Amounts) -> bool:
     """Whether ``left ≤ right``, within ε, in some requested resource.
 
@@ -66,12 +46,6 @@ def greater_partly_relevant(left: Amounts, right: Amounts, requested: Amounts) -
     spoken_of = {name for name in (CPU, MEMORY) if right.get(name) >= EPSILON} | right.others.keys()
     relevant = (name for name in _requested(requested) if name in spoken_of)
     return any(left.get(name) > right.get(name) for name in relevant)
-
-
-def equal(left: Amounts, right: Amounts) -> bool:
-    """Equal within ε in cpu, memory and the **left's** scalars only."""
-    names = (CPU, MEMORY, *left.others)
-    return all(abs(left.get(name) - right.get(name)) < EPSILON for name in names)
 
 
 def _common(left: Amounts, right: Amounts, missing: Missing) -> Iterator[tuple[str, float, float]]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, Amounts, capability_of
-from gangsched_plugins.fairshare.comparisons import exceeding_requested, less_equal
+from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, Amounts, capability_of
+from gangsched_plugins.fairshare.comparisons import less_equal
 from gangsched_plugins.fairshare.differences import excess, share
 
 
@@ -40,12 +40,3 @@ def share_of_deserved(allocated: Amounts, deserved: Amounts) -> float:
 def is_overused(allocated: Amounts, deserved: Amounts) -> bool:
     """Whether **every** resource of ``deserved`` is used up, ``pods`` included."""
     return less_equal(deserved, allocated, "zero")
-
-
-def beyond(allocated: Amounts, request: Amounts, limit: Amounts, *, upstream: bool = False) -> tuple[str, ...]:
-    """The requested resources in which ``allocated + request`` would exceed ``limit``; empty if the request fits.
-
-    ``pods`` is ignored. With ``upstream`` the comparison is strict, as in Volcano. The default allows an excess below
-    ε, because otherwise a limit that water-filling left 1e-13 short would reject a task for ever.
-    """
-    return exceeding_requested(allocated.plus(request), limit, request, 0 if upstream else EPSILON)

@@ -13,15 +13,13 @@ from gangsched_framework.quantity import parse_quantity
 from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, UNLIMITED, Amounts, capability_of
 from gangsched_plugins.fairshare.comparisons import (
     at_most,
-    equal,
     exceeding,
-    exceeding_requested,
     greater_partly_relevant,
-    less,
     less_equal,
     less_equal_partly_requested,
 )
 from gangsched_plugins.fairshare.differences import ABSENT, difference, excess, share
+from tests.plugins.fairshare.allocatable import exceeding_requested
 from tests.plugins.fairshare.values import amounts
 
 
@@ -32,12 +30,12 @@ def test_epsilon_itself_is_outside_as_far_as_doubles_can_tell(a: float, b: float
 
 @frozen
 class Matrix:
-    """Less and LessEqual, each for zero / infinity."""
+    """LessEqual, for zero / infinity."""
 
     name: str
     left: Amounts
     right: Amounts
-    want: list[tuple[bool, bool]]
+    want: tuple[bool, bool]
 
 
 T, F = True, False
@@ -46,24 +44,20 @@ ROWS = [
         "the right has a gpu more",
         amounts("1c", "1G"),
         amounts("2c", "2G", gpu=2),
-        [(T, F), (T, F)],
+        (T, F),
     ),
     Matrix(
         "the left has a gpu more",
         amounts("1c", "1G", gpu=1),
         amounts("2c", "2G"),
-        [(F, T), (F, T)],
+        (F, T),
     ),
 ]
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
 def test_r29_the_matrix_of_comparisons(row: Matrix) -> None:
-    got = [
-        (compare(row.left, row.right, "zero"), compare(row.left, row.right, "infinity"))
-        for compare in (less, less_equal)
-    ]
-    assert got == row.want
+    assert (less_equal(row.left, row.right, "zero"), less_equal(row.left, row.right, "infinity")) == row.want
 
 
 def test_a_missing_scalar_on_the_left_is_infinite_even_against_0() -> None:
@@ -173,11 +167,6 @@ def test_r4_resources_in_stored_units() -> None:
     )
 
 
-def test_equality_looks_at_the_scalars_of_the_left_only() -> None:
-    assert equal(amounts("1c"), amounts("1c", gpu=1))
-    assert not equal(amounts("1c", gpu=1), amounts("1c"))
-
-
 def test_r27_greater_in_part_and_greater_where_it_matters() -> None:
     cases = [
         (amounts(gpu=2), amounts(), amounts(gpu=1), False),
@@ -225,7 +214,6 @@ def test_what_was_added_can_be_taken_away(a: Amounts, b: Amounts) -> None:
 @given(ANY, ANY)
 def test_exactly_one_of_at_most_and_exceeding_holds(a: Amounts, b: Amounts) -> None:
     assert less_equal(a, b, "zero") == (not exceeding(a, b, "zero"))
-    assert not less(a, b, "zero") or less_equal(a, b, "zero")
 
 
 @given(ANY, ANY)

@@ -15,13 +15,13 @@ from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, Amounts
 from gangsched_plugins.fairshare.deserved import Claim, Division, divide
 from gangsched_plugins.fairshare.deserved_columns import DeservedTable
 from gangsched_plugins.fairshare.entitlement import (
-    beyond,
     is_overused,
     real_capability,
     share_of_deserved,
     total_of,
 )
 from tests.budget import examples
+from tests.plugins.fairshare.allocatable import beyond
 from tests.plugins.fairshare.values import amounts
 
 

@@ -9,8 +9,9 @@ from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_plugins.fairshare.entitlement import beyond, is_overused, share_of_deserved
+from gangsched_plugins.fairshare.entitlement import is_overused, share_of_deserved
 from gangsched_plugins.fairshare.proportion_book import ProportionBook
+from tests.plugins.fairshare.allocatable import beyond
 
 NAMES = [CPU, MEMORY, "example.com/gpu", PODS]
 HELD = st.lists(st.integers(0, 3), max_size=4)
