@@ -60,7 +60,9 @@ def run_program(case, monkeypatch):
             sys.modules.pop(module.stem, None)
 
 
-@pytest.mark.quick(without=["0.1.0/replay-compare-sweep", "0.4.0/decisions", "0.5.0/fleet-and-maintenance"])
+@pytest.mark.quick(
+    without=["0.1.0/replay-compare-sweep", "0.4.0/decisions", "0.5.0/fleet-and-maintenance", "0.7.0/fixture"]
+)
 @cases_with("python")
 def test_a_program_of_a_release_runs(case, monkeypatch):
     run_program(case, monkeypatch)
