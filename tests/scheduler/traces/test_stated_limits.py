@@ -82,7 +82,7 @@ class Longest:
         ([job(partition="a"), job(partition="b")], {}, "partitions are ignored"),
         ([job(gpu_type="a100")], {}, "GPU models are ignored"),
         ([job(gpus=0.5)], {}, "1 job asks for part of a GPU. The replay gives it a whole one"),
-        ([job(node_count=2)], {}, "not modelled: node_count"),
+        ([job(node_count=2)], {}, "add --columns nodes=node_count"),
         ([job(gpus=4, workers=4, nodes=2)], {}, "not modelled: nodes"),
         ([job(TresPerNode="gres/gpu:4")], {}, "not modelled: TresPerNode"),
         ([job(start=5)], {"nodes": None}, "the recorded waits come from another cluster"),

@@ -10,7 +10,8 @@ from attrs import evolve
 from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.objects.pools import HOSTNAME, MOST_NODES
 from gangsched.traces.cluster.node_list import AMPLE
-from gangsched.traces.cluster.nodes import RACK, nodes_of
+from gangsched.traces.cluster.nodes import nodes_of
+from gangsched.traces.cluster.shape_labels import with_own_domains
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node
@@ -39,8 +40,8 @@ def added_nodes(shapes: Iterable[object], *, limit_pods: bool = True) -> tuple[l
             raise
         if made is None:
             raise found(describe(shape), _EXPECTED, "--add-nodes")
-        has_racks = re.search("[x,]rack=", shape) is not None
-        made = [_renamed(node, f"added-{number}", has_racks) for node in made]
+        mark = f"added-{number}"
+        made = [_renamed(with_own_domains(node, shape, mark), mark) for node in made]
         examples.append(made[0])
         nodes += () if is_none else made
         if len(nodes) > MOST_NODES:
@@ -72,9 +73,7 @@ def doubtful_defaults(shape: str, example: Node, cluster: Sequence[Node]) -> str
     return f"--add-nodes: {what}; add its real amounts to the shape"
 
 
-def _renamed(node: Node, mark: str, has_racks: bool) -> Node:
+def _renamed(node: Node, mark: str) -> Node:
     name = node.name.replace("node", f"node-{mark}")
     labels = {**node.labels, HOSTNAME: name}
-    if has_racks:
-        labels[RACK] += f"-{mark}"
     return evolve(node, name=name, uid=f"Node|{name}#1", labels=labels)

@@ -19,7 +19,15 @@ from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.names import require_qualified
 from gangsched.manifests.reading.sources import STDIN
 from gangsched.traces.cluster.node_list import AMPLE, ListedNode, is_table, open_node_list, read_node_list
-from gangsched.traces.cluster.shape_labels import EXPLICIT, is_label, labels_of
+from gangsched.traces.cluster.shape_labels import (
+    EXPLICIT,
+    domain_sizes,
+    domain_word,
+    is_label,
+    labels_of,
+    makes_domains,
+    with_own_domains,
+)
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.tables.files.rows import from_objects
@@ -39,9 +47,7 @@ Present = TypeVar("Present", Node, Queue, Pool)
 
 _COUNT = re.compile(r"([0-9]{1,20})x(.+)")
 _GPUS = re.compile(r"([0-9]{1,4})gpu")
-_LABELS = ("model=", "partition=", "rack=")
-RACK = "rack"
-_NUMBERED_RACKS = re.compile("(^[0-9]+x|,)rack=")
+_LABELS = ("model=", "partition=")
 _PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
 
 
@@ -52,9 +58,10 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     from ``AMPLE``. Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``.
 
     Node numbers are padded, as in ``node-01``, so that the names sort by number. ``model=a100`` and ``partition=gpu``
-    label the nodes. ``rack=4`` gives every four nodes their own value of the label ``rack``. Any other item whose
-    value starts with a letter is a label, as is ``label:NAME=VALUE``. Without ``limit_pods``, a node has a pod slot for
-    each CPU and GPU, unless the shape sets ``pods``.
+    label the nodes. ``rack=4`` gives every four nodes their own value of the label ``rack``, and a label that
+    starts with ``topology.`` takes a number in the same way. Any other item whose value starts with a letter is a
+    label, as is ``label:NAME=VALUE``. Without ``limit_pods``, a node has a pod slot for each CPU and GPU, unless the
+    shape sets ``pods``.
     """
     match = _COUNT.fullmatch(text)
     if match is None:
@@ -63,43 +70,39 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     if not 1 <= count <= MOST_NODES:
         raise found(f"{count} nodes", f"1 to {MOST_NODES}", "--nodes")
     try:
-        model, per_rack = node_of_shape(match[2], limit_pods)
+        model, per_domain = node_of_shape(match[2], limit_pods)
     except InputError as problem:
         raise problem.under("--nodes") from None
     width = len(str(count))
     nodes = [_named(model, f"node-{number:0{width}d}") for number in range(1, count + 1)]
-    if per_rack:
-        return [_in_rack(node, f"rack-{at // per_rack + 1:0{width}d}") for at, node in enumerate(nodes)]
+    for label, size in per_domain.items():
+        domains = (f"{domain_word(label)}-{at // size + 1:0{width}d}" for at in range(count))
+        nodes = [evolve(node, labels={**node.labels, label: name}) for node, name in zip(nodes, domains, strict=True)]
     return nodes
 
 
-def node_of_shape(shape: str, limit_pods: bool) -> tuple[Node, int]:
-    """A node of this shape without a name, and the number of nodes in a rack or 0. Raises InputError."""
+def node_of_shape(shape: str, limit_pods: bool) -> tuple[Node, dict[str, int]]:
+    """A node of this shape without a name, and the ``domain_sizes`` of the shape. Raises InputError."""
     items = shape.split(",")
-    models, partitions, racks = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
+    models, partitions = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     if len(models) > 1:
         raise invalid(
             "the node shape names several GPU models, but a node has only one GPU model; give --nodes once for each "
             "model"
         )
-    if racks and (len(racks) > 1 or not re.fullmatch("[1-9][0-9]{0,5}", racks[0])):
-        raise found(describe(",".join(racks)), "one number of nodes for each rack, such as rack=4", RACK)
-    others = [item for item in items if not item.startswith(_LABELS)]
+    per_domain = domain_sizes(shape)
+    others = [item for item in items if not item.startswith(_LABELS) and not makes_domains(item)]
     labels, amounts = labels_of(filter(is_label, others)), list(filterfalse(is_label, others))
-    for label, is_set in ((GPU_MODEL, models), (RACK, racks)):
-        if is_set and label in labels:
+    for label in labels:
+        if label in per_domain or (label == GPU_MODEL and models):
             raise invalid(f"the label {label} is set twice; give it once in the node shape")
     allocatable = shape_of(",".join(amounts), limit_pods) if amounts else _allocatable({}, limit_pods)
     node = _node("", allocatable, "".join(models), dict.fromkeys(partition_names(",".join(partitions))))
-    return evolve(node, labels={**node.labels, **labels}), int(racks[0]) if racks else 0
+    return evolve(node, labels={**node.labels, **labels}), per_domain
 
 
 def _named(model: Node, name: str) -> Node:
     return Node(name, f"Node|{name}#1", labels={**model.labels, HOSTNAME: name}, allocatable=model.allocatable)
-
-
-def _in_rack(node: Node, rack: str) -> Node:
-    return evolve(node, labels={**node.labels, RACK: rack})
 
 
 def named_nodes(
@@ -122,7 +125,7 @@ def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
         return parts[0][1]
     listed = [node for name, nodes in parts if os.path.exists(name) for node in nodes]
     made = [
-        _in_rack(node, f"{node.labels[RACK]}-{number}") if _NUMBERED_RACKS.search(name) else node  # shapes share none
+        with_own_domains(node, name, str(number))
         for number, (name, nodes) in enumerate(parts, start=1)
         if not os.path.exists(name)
         for node in nodes

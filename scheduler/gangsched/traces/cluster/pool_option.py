@@ -15,6 +15,7 @@ from gangsched.host.pools.members import POOL_NAME
 from gangsched.manifests import Decoder
 from gangsched.manifests.objects.pools import HOSTNAME, MOST_NODES, SPOT, check_pool, is_spot
 from gangsched.traces.cluster.nodes import node_of_shape, read_only
+from gangsched.traces.cluster.shape_labels import domain_word
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pool
 
@@ -27,11 +28,12 @@ def pool_of_shape(text: str, name: str = "pool", *, limit_pods: bool = True) -> 
     if (match := _RANGE.fullmatch(text)) is None:
         return None
     try:
-        node, per_rack = node_of_shape(match[3], limit_pods)
-        if per_rack:
+        node, per_domain = node_of_shape(match[3], limit_pods)
+        for label in per_domain:
+            word = domain_word(label)
             raise invalid(
-                "a pool's shape cannot have rack=, because all nodes of a pool have the same labels and so cannot "
-                "form racks; give a separate pool for each rack, with label:rack=NAME in its shape"
+                f"a pool's shape cannot have {label}=, because all nodes of a pool have the same labels and so cannot "
+                f"form {word}s; give a separate pool for each {word}, with label:{label}=NAME in its shape"
             )
         # The label of its own keeps the nodes of --nodes out of the pool.
         labels = {label: value for label, value in node.labels.items() if label != HOSTNAME} | {POOL_NAME: name}

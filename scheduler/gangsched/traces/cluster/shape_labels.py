@@ -2,17 +2,52 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
-from gangsched.documents.errors import invalid, printable
+from attrs import evolve
+
+from gangsched.documents.errors import describe, found, invalid, printable
 from gangsched.manifests.objects.pools import HOSTNAME
 from gangsched.manifests.reading.names import LABEL_VALUE, require_qualified
 from gangsched.traces.tables.pools import GPU_MODEL
+from gangsched_framework.objects import Node
 from gangsched_framework.resources import HUGE_PAGES
 
 EXPLICIT = "label:"
 """With this prefix, an item is a label whatever its value is."""
 _RESOURCE_WORDS = ("cpu", "cpus", "memory", "mem", "pods", "ephemeral-storage", "gpus")
+RACK = "rack"
+_DOMAINS = re.compile(rf"{RACK}=|([\w.-]+\.)?topology\.[^=]*=(?![A-Za-z])")
+
+
+def makes_domains(item: str) -> bool:
+    """Whether an item gives a number of nodes for each value of a label, as ``rack=4`` and ``topology.…=8`` do."""
+    return _DOMAINS.match(item) is not None
+
+
+def domain_sizes(shape: str) -> dict[str, int]:
+    """The labels that a shape numbers, each with the number of nodes that share a value. Raises InputError."""
+    sizes: dict[str, int] = {}
+    for item in filter(makes_domains, shape.split(",")):
+        label, _, size = item.partition("=")
+        require_qualified(label)
+        if label in sizes or not re.fullmatch("[1-9][0-9]{0,5}", size):
+            given = f"{sizes[label]},{size}" if label in sizes else size
+            raise found(describe(given), f"one number of nodes for each {domain_word(label)}, such as {label}=4", label)
+        sizes[label] = int(size)
+    return sizes
+
+
+def domain_word(label: str) -> str:
+    """What a label's domains are called: ``zone`` for ``topology.kubernetes.io/zone``. It leaves room for numbers."""
+    return label.rpartition("/")[2][:32]
+
+
+def with_own_domains(node: Node, text: str, mark: str) -> Node:
+    """Append ``mark`` to the domains that the ``COUNTxSHAPE`` in ``text`` has numbered, so that shapes share none."""
+    marked = {label: f"{node.labels[label]}-{mark}" for label in domain_sizes(text.partition("x")[2])}
+    return evolve(node, labels={**node.labels, **marked}) if marked else node
 
 
 def is_label(item: str) -> bool:

@@ -40,14 +40,25 @@ ALIASES = {
 
 RESOURCES = ("gpus", "cpu", "memory")
 
+_NODE = "node|host|machine|server"
+_MEMBER = (
+    f"({_NODE}|inst(?:ance)?(?!r|all)|pod|replica|worker|task|rank|executor|trainer|member|container|process(?!or))"
+)
 _SOUNDS_LIKE = {
     "submit": "submi|arriv|creat",
     "duration": "durat|runtime|elapse|wallclockused",
+    # The singular alone, as in ``worker``, is an id. Fugaku's trace counts nodes in nnumr and nnuma.
+    "pods": f"{_MEMBER}(e?s($|req|alloc|use|need|total|per|min|max)|s?(num|count|cnt))"
+    f"|(^n|^n[bor]|num|numof|numberof|count){_MEMBER}|^nnum"
+    "|(^|gang|world|group|job)(size|width)$|^count$|parallelism",
     "gpus": "gpu|gres(?!s)|accelerator",
     "cpu": "cpu|(?<!s)core|processor|procs|slots",
     "memory": "mem(?!ber)",
 }
-_NO_REQUEST = re.compile("util|percent|type|model|time|hour|second|power|energy|gpumem")
+_NO_REQUEST = re.compile(
+    "util|usage|avg|peak|percent|type|model|time|hour|second|power|energy|gpumem|freq|ids?$|index|array|per(cpu|gpu|core)"
+)
+_PER_POD = re.compile(f"per{_MEMBER}")
 _SETTINGS = {"dates": ("dmy", "mdy", "ymd"), "decimal": ("point", "comma")}
 _UNITS = {
     **dict.fromkeys(("submit", "duration", "start", "end", "eligible", "wait", "time_limit"), TIME_UNITS),
@@ -190,14 +201,37 @@ def _with_shared_units(columns: Mapping[str, Column]) -> dict[str, Column]:
 
 
 def likely_columns(names: Sequence[str], fields: Iterable[str]) -> dict[str, str]:
-    """Field -> the first of ``names`` that resembles it. The guess is used only in hints, never to read a column."""
+    """Return the items of ``--columns`` that would read each field from the first of ``names`` that resembles it.
+
+    The guess is used only in hints, never to read a column.
+    """
     likely: dict[str, str] = {}
+    totals_first = sorted(names, key=_is_per_pod)
     for field in fields:
-        for name in names:
-            is_no_request = field in RESOURCES and _NO_REQUEST.search(normal(name))
-            if re.search(_SOUNDS_LIKE[field], normal(name)) and not is_no_request:
-                likely.setdefault(field, name)
+        name = next((each for each in totals_first if sounds_like(each, field) and each not in likely.values()), None)
+        if name is None:
+            continue
+        if field == "pods" and counts_nodes(name):
+            likely["nodes"] = name
+        else:
+            likely[f"{field}_per_pod" if field in RESOURCES and _is_per_pod(name) else field] = name
     return likely
+
+
+def sounds_like(name: str, field: str) -> bool:
+    """Whether a column's name suggests that it holds this field."""
+    if field in ("pods", *RESOURCES) and _NO_REQUEST.search(normal(name)):
+        return False
+    return bool(re.search(_SOUNDS_LIKE[field], normal(name))) and not (field == "pods" and _is_per_pod(name))
+
+
+def counts_nodes(name: str) -> bool:
+    """Whether a column's name suggests a job's number of nodes."""
+    return sounds_like(name, "pods") and bool(re.search(f"{_NODE}|^nnum", normal(name)))
+
+
+def _is_per_pod(name: str) -> bool:
+    return bool(_PER_POD.search(normal(name)))
 
 
 def date_columns(header: Sequence[str], columns: Mapping[str, Column]) -> dict[str, Column]:

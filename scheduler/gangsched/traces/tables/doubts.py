@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from statistics import median_low
 
 from gangsched.documents.columns import counted
-from gangsched.traces.tables.columns import RESOURCES, Column, likely_columns
+from gangsched.documents.errors import printable
+from gangsched.traces.tables.columns import RESOURCES, Column, likely_columns, sounds_like
 from gangsched.traces.tables.jobs import PARTITION_LIMIT, UNLIMITED, Job
 from gangsched.traces.times import DAY, SECOND
 
@@ -15,6 +18,10 @@ _YEAR = 365 * DAY
 _MANY = 20
 """A table with fewer jobs may be a typed example, in which small numbers are no sign of a wrong unit."""
 _LARGER_UNITS = {"min": 60, "h": 3600, "d": 86_400}
+_AMOUNT = re.compile(
+    r"(?:(?:gres[/:])?gpu(?::[\w.-]+)?[:=])?([0-9]+(?:[.,][0-9]+)?(?:[eE]\+?[0-9]{1,2})?) ?[A-Za-z]{0,3}"
+)
+_IN_WORDS = {"pods": "number of pods", "nodes": "number of nodes", "gpus": "GPUs", "cpu": "CPUs", "memory": "memory"}
 
 
 class UnitDoubts:
@@ -83,12 +90,63 @@ class UnitDoubts:
         return f"if {name} is not in seconds, add --columns {field}={name}:min (or :h, :d; :s confirms seconds)"
 
 
-def about_empty_requests(jobs: Sequence[Job], unread: Sequence[str], columns: Collection[str]) -> Iterator[str]:
-    """Warn of jobs that request nothing, and so never wait. ``columns`` are the fields that were read."""
-    count = sum(not (job.size.gpus or job.size.milli_cpu or job.size.memory) for job in jobs)
-    if not count:
-        return
-    lacking = [field for field in RESOURCES if field not in columns and f"{field}_per_pod" not in columns]
-    hint = ",".join(f"{field}={name}" for field, name in likely_columns(unread, lacking).items())
-    fix = f" (if that column holds their requests, add --columns {hint})" if hint else ""
-    yield f"{count:,} of {counted(len(jobs), 'job')} asked for no GPU, CPU or memory. Such jobs never wait{fix}"
+class UnreadSizes:
+    """Finds the fields of a job's size that were not read, although an unread column of numbers sounds like them.
+
+    It only warns. To read such a column would change the meaning of others: beside a number of pods, the GPUs may be
+    those of the job or of each pod. ``unread`` gives the position of each column in ``Job.extra``.
+    """
+
+    def __init__(
+        self,
+        jobs: Sequence[Job],
+        unread: Mapping[str, int],
+        columns: Mapping[str, Column],
+        switched_off: Collection[str],
+    ) -> None:
+        self._jobs, self._unread, self._columns = jobs, unread, columns
+        decided = {field.removesuffix("_per_pod") for field in (*columns, *switched_off)}
+        lacking = [field for field in ("pods", *RESOURCES) if field not in decided]
+        self.names = [name for name in unread if any(self._may_hold(name, field) for field in lacking)]
+        """The columns that may hold such a field."""
+        self._likely = likely_columns(self.names, lacking)
+
+    def _may_hold(self, name: str, field: str) -> bool:
+        """Whether the column sounds like the field, and to read it would change some job."""
+        default = 1 if field == "pods" else 0
+        return sounds_like(name, field) and any(_amount(job.extra[self._unread[name]]) > default for job in self._jobs)
+
+    def warnings(self) -> Iterator[str]:
+        if not self._likely:
+            return
+        items, alternative = dict(self._likely), ""
+        read = {field: column.name for field, column in self._columns.items()}
+        if pods := items.get("pods") or items.get("nodes"):
+            per_pod = {f"{field}_per_pod": read[field] for field in RESOURCES if field in read}
+            if any(0 < job.size.gpus < _amount(job.extra[self._unread[pods]]) for job in self._jobs):
+                items |= per_pod  # fewer GPUs than pods cannot be those of the whole job
+            elif per_pod:
+                alternative = f" (if the amounts are for each pod, name them as {_as_option(per_pod)})"
+        meanings = (
+            f"{name} may be the {_IN_WORDS[field.removesuffix('_per_pod')]}" for field, name in self._likely.items()
+        )
+        yield (
+            f"the replay does not read all of a job's size: {', and '.join(meanings)}; if so, add --columns "
+            f"{_as_option(items)}{alternative}, or else --columns {_as_option(dict.fromkeys(self._likely, ''))}"
+        )
+
+
+def _amount(cell: str) -> float:
+    """The number in a cell such as ``8.0``, ``16Gi`` or ``gpu:a100:2``, or 0 if it holds none."""
+    match = _AMOUNT.fullmatch(cell)
+    return float(match[1].replace(",", ".")) if match else 0
+
+
+def _as_option(items: Mapping[str, str]) -> str:
+    return shlex.quote(printable(",".join(f"{field}={name}" for field, name in items.items())))
+
+
+def about_empty_requests(jobs: Sequence[Job]) -> Iterator[str]:
+    """Warn of jobs that request nothing, and so never wait."""
+    if count := sum(not (job.size.gpus or job.size.milli_cpu or job.size.memory) for job in jobs):
+        yield f"{count:,} of {counted(len(jobs), 'job')} asked for no GPU, CPU or memory. Such jobs never wait"

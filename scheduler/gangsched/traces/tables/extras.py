@@ -9,7 +9,7 @@ from sys import intern
 
 from gangsched.notes import Note, as_warning
 from gangsched.traces.tables.cells import is_missing
-from gangsched.traces.tables.columns import meaning_of, normal
+from gangsched.traces.tables.columns import counts_nodes, meaning_of, normal
 from gangsched.traces.tables.jobs import Job
 
 NOT_MODELLED = "not_modelled"
@@ -25,7 +25,6 @@ _CONSTRAINTS = (
 """Any value in such a column could have delayed its job."""
 _RESOURCE_LIST = re.compile(r"(req|alloc)?[gt]res(req|alloc|per[a-z]+)?")
 """Slurm's lists of resources, under the names that its commands and its database give them."""
-_NODE_COUNT = re.compile(r"(n|num|numberof)?(req|requested|alloc|allocated)?(nodes|nodecount)(req|requested|alloc)?")
 _CLASSES = "priority priority_class qos nice preemptible cluster"
 """Column names that draw a warning if the jobs have different values in them."""
 _NOTHING = ("0", "0.0", "-1", "00:00:00", "(null)", "[]", "false", "no")
@@ -54,14 +53,20 @@ class Extras:
             for job in jobs:
                 job.extra = filled(job.extra)
 
-    def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[Note | str]:
-        """List the extra columns that are not in ``read``, and warn of columns that a real scheduler would obey."""
+    def notes(
+        self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str], readable: Collection[str]
+    ) -> Iterator[Note | str]:
+        """List the extra columns that are not in ``read``, and warn of columns that a real scheduler would obey.
+
+        The ``readable`` ones get another warning, which says how to read them.
+        """
         if unread := [name for name in self.names if name not in read and normal(name) not in _READ_AS_TEXT]:
             yield f"these columns are not read, but are kept for plugins and the result tables: {', '.join(unread)}"
         relevant = [
             name
             for at, name in enumerate(self.names)
             if name not in read
+            and name not in readable
             and meaning_of(name)[0] not in switched_off
             and _matters(name, (job.extra[at] for job in jobs))
         ]
@@ -77,7 +82,7 @@ def _interned(*cells: str) -> tuple[str, ...]:
 
 
 def _matters(name: str, cells: Iterator[str]) -> bool:
-    if _NODE_COUNT.fullmatch(normal(name)):
+    if counts_nodes(name):  # beside the number of pods, it would say how they spread
         return any(cell.isdigit() and cell not in ("0", "1") for cell in cells)
     if normal(name) in map(normal, _CONSTRAINTS.split()) or _RESOURCE_LIST.fullmatch(normal(name)):
         return any(not is_missing(cell) and cell.lower() not in _NOTHING for cell in cells)

@@ -26,7 +26,7 @@ from gangsched.traces.tables.cells import (
     may_be_packed_date,
 )
 from gangsched.traces.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
-from gangsched.traces.tables.doubts import UnitDoubts, about_empty_requests
+from gangsched.traces.tables.doubts import UnitDoubts, UnreadSizes, about_empty_requests
 from gangsched.traces.tables.extras import NOT_MODELLED, Extras
 from gangsched.traces.tables.fields import FieldParser
 from gangsched.traces.tables.files.rows import Row, Table, is_statistic, is_totals
@@ -382,7 +382,13 @@ class JobReader:
         yield f"columns: {', '.join(f'{field}={column.name}' for field, column in self._columns.items())}"
         if self._dates_read:
             yield f"dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}"
-        yield from self.extras.notes(jobs, {*self._read_columns(), *self._kept, self._layout.state}, self._switched_off)
+        used = {*self._read_columns(), *self._kept, self._layout.state}
+        unread = {name: at for at, name in enumerate(self.extras.names) if name not in self._read_columns()}
+        if self._layout.name == "swf":  # its columns are fixed, and count memory for each processor
+            unread = {}
+        sizes = UnreadSizes(jobs, unread, self._columns, self._switched_off)
+        yield from self.extras.notes(jobs, used, self._switched_off, sizes.names)
+        yield from map(as_warning, sizes.warnings())
         if self._layout.columns:
             covered = {"", "duration", "start", "end", "wait"}
             covered.update(field.removesuffix("_per_pod") for field in self._columns)
@@ -407,7 +413,7 @@ class JobReader:
                 yield f"the amounts of {', '.join(totals)} are for the whole job, and are divided among its pods"
         if gaps := sorted(field for field in self._sizes.with_gaps if field.removesuffix("_per_pod") in RESOURCES):
             yield f"cells without a value count as 0: {', '.join(gaps)}"
-        for doubt in about_empty_requests(jobs, self._unread_columns(), columns):
+        for doubt in about_empty_requests(jobs):
             yield as_warning(doubt)
 
     def _notes_on_rows(self, origin: int) -> Iterator[Note | str]:
