@@ -25,6 +25,7 @@ from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.preemption.base import may_read_clock
 from gangsched_framework.profile import Profile
+from gangsched_framework.reclaim import ReclaimPlugin
 from gangsched_framework.refusals import GENERATED_BY, category_of
 from gangsched_framework.registry import Registry, post_bind_takes_state
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
@@ -67,6 +68,8 @@ class Framework:
         self.registrations = run_queueing.registrations_of(list(self.plugins.values()))
         sort = self._at("queueSort")
         tiers = _dynamic_tiers(sort)
+        self.reclaim = self._find_reclaim(sort)
+        """The post-filter that evicts by shares, if the profile has one."""
         self.key_watch: KeyWatch | None = None
         """Knows whether a user's queue order reads the clock or a custom kind; None for the in-tree orders."""
         if isinstance(handle.clock, WatchedClock):
@@ -81,7 +84,7 @@ class Framework:
         self.pre_filter_plugins = self._at("preFilter")
         self._extensions = tuple(p for p in self.pre_filter_plugins if has_methods(p, "add_pod", "remove_pod"))
         self.filter_plugins = tuple(self._prepared(p, "filter", self.pre_filter_plugins) for p in self._at("filter"))
-        self._post_filter = self._at("postFilter")
+        self._post_filter = self._reclaim_first("postFilter")
         self.pre_score_plugins = self._at("preScore")
         self.score_plugins = tuple(
             (self._prepared(p, "score", self.pre_score_plugins), w) for p, w in self._weighted("score")
@@ -98,7 +101,7 @@ class Framework:
         """Whether groups are evaluated inside placements, even if a group only inherits its parent's placement."""
         self._feasible = self._at("placementFeasible")
         self.placement_scorers = self._weighted("placementScore")
-        self._group_post_filter = self._at("podGroupPostFilter")
+        self._group_post_filter = self._reclaim_first("podGroupPostFilter")
         self.capabilities = can = Capabilities.of(profile, self._called_at)
         # These attributes have been public since 0.1.0, and describe a pod without claims. New code reads
         # ``capabilities``.
@@ -134,9 +137,25 @@ class Framework:
         checked = {plugin.name for plugin in self._at("preFilter")}
         unchecked = [plugin.name for plugin in tiers if hasattr(plugin, "refuses") and plugin.name not in checked]
         without_limit = [name for name in unchecked if registry.implements(name, "preFilter")]
-        post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
+        post_filters = (each for each in self._all_post_filters() if each is not self.reclaim)  # it lifts no limit
         preempts = without_limit == unchecked and any(getattr(plugin, "evicts", True) for plugin in post_filters)
-        return FairOrder(self._handle.accounts, tiers, preempts, self.key_watch, without_limit)
+        return FairOrder(self._handle.accounts, tiers, preempts, self.key_watch, without_limit, self.reclaim)
+
+    def _find_reclaim(self, sort: Sequence[Any]) -> ReclaimPlugin | None:
+        """Return the profile's ``ReclaimPlugin``, connected to the queueSort plugins. It may refuse those."""
+        for plugin in self._all_post_filters():
+            if hasattr(plugin, "use_sort") and isinstance(plugin, ReclaimPlugin):  # the second test alone is slow
+                plugin.use_sort(sort)
+                self._handle.forest.has_reclaim = True
+                return plugin
+        return None
+
+    def _all_post_filters(self) -> tuple[Any, ...]:
+        return (*self._at("postFilter"), *self._at("podGroupPostFilter"))
+
+    def _reclaim_first(self, point: str) -> tuple[Any, ...]:
+        """The post-filters at a point. A job takes back its queue's share before it preempts within that queue."""
+        return tuple(sorted(self._at(point), key=lambda plugin: plugin is not self.reclaim))
 
     def _at(self, point: str) -> tuple[Any, ...]:
         """The plugins to call at a point. A plugin that declares itself inert there is left out."""

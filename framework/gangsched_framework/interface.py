@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol, runtime_checkable
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.events import ClusterEvent, ClusterEventWithHint
@@ -214,6 +214,8 @@ class PostFilterResult:
     victims: tuple[Pod, ...] = ()
     cleared: tuple[Pod, ...] = ()
     """Waiting pods of lower priority whose nomination on the node is cleared."""
+    reclaims_for: str = field(default="", kw_only=True)
+    """The queue whose share the victims give back. It is empty for a preemption by priority."""
 
 
 @runtime_checkable
@@ -397,6 +399,8 @@ class PodGroupPostFilterResult:
 
     nominations: Mapping[str, str]
     victims: tuple[Pod, ...] = ()
+    reclaims_for: str = field(default="", kw_only=True)
+    """The queue whose share the victims give back. It is empty for a preemption by priority."""
 
 
 @runtime_checkable

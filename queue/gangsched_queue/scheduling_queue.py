@@ -23,6 +23,7 @@ from gangsched_queue.stores.incomplete_pods import IncompletePods
 from gangsched_queue.stores.pending_pods import PendingPods
 from gangsched_queue.waiting import ACTIVE, BACKOFF, PARKED, Place
 from gangsched_queue.wakeup.changes import pod_update_events
+from gangsched_queue.wakeup.reclaimers import Reclaimers
 from gangsched_queue.wakeup.registrations import MEMBER_ADD, Frameworks, Registrations
 from gangsched_queue.wakeup.requeue import (
     AFTER_BACKOFF,
@@ -64,6 +65,8 @@ class SchedulingQueue:
         self._waker = Waker(forest, clock, settings, self.registrations, self.waiting, self.in_flight)
         self.move_all = self._waker.move_all
         """Requeue the parked entities that an event may help."""
+        self.reclaimers = Reclaimers.of(frameworks, forest, self.waiting, self.activate)
+        """Set if a profile has the plugin Reclaim."""
         self.before_pod_change: Callable[[EntityKey, bool], None] = lambda _key, _status_only: None
         """Called before a plain pod is looked up. If the caller has taken that pod out, it must put it back."""
         self.before_read: Callable[[], None] = lambda: None
@@ -319,6 +322,8 @@ class SchedulingQueue:
     def pop(self) -> QueuedPodInfo | PoppedPodGroupInfo | None:
         """Take the next entity and mark its pods as in flight; None if nothing is ready. Upstream: ``Pop``."""
         waiting = self.waiting
+        if self.reclaimers is not None:
+            self.reclaimers.wake()
         while (entity := waiting.active.pop() or waiting.backoff.pop_early()) is not None:
             if isinstance(entity, QueuedPodInfo):
                 if self.in_flight.mark(entity.pod):  # False if the pod is in flight already: upstream drops it too
@@ -445,10 +450,14 @@ class SchedulingQueue:
 
     def has_ready(self) -> bool:
         """Whether activeQ can pop an entity. Under fair sharing it may hold only entities that are over their limit."""
+        if self.reclaimers is not None:
+            self.reclaimers.wake()
         return self.waiting.active.head() is not None
 
     def peek(self) -> EntityKey | None:
         """Key of the entity ``pop`` would try first; None when nothing may be popped now."""
+        if self.reclaimers is not None:
+            self.reclaimers.wake()
         head = self.waiting.active.head() or self.waiting.backoff.early_head()
         return head[1].key if head is not None else None
 

@@ -39,6 +39,7 @@ FAIR_SHARE = {
     names.DECAYED_USAGE,
 }
 """Tiers of a dynamic queueSort: kube-scheduler has none."""
+OWN = {names.GPU_SHARING, names.RECLAIM}
 PORTED = {names.CAPACITY_SCHEDULING, names.NODE_RESOURCES_ALLOCATABLE, names.PREEMPTION_TOLERATION}
 BATCH = {
     names.ARRIVAL_SORT,
@@ -73,7 +74,7 @@ def test_every_plugin_serves_the_recorded_points(facts: dict[str, Any]) -> None:
         for point, entries in facts["profiles"]["default-scheduler"].items()
         if isinstance(entries, list)
     }
-    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH | PORTED | {names.GPU_SHARING}]
+    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH | PORTED | OWN]
     got = {point: {name for name in upstream if registry.implements(name, point)} for point in points}
     assert got == {point: plugins - NO_PERMIT.get(point, set()) for point, plugins in points.items()}
 

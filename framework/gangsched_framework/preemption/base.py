@@ -17,7 +17,7 @@ from gangsched_framework.preemption.guard import NOT_CACHED, Guard, VictimRules
 from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits
-from gangsched_framework.preemption.queues import KeepsGuarantees
+from gangsched_framework.preemption.queues import rule_of_queues
 from gangsched_framework.preemption.row_memo import RowMemo
 from gangsched_framework.preemption.rule import ANY_PRIORITY, CustomRule, PreemptionUnit
 from gangsched_framework.preemption.units import UnitFinder
@@ -51,7 +51,7 @@ class Preemption:
         """Return the items of ``running`` that the preemptor may evict.
 
         By default, these are the items of lower priority. Unless you override this method, Proportion and Capacity also
-        leave every other queue its guarantee.
+        leave every other queue its guarantee, and beside Reclaim only the preemptor's own queue gives victims.
 
         Each item is a ``PreemptionUnit``: one pod, or several pods that must be evicted together. ``running`` holds the
         units of one node, least important first. If the preemptor is a pod group, a call may cover the whole cluster
@@ -195,13 +195,13 @@ class _Search:
     def _custom_rule(self, plugin: Preemption, preemptor: PreemptionUnit) -> CustomRule | None:
         """Wrap the plugin's own ``victims`` method for one preemption attempt.
 
-        If the plugin does not override ``victims``, only the queues' guarantees restrict it. Without those, this
+        If the plugin does not override ``victims``, only the rules of the queues restrict it. Without those, this
         returns None, and the search may reuse the candidate victims that it has cached for the preemptor's priority.
         """
         forest = self._handle.forest
         if type(plugin).victims is Preemption.victims:
-            rule = KeepsGuarantees.of(self._framework(preemptor.pods[0]))
-            return None if rule is None else CustomRule(rule.victims, preemptor, forest, preemptor.priority)
+            rule = rule_of_queues(self._framework(preemptor.pods[0]))
+            return None if rule is None else CustomRule(rule, preemptor, forest, preemptor.priority)
         below = preemptor.priority if isinstance(plugin, LowerPriorityPreemption) else ANY_PRIORITY
         return CustomRule(plugin.victims, preemptor, forest, below)
 

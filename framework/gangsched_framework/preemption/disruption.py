@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 
 from gangsched_framework.matching.label_index import SelectorIndex, requirements_of
@@ -62,20 +62,26 @@ class Budgets:
                 others.append(unit)
         return violating, others
 
-    def _draw(self, pod: Pod, left: dict[int, int]) -> bool:
-        """Take one disruption from each budget that selects the pod. True at the first budget that has none left.
+    def selecting(self, pod: Pod) -> Iterator[PodDisruptionBudget]:
+        """Yield the budgets that evicting the pod draws on."""
+        return (self._budgets[i][1] for i in self._selecting(pod))
 
-        A budget ignores a pod that it lists as disrupted, and, as in Kubernetes 1.37, a pod without labels.
-        """
+    def _draw(self, pod: Pod, left: dict[int, int]) -> bool:
+        """Take one disruption from each budget that selects the pod. True at the first budget that has none left."""
+        for i in self._selecting(pod):
+            left[i] = left.get(i, self._budgets[i][1].disruptions_allowed) - 1
+            if left[i] < 0:
+                return True
+        return False
+
+    def _selecting(self, pod: Pod) -> Iterator[int]:
+        """A budget ignores a pod that it lists as disrupted, and, as in Kubernetes 1.37, a pod without labels."""
         if not pod.labels and not self._strict:
-            return False
+            return
         for i in self._index.candidates(pod):
             matcher, budget = self._budgets[i]
             if budget.namespace == pod.namespace and pod.name not in budget.disrupted and matcher.matches(pod.labels):
-                left[i] = left.get(i, budget.disruptions_allowed) - 1
-                if left[i] < 0:
-                    return True
-        return False
+                yield i
 
 
 @lru_cache(maxsize=1)

@@ -1,15 +1,39 @@
-"""What preemption by priority may take from other queues, under a fair sort that honours guarantees."""
+"""What preemption by priority may take from other queues, under a fair sort."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from functools import reduce
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial, reduce
 
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.fair_order import FairOrder, GuaranteePlugin
 from gangsched_framework.handle import PluginRunner
 from gangsched_framework.preemption.rule import PreemptionUnit
+
+Rule = Callable[[PreemptionUnit, Sequence[PreemptionUnit]], Iterator[PreemptionUnit]]
+"""As ``Preemption.victims``."""
+
+
+def rule_of_queues(framework: PluginRunner) -> Rule | None:
+    """Return the rule for a profile. Without Reclaim and guarantees there is none, as upstream."""
+    order: FairOrder | None = getattr(framework, "fair_order", None)
+    if order is None:
+        return None
+    if order.reclaim is not None:
+        return partial(_within_queue, order.accounts)
+    tenants = order.accounts.tenants.values()
+    if order.guarantor is not None and any(tenant.queue and tenant.queue.guarantee for tenant in tenants):
+        return KeepsGuarantees(order.accounts, order.guarantor).victims
+    return None
+
+
+def _within_queue(
+    accounts: Accounts, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]
+) -> Iterator[PreemptionUnit]:
+    """Beside Reclaim, only the preemptor's own queue gives victims. A priority would otherwise undo a reclaim."""
+    own = accounts.tenant_name(preemptor.pods[0])
+    return (unit for unit in running if accounts.tenant_name(unit.pods[0]) == own)
 
 
 class KeepsGuarantees:
@@ -18,16 +42,6 @@ class KeepsGuarantees:
     def __init__(self, accounts: Accounts, sort: GuaranteePlugin) -> None:
         self._accounts = accounts
         self._sort = sort
-
-    @staticmethod
-    def of(framework: PluginRunner) -> KeepsGuarantees | None:
-        """Return the rule for a profile, or None if no guarantee applies. The search then stays as upstream's."""
-        order: FairOrder | None = getattr(framework, "fair_order", None)
-        if order is None or order.guarantor is None:
-            return None
-        if not any(tenant.queue and tenant.queue.guarantee for tenant in order.accounts.tenants.values()):
-            return None
-        return KeepsGuarantees(order.accounts, order.guarantor)
 
     def victims(self, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterator[PreemptionUnit]:
         """Yield the units that may all be evicted together, the least important first."""

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable, Mapping
+from functools import reduce
+from math import inf
 
 from gangsched_framework.accounting.account import JobAccount, TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.fair_order import Key
+from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, Amounts
 from gangsched_plugins.fairshare.book import Book, readable
@@ -27,6 +30,8 @@ class CapacityBook(Book):
     def __init__(self, accounts: Accounts, *, hierarchical: bool) -> None:
         super().__init__(accounts)
         self.hierarchical = hierarchical
+        self.in_transit: Callable[[], Mapping[str, Vector]] = dict
+        """Returns what tenants are about to gain or lose. During a cycle, that counts for their ancestors too."""
         self._branches: dict[str, Branch] | None = None
         self._not_ready = ""
         self._touched: dict[str, None] = {}
@@ -84,11 +89,14 @@ class CapacityBook(Book):
         branch = self.branches().get(tenant.name)
         if branch is None:
             return ""
-        # all pods of a tree belong to one tenant, so no other has tentative amounts
         asked = plus(request, self.accounts.tentative.of(tenant.name)) if tentative else request
+        in_transit = self.in_transit() if tentative and self.hierarchical else {}
         for each in reversed(branch.path()) if self.hierarchical else [branch]:
-            held, most = each.demand.allocated, each.real_capability
-            for name, wanted, more in zip(self.accounts.names, request, asked, strict=False):
+            held, most, with_others = each.demand.allocated, each.real_capability, asked
+            if in_transit:
+                others = (in_transit.get(name, ()) for name in _names_below(each) if name != tenant.name)
+                with_others = reduce(plus, others, asked)
+            for name, wanted, more in zip(self.accounts.names, request, with_others, strict=False):
                 limit = most.get(name) if name in ("cpu", "memory") or name in most.others else None
                 total = held.get(name) + more
                 if wanted > 0 and name != PODS and limit is not None and total - limit >= EPSILON:
@@ -106,6 +114,29 @@ class CapacityBook(Book):
             for each in branch.path()
             if each.guarantee.names()
         }
+
+    def entitlements(self, tenant: str) -> list[Entitlement]:
+        """What the tenant deserves, then each ancestor that has a Queue.
+
+        A quota sets no bound on a resource that it leaves out. A queue without any quota deserves nothing.
+        """
+        branch, names = self.branches().get(tenant), self.accounts.names
+        found = []
+        for each in reversed([] if branch is None else branch.path()):
+            account = self.accounts.tenants.get(each.name)
+            if account is not None and account.queue is not None:
+                written = [each.deserved.get(name) for name in names]
+                deserved = [amount or inf for amount in written] if any(written) else written
+                found.append(Entitlement(account.queue, [each.demand.allocated.get(name) for name in names], deserved))
+        return found
+
+    def deserves(self, tenant: TenantAccount, request: Vector) -> bool:
+        """Whether a tenant in a hierarchy stays within what it deserves if it takes ``request``."""
+        path = self.entitlements(tenant.name) if self.hierarchical else []
+        if not path:
+            return False
+        rows = zip(self.accounts.names, request, path[0].held, path[0].amounts, strict=False)
+        return all(held + wanted - most < EPSILON for name, wanted, held, most in rows if wanted and name != PODS)
 
     def sates(self, tenant: TenantAccount) -> bool:
         """Always False: a quota does not depend on the tenant's request, so it may not cover that request."""

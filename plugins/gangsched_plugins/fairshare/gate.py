@@ -14,6 +14,7 @@ from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHin
 from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.handle import Nominations
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.hierarchy import FIRM_PRIORITY
 from gangsched_framework.status import Status, unschedulable
 
 _MAY_LEAVE_ROOM = (
@@ -61,6 +62,8 @@ class TenantGate:
 
     def clears(self, pod: Pod) -> bool:
         """Whether the tenant may take all waiting pods of the pod's job. Cached until the accounts change."""
+        if self.nominations is not None and self.nominations.highest == FIRM_PRIORITY:
+            return False  # a firm nomination in another queue counts towards the limit of a common parent
         accounts = self.accounts
         job = accounts.job_of(pod.key)
         if self._asked is not job or self._version != accounts.version:
@@ -71,7 +74,7 @@ class TenantGate:
         return self._clear
 
     def _reserved(self, job: JobAccount) -> Vector:
-        """What nominated pods of the tenant's more important jobs request.
+        """What nominated pods of the tenant's more important jobs request. With Reclaim, all its other jobs count.
 
         Their victims have freed that part of the limit. If ``job`` took it, they would have to preempt again.
         """
@@ -80,7 +83,9 @@ class TenantGate:
             for node in self.nominations.nodes():
                 for pod in self.nominations.nominated_pods(node):
                     other = self.accounts.job_of(pod.key)
-                    if other is not None and other.tenant is job.tenant and other.priority > job.priority:
+                    if other is None or other is job or other.tenant is not job.tenant:
+                        continue
+                    if other.priority > job.priority or pod.priority == FIRM_PRIORITY:
                         reserved = plus(reserved, self.accounts.vector(pod))
         return reserved
 

@@ -61,6 +61,16 @@ class HdrfBook(Book):
         self.settle()
         return self._path(tenant)[0][:-1]
 
+    def part(self, tenant: str) -> float:
+        """The tenant's part of the cluster, if each level is divided by weight among the branches that have pods."""
+        node, part = self.tree.root, 1.0
+        for name in self._path(tenant)[0]:
+            if name not in node.children:
+                return 0
+            part *= node.children[name].weight / sum(each.weight for each in node.children.values())
+            node = node.children[name]
+        return part
+
     def refusal(self, tenant: str) -> str:
         self.settle()
         return self._refusals.get(tenant, "")

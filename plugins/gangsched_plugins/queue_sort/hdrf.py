@@ -9,6 +9,7 @@ from gangsched_framework.accounting.account import Branch, TenantAccount
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.fair_order import Job, Key
 from gangsched_framework.handle import Handle
+from gangsched_framework.reclaim import Entitlement
 from gangsched_plugins import names
 from gangsched_plugins.fairshare.dominant_book import DominantBook
 from gangsched_plugins.fairshare.hdrf_book import HdrfBook
@@ -22,6 +23,7 @@ class HDRF:
 
     name = names.HDRF
     stable_key = True
+    has_deserved_amounts = False
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = HdrfBook(handle.accounts, args.get("mode", "upstream"))
@@ -42,6 +44,16 @@ class HDRF:
     def job_key(self, job: Job) -> Key:
         """The job's dominant share."""
         return (self.jobs.share(job.key),)
+
+    def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
+        """For Reclaim: the queue's own part of the cluster.
+
+        Comparing departments instead would starve a late queue whose sibling holds much of another resource.
+        """
+        if tenant.queue is None:
+            return []
+        part = self.book.part(tenant.name)
+        return [Entitlement(tenant.queue, tenant.allocated, [total * part for total in self.book.accounts.total])]
 
     def settle(self) -> None:
         """Update the tree, and mark the tenants whose keys changed as moved."""

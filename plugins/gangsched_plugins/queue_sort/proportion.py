@@ -10,6 +10,7 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.fair_order import Key
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Pod
+from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 from gangsched_plugins import names
@@ -26,6 +27,7 @@ class Proportion:
     name = names.PROPORTION
     refusal_category = "share"
     judges_pod_alone = True
+    has_deserved_amounts = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = ProportionBook(handle.accounts)
@@ -47,6 +49,12 @@ class Proportion:
     def tenant_key(self, tenant: TenantAccount) -> Key:
         """Priority (higher first), then allocated / deserved."""
         return (-tenant.queue.priority if tenant.queue is not None else 0, self.book.share(tenant))
+
+    def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
+        """For Reclaim: what the tenant deserves."""
+        if tenant.queue is None:
+            return []
+        return [Entitlement(tenant.queue, tenant.allocated, self.book.deserved(tenant.name))]
 
     # --- PreFilter --------------------------------------------------------------------------------------------------
 

@@ -8,6 +8,7 @@ from typing import Any
 from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.fair_order import Key
 from gangsched_framework.handle import Handle
+from gangsched_framework.reclaim import Entitlement
 from gangsched_plugins import names
 
 
@@ -15,6 +16,7 @@ class QueueDRF:
     """QueueSort of tenants: the smallest dominant share divided by the queue's weight goes first. It sets no limit."""
 
     name = names.QUEUE_DRF
+    has_deserved_amounts = False
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._accounts = handle.accounts
@@ -24,6 +26,13 @@ class QueueDRF:
         weight = max(1, tenant.queue.weight) if tenant.queue is not None else 1
         amounts = zip(tenant.allocated, self._accounts.total, strict=False)
         return (max((held / (total * weight) for held, total in amounts if total > 0), default=0.0),)
+
+    def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
+        """For Reclaim: the cluster times the queue's weight, by which ``tenant_key`` divides too."""
+        if tenant.queue is None:
+            return []
+        weight = max(1, tenant.queue.weight)
+        return [Entitlement(tenant.queue, tenant.allocated, [total * weight for total in self._accounts.total])]
 
     def settle(self) -> None:
         """Mark all tenants as moved if the cluster's size has changed, because every share depends on it."""

@@ -182,6 +182,11 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     engine = Engine(
         given["config"], policy=given["policy"], plugins=plugins, feature_gates=gates, group_scheduling=choices
     )
+    if any(framework.reclaim for framework in engine.core.frameworks.values()):
+        raise click.UsageError(
+            "gangsched schedule does not run the plugin Reclaim, because it has not been tried on a real cluster; "
+            "remove it, or simulate it with gangsched run or gangsched replay"
+        )
     log = ServiceLog(as_json=output == "json")
     for warning in engine.config.warnings:
         log(as_warning(warning))

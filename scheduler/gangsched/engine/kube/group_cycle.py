@@ -251,7 +251,8 @@ class GroupCycle:
         framework = attempt.transaction.framework
         pods = context.submitter.submit(framework, final.pods, final.counted)
         if final.preemption is not None:
-            preemptor = Preemptor(tree.key, tree.group.uid, framework.profile.scheduler_name)
+            profile = framework.profile.scheduler_name
+            preemptor = Preemptor(tree.key, tree.group.uid, profile, final.preemption.reclaims_for)
             context.committer.evict(final.preemption.victims, preemptor, "cluster")
 
         verdicts: dict[EntityKey, GroupVerdict] = {}

@@ -89,7 +89,7 @@ class PodCycle:
             status = unschedulable(f"{status.message} {message}")
         if result is not None:
             nominate = result.nominated_node
-            preemptor = Preemptor(pod.entity_key, pod.uid, pod.scheduler_name)
+            preemptor = Preemptor(pod.entity_key, pod.uid, pod.scheduler_name, result.reclaims_for)
             context.committer.evict(result.victims, preemptor, nominate or "")
             context.committer.clear_nominations(result.cleared)
         return context.submitter.fail(self.entity, Failure(status, nominate, fit_error))

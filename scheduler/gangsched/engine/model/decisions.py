@@ -41,7 +41,7 @@ class Evict:
     """Delete a preemption victim.
 
     ``by`` is the key of the preemptor, a pod or a root group. ``node`` is the node to free, or ``cluster`` if the
-    preemptor is a group.
+    preemptor is a group. ``reclaims_for`` is the preemptor's queue if the plugin Reclaim chose the victim, or else ''.
     """
 
     pod: str
@@ -49,6 +49,7 @@ class Evict:
     by: EntityKey
     by_uid: str
     node: str
+    reclaims_for: str = field(default="", repr=False)
 
 
 @value

@@ -26,11 +26,12 @@ from gangsched_framework.status import Status, WaitStatus, error
 
 @frozen
 class Preemptor:
-    """The pod or root group for which victims are evicted."""
+    """The pod or root group for which victims are evicted. ``reclaims_for`` is its queue, if it reclaims."""
 
     key: EntityKey
     uid: str
     scheduler_name: str
+    reclaims_for: str = ""
 
 
 @define(eq=False)
@@ -153,18 +154,23 @@ class Committer:
         As in v1.37.2, only the pods get the condition, even when a whole group is evicted. A victim that waits at
         Permit has not started, so it returns to the queue instead.
         """
+        purpose = f"accommodate a higher priority {by.key.kind}"
+        if by.reclaims_for:
+            purpose = f"reclaim the share of queue {by.reclaims_for}"
         for victim in victims:
             current = self.world.pods.get(victim.key)
             if current is None or current.deleting:
                 continue
             note = f"Preempted by {by.key.kind} {by.uid} on node {node}"
+            if by.reclaims_for:
+                note += f" to {purpose}"
             if self.waiting.interrupt(current.uid, PREEMPTED):
                 note += " (in kube-scheduler memory)."
             else:
-                message = f"{by.scheduler_name}: preempting to accommodate a higher priority {by.key.kind}"
+                message = f"{by.scheduler_name}: preempting to {purpose}"
                 condition = Condition("DisruptionTarget", "True", "PreemptionByScheduler", message, self.clock.time)
                 self.outbox.emit(SetCondition(current.key, condition))
-                self.outbox.emit(Evict(current.key, current.uid, by.key, by.uid, node))
+                self.outbox.emit(Evict(current.key, current.uid, by.key, by.uid, node, by.reclaims_for))
             self.outbox.emit(RecordEvent("Normal", "Preempted", current.key, event_note(note)))
 
     def clear_nominations(self, pods: tuple[Pod, ...]) -> None:

@@ -1,0 +1,238 @@
+"""Proposes victims that make room for a plan, by counting resources node by node and domain by domain.
+
+A queue may lose only so much. If its cheapest pods were taken first, they would lie on many nodes and free none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from heapq import heappop, heappush
+from itertools import groupby
+
+from attrs import define, field, frozen
+
+from gangsched_framework.accounting.vectors import Vector, minus, plus, stored_amounts
+from gangsched_framework.handle import Handle
+from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import PodSpec
+from gangsched_plugins.reclaim.claims import Claim
+from gangsched_plugins.reclaim.victims import NO_VICTIMS, Candidates, Running, Victims, size_of, total_of
+
+Cost = Callable[[Victims, Victims], tuple[float, ...]]
+"""The cost of going from some victims to more. It is empty if there are no more, and else has two items or more."""
+
+_MOST_PODS_TO_BACKTRACK = 32
+
+
+@frozen(eq=False)
+class Room:
+    """Victims, and what the pods of the plan have taken on each node so far."""
+
+    victims: Victims = NO_VICTIMS
+    taken: Mapping[str, Vector] = field(factory=dict)
+
+
+class Nodes:
+    """The nodes during one attempt. ``allowed`` has those that each kind of pod could use if all candidates left."""
+
+    def __init__(self, handle: Handle, own: Iterable[Pod], allowed: Mapping[PodSpec, Sequence[str]]) -> None:
+        self.handle = handle
+        self.allowed = allowed
+        self._own = {pod.uid for pod in own}
+        self._free: dict[str, Vector] = {}
+
+    def lack(self, node: str, request: Vector, room: Room) -> float:
+        """Return the part of the request that the node has no room for, summed over the resources."""
+        free = minus(plus(self._free_on(node), room.victims.freed.get(node, ())), room.taken.get(node, ()))
+        return sum((wanted - has) / wanted for wanted, has in zip(request, free, strict=False) if has < wanted > 0)
+
+    def _free_on(self, name: str) -> Vector:
+        """What the node has left once the nominated pods of other jobs have come."""
+        if name not in self._free:
+            accounts, node = self.handle.accounts, self.handle.snapshot.node(name)
+            assert node is not None
+            coming = [pod for pod in self.handle.nominations.nominated_pods(name) if pod.uid not in self._own]
+            used = total_of(map(accounts.vector, (*node.pods.values(), *coming)))
+            size = stored_amounts(node.allocatable)
+            self._free[name] = minus(tuple(size.get(resource, 0) for resource in accounts.names), used)
+        return self._free[name]
+
+    def domains(self, group: PodGroupInfo, names: Sequence[str]) -> list[Sequence[str]]:
+        """Split the nodes by the group's topology key. A group with running pods stays in their domain."""
+        key = group.group.topology_key
+        if not key:
+            return [names]
+        domains: dict[str | None, list[str]] = {}
+        for name in names:
+            domains.setdefault(self._label(name, key), []).append(name)
+        pods = (pod for leaf in group.leaves() for pod in self.handle.forest.scheduled_pods(leaf.key).values())
+        in_use = {self._label(pod.node_name, key) for pod in pods} - {None}
+        return [inside for value, inside in domains.items() if value is not None and in_use <= {value}]
+
+    def _label(self, name: str, key: str) -> str | None:
+        node = self.handle.snapshot.node(name)
+        return None if node is None else node.node.labels.get(key)
+
+
+@define(eq=False)
+class RoomMaker:
+    """Makes room under one claim. With ``steps`` at 0, it takes only the cheapest choice at each point.
+
+    Otherwise it backtracks through all choices, until it has weighed that many victims.
+    """
+
+    nodes: Nodes
+    candidates: Candidates
+    claim: Claim
+    cost: Cost
+    may_break: bool
+    steps: int = 0
+    _backtracks: bool = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._backtracks = self.steps > 0
+
+    def proposals(self, tree: PodGroupInfo | None, plan: Sequence[Pod]) -> Iterator[Victims]:
+        """Yield victims that leave room for the plan. ``tree`` is None for a pod without a group."""
+        if self._backtracks and len(plan) > _MOST_PODS_TO_BACKTRACK:
+            return
+        names = [node.name for node in self.nodes.handle.snapshot.all_nodes]
+        rooms = self._for_pods(plan, names, Room()) if tree is None else self._for_group(tree, plan, names, Room())
+        yield from (room.victims for room in rooms)
+
+    # --- groups -------------------------------------------------------------------------------------------------------
+
+    def _for_group(self, group: PodGroupInfo, pods: Sequence[Pod], names: Sequence[str], room: Room) -> Iterable[Room]:
+        """Room for the group's pods within one of its topology domains."""
+        rooms = (
+            found for domain in self.nodes.domains(group, names) for found in self._in_domain(group, pods, domain, room)
+        )
+        if self._backtracks:
+            return rooms
+        return sorted(rooms, key=lambda found: self.cost(room.victims, found.victims))[:1]
+
+    def _in_domain(self, group: PodGroupInfo, pods: Sequence[Pod], names: Sequence[str], room: Room) -> Iterable[Room]:
+        if not any(below.group.topology_key for below in group.walk()[1:]):
+            return self._for_pods(pods, names, room)
+        rooms: Iterable[Room] = [room]
+        for child in group.children:
+            leaves = {leaf.key for leaf in child.leaves()}
+            if own := [pod for pod in pods if pod.group_key in leaves]:
+                found = self._for_child(child, own, names, rooms)
+                rooms = found if self._backtracks else list(found)  # a chain of generators may be only so deep
+        return rooms
+
+    def _for_child(
+        self, child: PodGroupInfo, pods: Sequence[Pod], names: Sequence[str], rooms: Iterable[Room]
+    ) -> Iterator[Room]:
+        for room in rooms:
+            yield from self._for_group(child, pods, names, room)
+
+    # --- pods ---------------------------------------------------------------------------------------------------------
+
+    def _for_pods(self, pods: Sequence[Pod], names: Sequence[str], room: Room) -> Iterator[Room]:
+        """Room for pods on any of these nodes. The largest go first, because they have the fewest choices."""
+        vector, inside = self.nodes.handle.accounts.vector, set(names)
+        ordered = sorted(pods, key=lambda pod: size_of(vector(pod), self.nodes.handle.accounts.total), reverse=True)
+        kinds = []
+        for spec, alike in groupby(ordered, key=lambda pod: pod.spec):
+            requests = [vector(pod) for pod in alike]
+            kinds.append(
+                _Kind(requests[0], len(requests), [name for name in self.nodes.allowed[spec] if name in inside])
+            )
+        if self._backtracks:
+            yield from self._every_way(kinds, room)
+            return
+        for kind in kinds:
+            found = self._cheapest_way(kind, room)
+            if found is None:
+                return
+            room = found
+        yield room
+
+    def _cheapest_way(self, kind: _Kind, room: Room) -> Room | None:
+        """Give each pod the node that is cheapest after the pods before it.
+
+        The heap holds each node's last known cost. Victims elsewhere may have changed that, so a node is taken only if
+        its cost, computed anew, is still the lowest.
+        """
+        position = {name: at for at, name in enumerate(kind.nodes)}
+        heap: list[tuple[tuple[float, ...], int]] = [((), at) for at in position.values()]
+        placed = 0
+        while placed < kind.count:
+            if not heap:
+                return None
+            _, at = heappop(heap)
+            found = next(self._on_node(kind.nodes[at], kind.request, room), None)
+            if found is None:
+                continue
+            cost = self.cost(room.victims, found.victims)
+            if cost and heap and heap[0] < (cost, at):
+                heappush(heap, (cost, at))
+                continue
+            newly_freed = (each.node for each in found.victims.pods[len(room.victims.pods) :])
+            for name in dict.fromkeys((kind.nodes[at], *newly_freed)):
+                if name in position:
+                    heappush(heap, ((), position[name]))
+            room, placed = found, placed + 1
+        return room
+
+    def _every_way(self, kinds: Sequence[_Kind], room: Room) -> Iterator[Room]:
+        if not kinds:
+            yield room
+            return
+        kind = kinds[0]
+        for at, name in enumerate(kind.nodes):
+            if self.steps <= 0:
+                return
+            self.steps -= 1
+            # The next equal pod skips the earlier nodes: swapping two such pods would give nothing new.
+            rest = [_Kind(kind.request, kind.count - 1, kind.nodes[at:])] if kind.count > 1 else []
+            for found in self._on_node(name, kind.request, room):
+                yield from self._every_way([*rest, *kinds[1:]], found)
+
+    # --- one node -----------------------------------------------------------------------------------------------------
+
+    def _on_node(self, node: str, request: Vector, room: Room, pods: Sequence[Running] | None = None) -> Iterator[Room]:
+        """Evict some of ``pods`` until the request fits on the node. By default, these are all its candidates."""
+        lack = self.nodes.lack(node, request, room)
+        if not lack:
+            yield Room(room.victims, {**room.taken, node: plus(room.taken.get(node, ()), request)})
+            return
+        pods = self.candidates.on_node.get(node, ()) if pods is None else pods
+        choices = self._helpful(node, request, room, pods, lack)
+        tried = []
+        for at, (_, more) in enumerate(choices):
+            effect = more.victims.freed, more.victims.losses
+            if effect in tried:
+                continue
+            tried.append(effect)
+            yield from self._on_node(node, request, more, [running for running, _ in choices[at + 1 :]])
+            if self.steps <= 0:
+                return
+
+    def _helpful(
+        self, node: str, request: Vector, room: Room, pods: Sequence[Running], lack: float
+    ) -> list[tuple[Running, Room]]:
+        """Return the pods whose eviction lowers the lack, best first. Within a priority, one that suffices wins."""
+        ranked = []
+        for running in pods:
+            self.steps -= 1
+            victims = self.candidates.add(room.victims, running, self.claim)
+            if victims is None or (victims.broken and not self.may_break):
+                continue
+            more = Room(victims, room.taken)
+            if (left := self.nodes.lack(node, request, more)) < lack:
+                cost = self.cost(room.victims, victims)
+                ranked.append(((cost[:2], left > 0, cost[2:]), running, more))
+        return [(running, more) for _, running, more in sorted(ranked, key=lambda each: each[0])]
+
+
+@frozen(eq=False)
+class _Kind:
+    """Equal pods of a plan, and the nodes that they may use."""
+
+    request: Vector
+    count: int
+    nodes: Sequence[str]
