@@ -35,6 +35,9 @@ SHARES = [
     Shares("DE10: pods count", amounts("0.1c", pods=1), amounts("100c", pods=10), DominantShare(0.1, "pods")),
     Shares("E47: a tie keeps cpu", amounts("5c", "10G"), amounts("10c", "20G"), DominantShare(0.5, "cpu")),
     Shares("a tie of scalars keeps the first by name", amounts(b=1, a=1), amounts(a=2, b=2), DominantShare(0.5, "a")),
+    Shares(
+        "above 1, as after a node has gone", amounts("12c", "40G"), amounts("10c", "20G"), DominantShare(2, "memory")
+    ),
 ]
 
 

@@ -7,7 +7,7 @@ import pytest
 from gangsched import Engine
 from gangsched.cli.views.explain_text import moments_text
 from gangsched.replay.playing.explained import Explained
-from gangsched_framework.api import wait
+from gangsched_framework.api import unschedulable, wait
 from tests.tree_builders import gang, node, pod, tree, with_pods
 
 
@@ -39,6 +39,22 @@ def test_the_choice_is_the_one_in_the_placement_that_won():
     assert list(totals(moment)) == ["b1", "b2"]
     assert "within b, it goes to b1" in moments_text([moment])
     assert moment.explanation.nodes[-1].message == "node(s) outside the placement b"
+
+
+def test_plugins_get_the_state_of_the_placement_as_the_earlier_pods_left_it():
+    class KeepsOffN2:
+        """Decides at a gang's first pod, and keeps that in the placement's state."""
+
+        def filter(self, state, pod, node):
+            if state.placement is None:
+                return None
+            if pod.name == "g-0":
+                state.placement.write("KeepsOffN2/closed", "n2")
+            return unschedulable("closed") if state.placement.read("KeepsOffN2/closed") == node.name else None
+
+    (moment,) = moments_of("g-1", node("n1"), node("n2"), node("n3"), gang("g", 8, 8), plugins=[KeepsOffN2])
+    assert moment.explanation.chosen == moment.explanation.node == "n3"
+    assert [each.node for each in moment.explanation.nodes if each.plugin == "KeepsOffN2"] == ["n2"]
 
 
 def test_a_pod_that_is_rolled_back_is_shown_again_when_it_is_bound():

@@ -258,6 +258,15 @@ def test_if_any_failed_yet_nobody_goes_when(objects: Objects) -> None:
     assert report.root.ok
 
 
+def test_the_waiting_pods_of_all_leaves_count_as_extra() -> None:
+    """One pod is placed, which is as many as any single leaf has. Only the sum shows that another found no node."""
+    nodes = [node("old", cpu=2), node("n1", cpu=2), node("n2", cpu=2)]
+    tree: list[ClusterObject] = [inner("root", 1, priority=10), *(leaf(name, 1, "root", 10) for name in "abc")]
+    running, waiting = pods("a", 1, 2, 10, on="old"), [*pods("b", 1, 2, 10), *pods("c", 1, 2, 10)]
+    cluster = Cluster(nodes, tree, running, pod("low", cpu=2, on="n2"), waiting, groups=ANY_FAILED)
+    assert victims(cluster.cycle()) == ["low"]
+
+
 def test_children_of_a_satisfied_tree_are_extra_too() -> None:
     nodes = [node("old", cpu=4), node("n1", cpu=2), node("n2", cpu=2)]
     tree: list[ClusterObject] = [inner("root", 1, priority=10), leaf("a", 1, "root", 10), leaf("b", 1, "root", 10)]
