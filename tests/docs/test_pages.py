@@ -1,21 +1,31 @@
 """The tutorial, the README and the first example of each page print what they show."""
 
+import runpy
 import subprocess
 import sys
 
 import pytest
 
-from tests.docs.pages import assert_shown, follow
+from tests.docs.pages import assert_shown, blocks, follow
 from tests.scheduler.cli.command import gangsched
 
 
-def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
+@pytest.mark.usefixtures("no_full_collections")
+def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch, capsys, benchmark, gangsched_benchmark):
     monkeypatch.chdir(tmp_path)
     steps = list(follow("docs/tutorial.md"))
     for step in steps:
         assert_shown(*step)
-    assert [result.exit_code for _, _, result in steps] == [1, 0, 0, 1, 0, 0, 0]
-    assert "4 of 4 pods bound" in gangsched("run", "-f", "train.yaml", "-f", "tree.yaml", "--nodes", "4x8gpu").stdout
+    assert [result.exit_code for _, _, result in steps] == [1, 0]
+
+    *programs, _ = blocks("docs/tutorial.md", "python")
+    session = {}
+    for program, shown in zip(programs, blocks("docs/tutorial.md", "text"), strict=True):
+        exec(program, session)
+        assert capsys.readouterr().out == shown
+
+    benchmark.disabled = True
+    runpy.run_path("test_tree.py")["test_tree"](gangsched_benchmark, "drf")
 
 
 @pytest.mark.slow
