@@ -37,3 +37,10 @@ def test_the_examples_of_a_page_hold_as_printed(name: str) -> None:
     names: dict[str, object] = {}
     for block in re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE):
         exec(compile(block, f"docs/{name}", "exec"), names)
+
+
+def test_the_readme_of_the_scheduler_lists_every_folder() -> None:
+    package = README_PATH.parent / "scheduler/gangsched"
+    text = (package.parent / "README.md").read_text(encoding="utf-8")
+    folders = {path.parent.name for pattern in ("*/__init__.py", "*/*/__init__.py") for path in package.glob(pattern)}
+    assert sorted(name for name in folders if f"`{name}/`" not in text) == []
