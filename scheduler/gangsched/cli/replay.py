@@ -132,7 +132,7 @@ def replay(
     """Replay a trace and report waits and utilisation.
 
     TRACE is a table of jobs (CSV with submit, duration and gpus), the output of sacct -P, SWF, a public GPU trace or
-    a native trace. Give - to read standard input. Time is virtual.
+    an event trace. Give - to read standard input. Time is virtual.
 
     Exit code 0 even if jobs stay pending, 1 if --check fails or all workloads were skipped, and 2 for bad input.
 

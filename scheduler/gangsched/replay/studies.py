@@ -41,7 +41,7 @@ def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
     elif options.gangs != "tree" or options.topology:
         flag = "--topology" if options.topology else "--gangs"
         raise invalid(
-            "this option applies to job tables only; leave it out for a native trace, whose events already describe "
+            "this option applies to job tables only; leave it out for an event trace, whose events already describe "
             "each pod",
             flag,
         )
@@ -128,7 +128,7 @@ def failures_of(
     """The listed and random outages that the options ask for, or None. Raises InputError."""
     if options.failures is None and options.mtbf is None:
         return None
-    # A native trace may bring more nodes later.
+    # An event trace may bring more nodes later.
     nodes = {obj.name: obj for obj in present if isinstance(obj, Node)} if isinstance(source, TableTrace) else None
     outages: list[Outage] = []
     if options.failures is not None:

@@ -115,7 +115,7 @@ def _open_events(
 ) -> NativeTrace:
     if pod_per_gpu or given:
         raise invalid(
-            "this option applies to job tables only; leave it out for a native trace, whose events already "
+            "this option applies to job tables only; leave it out for an event trace, whose events already "
             "describe each pod",
             "--pod-per-gpu" if pod_per_gpu else "--columns",
         )
@@ -191,7 +191,7 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
         number, line = text.first
         if known is not None:
             raise complaints.at(number, found(f'the header "{printable(line)}"', _A_TABLE))
-        either = f'a native trace ({{"gangsched_trace": 1, …}}) or {_A_TABLE}'
+        either = f'an event trace ({{"gangsched_trace": 1, …}}) or {_A_TABLE}'
         raise complaints.at(number, found(f'the first line "{printable(line)}"', either))
     if is_node_list(table.header) and {"sn", "gpucapacitynum"} & set(map(normal, table.header)):
         raise complaints.at(table.line, found("a list of nodes", "a trace of jobs; give this file to --nodes"))

@@ -193,7 +193,7 @@ def test_the_digest_is_that_of_the_whole_input_though_the_replay_ends_before_it(
         ('{"gangsched_trace": 1}\n{"t": 0}\n', "<stdin>:2: found no verb, but expected exactly one of"),
         ("submit_s,duration_s,num_gpus,vc\n1,2,3\n", "<stdin>:2: found 3 columns"),
         ("{}\n", "<stdin>:1: `gangsched_trace` is missing"),
-        ("a,b\n", '<stdin>:1: found the first line "a,b", but expected a native trace'),
+        ("a,b\n", '<stdin>:1: found the first line "a,b", but expected an event trace'),
     ],
 )
 def test_a_bad_line_of_standard_input_is_named(text: str, want: str) -> None:

@@ -77,7 +77,7 @@ def test_a_replay_without_a_trace_is_refused():
 
 
 FOR_TABLES = (
-    "this option applies to job tables only; leave it out for a native trace, whose events already describe each pod"
+    "this option applies to job tables only; leave it out for an event trace, whose events already describe each pod"
 )
 
 
@@ -158,7 +158,7 @@ def test_a_slowdown_is_not_doubted_if_no_node_is_left(tmp_path):
     assert replayed(tmp_path, [add(0, pod("a"))], slowdown="rack=2").warnings == []
 
 
-# --- the objects of a native trace ------------------------------------------------------------------------------------
+# --- the objects of an event trace ------------------------------------------------------------------------------------
 
 LIMITS = core("LimitRange", limits=[{"type": "Container", "max": {"cpu": "2"}}])
 QUOTA = core("ResourceQuota", hard={"pods": 9})

@@ -41,7 +41,7 @@ HEADERS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "a start that is no time": (HEADER | {"start": "yesterday"}, '1: start: found text "yesterday"'),
     "a gate that is text": (HEADER | {"feature_gates": {"A": "on"}}, '1: feature_gates.A: found text "on"'),
     "a configuration that is a list": (HEADER | {"config": []}, "1: config: found a list"),
-    "a list": ("[1]", '1: found the first line "[1]", but expected a native trace'),
+    "a list": ("[1]", '1: found the first line "[1]", but expected an event trace'),
     "broken JSON": ('{"gangsched_trace": 1', "1: found no JSON at column"),
 }
 
@@ -277,7 +277,7 @@ FILES: dict[str, tuple[Callable[[bytes], bytes], str]] = {
     "an empty file": (lambda _: b"", "1: found an empty file"),
     "blank lines only": (lambda _: b"\n\n", "1: found an empty file"),
     "a line without end": (lambda raw: raw + b'{"t": 9, "add": "' + b"x" * 2**25, "a line of more than 16777216 bytes"),
-    "some other text": (lambda _: b"width,height\n1,2\n", "but expected a native trace"),
+    "some other text": (lambda _: b"width,height\n1,2\n", "but expected an event trace"),
 }
 
 

@@ -151,7 +151,7 @@ def read_nodes(
         listed = read_node_list(open_node_list(complaints), complaints, MOST_NODES)
         return [_listed_node(each, limit_pods) for each in listed]
     nodes = read_only(Node, path, decoder, "--nodes")
-    if not nodes:  # no error, because a native trace or another file may bring the nodes
+    if not nodes:  # no error, because an event trace or another file may bring the nodes
         decoder.tell(f"{path}: the file holds no Node, so --nodes adds none")
     return nodes
 
@@ -176,7 +176,7 @@ def read_queues_and_custom_objects(path: str, decoder: Decoder) -> list[Queue | 
 def read_only(kind: type[Present], path: str, decoder: Decoder, option: str) -> list[Present]:
     objects = _read_checked(kind, path, decoder, option)
     for name in dict.fromkeys(obj.kind for obj in objects if isinstance(obj, CustomObject)):
-        decoder.tell(f"{path}: {option} skips {name} objects; give them with --queues or in a native trace")
+        decoder.tell(f"{path}: {option} skips {name} objects; give them with --queues or in an event trace")
     return [obj for obj in objects if isinstance(obj, kind)]
 
 
@@ -187,7 +187,7 @@ def _read_checked(kind: type[Present], path: str, decoder: Decoder, option: str)
     loaded = read_files([path], decoder=decoder)
     tolerated = (HyperNode, ResourceQuota)  # 0.1.0 skipped these kinds, so files with them must keep working
     for name in dict.fromkeys(type(obj).__name__ for obj in loaded.objects if isinstance(obj, tolerated)):
-        decoder.tell(f"{path}: {option} skips {name} objects; put them among the manifests or in a native trace")
+        decoder.tell(f"{path}: {option} skips {name} objects; put them among the manifests or in an event trace")
     others = [obj for obj in loaded.objects if not isinstance(obj, (kind, CustomObject, HyperNode, ResourceQuota))]
     if others:
         what = f"{kind.__name__.lower()}s"

@@ -73,7 +73,7 @@ def name_json(document: Mapping[str, Any]) -> str:
         return 'this JSON is a whole DataFrame; save it with to_json(orient="records")'
     keys = printable(", ".join(list(document)[:8])) or "none"
     lists = [key for key, value in document.items() if isinstance(value, list) and value and isinstance(value[0], dict)]
-    fix = "give a JSON list of jobs, sacct's output, a Batsim workload, or a native trace with one object on each line"
+    fix = "give a JSON list of jobs, sacct's output, a Batsim workload, or an event trace with one object on each line"
     if lists:
         fix = f'if the list under "{printable(lists[0])}" holds the jobs, save that list alone'
     return f"this JSON is an object of no known format (its keys: {keys}); {fix}"
