@@ -97,7 +97,6 @@ class GpuMeter:
     def __init__(self, engine: Engine, ledger: Ledger) -> None:
         self._engine, self._ledger = engine, ledger
         self._accounts: dict[Work, _Account] = {}
-        self._untimed_victims: dict[PodRecord, Loss] = {}
         self._abandoned: dict[SubmittedJob, _Account] = {}  # of the jobs whose pods were all deleted
         self._useful = self._held = 0
         self.lost_by_run: Counter[PodRecord] = Counter()
@@ -119,13 +118,11 @@ class GpuMeter:
         """Like ``blame``, for a pod that stops because of an earlier decision."""
         self._clock.settle()
         work = self._clock.work_of(pod)
-        if work is None:
-            self._untimed_victims[self._ledger.pods[pod]] = loss
-        elif work in self._accounts:
+        if work is not None and work in self._accounts:
             self._accounts[work].threat = loss
 
     def close(self, whole: Integrals) -> GpuTime:
-        """The totals at the end of the replay. A pod without a duration is useful, unless it had to start over."""
+        """The totals at the end of the replay. A pod without a duration has no progress to lose, so it is useful."""
         self._clock.end_instant()
         end = whole.time
         for account in self._accounts.values():
@@ -133,13 +130,7 @@ class GpuMeter:
         for record in self._ledger.all_pods():
             if record.bound is not None and record.timed != record.bound:
                 until = min(time for time in (record.timed, record.finished, record.gone, end) if time is not None)
-                ran = record.milli_gpus * (until - record.bound)
-                if record in self._untimed_victims and record.gone is not None and not self._clock.resumes:
-                    loss = self._untimed_victims[record]
-                    loss.amount += record.milli_gpus * (min(until, loss.decided) - record.bound)
-                    self.lost_by_run[record] += ran
-                else:
-                    self._useful += ran
+                self._useful += record.milli_gpus * (until - record.bound)
         # A pod that waits at Permit is not bound, so the ledger counts its GPUs as idle. No other pod can have them.
         at_permit = sum(each.pod.milli_gpus * (each.end(end) - each.since) for each in self._ledger.all_permit_waits())
         by_use = GpuTime.of(whole, self._useful, self._held + at_permit, self.lost_by_run.total())

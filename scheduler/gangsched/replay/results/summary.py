@@ -67,7 +67,8 @@ DEFINITIONS = {
     "not the job finished. idle is time in which no pod had the GPU. held is time "
     "in which its job lacked its minimum number of pods, and equals "
     "held_idle_gpu_seconds. lost is progress that was thrown away, restart costs "
-    "and slowdown. A node that is down adds no capacity.",
+    "and slowdown. A pod without a duration, such as a service's, is all useful. "
+    "A node that is down adds no capacity.",
     "goodput": "The useful GPU seconds divided by the capacity.",
     "failures": "outages counts the outages of nodes until the replay ends. jobs_stopped counts "
     "how often a failure stopped a job. lost_gpu_seconds is the progress that those "

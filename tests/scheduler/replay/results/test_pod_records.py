@@ -189,13 +189,13 @@ def test_the_last_outcome_of_a_lost_pod_is_logged_when_its_job_fails(tmp_path):
 @pytest.mark.parametrize(
     ("options", "useful", "lost", "of_eviction"),
     [
-        ({}, 2 * 5, 2 * 4, 2 * 4),
-        ({"grace": 1}, 2 * 5, 2 * 5, 2 * 4),
+        ({}, 2 * 4 + 2 * 5, 0, 0),
+        ({"grace": 1}, 2 * 5 + 2 * 5, 0, 0),
         ({"evicted": "resume"}, 2 * 4 + 2 * 5, 0, 0),
         ({"grace": 30, "until": 6}, 2 * 6, 0, 0),
     ],
 )
-def test_a_victim_without_a_duration_loses_its_time_if_it_starts_over(tmp_path, options, useful, lost, of_eviction):
+def test_a_victim_without_a_duration_loses_no_past_work(tmp_path, options, useful, lost, of_eviction):
     pods = [add(1, with_gpus(pod("low"), 2)), add(5, with_gpus(pod("high", duration="5s", priority=9), 2))]
     options = options | ({"until": 7} if "until" in options else {})
     summary = replayed(tmp_path, [add(0, node("n1", **{GPU: "2"})), *pods], **options).summary
