@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Literal, get_args
 
 from gangsched_framework.errors import ConfigurationError
@@ -23,9 +24,24 @@ Category = Literal["fit", "ports", "constraint", "capacity", "fragmentation", "s
 * ``other``: the default.
 """
 _CATEGORIES = get_args(Category)
+_PRECEDENCE: tuple[Category, ...] = (
+    "share",
+    "quota",
+    "order",
+    "other",
+    "constraint",
+    "ports",
+    "capacity",
+    "fragmentation",
+)
 
 GENERATED_BY = "gangsched.dev/generated-by"
 """In a group's cycle state: the name of the user's plugin that has generated the group's placements, if one has."""
+
+
+def deciding_category(categories: Collection[Category]) -> Category:
+    """Return the category that counts when plugins of these categories refuse one job. ``fit`` yields to all others."""
+    return next((each for each in _PRECEDENCE if each in categories), "fit")
 
 
 def category_of(plugin: object) -> Category:

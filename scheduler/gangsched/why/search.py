@@ -12,12 +12,13 @@ from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.commands import REMOVALS, commands_of, needs_administrator
+from gangsched.why.remedies.edit_nodes import add_nodes
 from gangsched.why.remedies.effort import OutOfWork
 from gangsched.why.remedies.proof import RAISES_OF_KUEUE, Prover, settled
 from gangsched.why.remedies.submitting import frozen_minimum, manifest_edits, resubmission
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
-from gangsched.why.table import ADDING_NODES, row_of
+from gangsched.why.table import row_of
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import EntityKey, Pod
 
@@ -84,8 +85,8 @@ def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Reme
         return
     functions, found = row_of(finding).remedies, 0
     for at, candidates in enumerate(functions):
-        kept = any(later in ADDING_NODES for later in functions[at:])
-        if candidates not in ADDING_NODES and (found + kept >= MAX_REMEDIES or prover.effort.ends_search()):
+        kept = add_nodes in functions[at:]
+        if candidates is not add_nodes and (found + kept >= MAX_REMEDIES or prover.effort.ends_search()):
             continue
         if remedy := _first_proved(candidates(cluster, finding, prover), prover):
             found += 1

@@ -55,7 +55,7 @@ from gangsched.why.remedies.kueue import (
     wait_for_quota,
 )
 from gangsched.why.remedies.kueue_policy import allow_preemption
-from gangsched.why.remedies.kueue_topology import add_nodes_to_domain, prefer_level, uncordon_in_domain, wait_for_room
+from gangsched.why.remedies.kueue_topology import prefer_level, uncordon_in_domain, wait_for_room
 from gangsched.why.remedies.lower_requests import lower_requests
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.raise_pool import raise_pool_maximum
@@ -113,7 +113,7 @@ TABLE: Mapping[str, Row] = {
             prefer_level,
             uncordon_in_domain,
             relax_node_rules,
-            add_nodes_to_domain,
+            add_nodes,
             allow_preemption,
             wait_for_room,
         )
@@ -152,8 +152,6 @@ TABLE: Mapping[str, Row] = {
     ),
 }
 """``find`` is called in this order. A key is a cause, or the ``row`` of a finding that has remedies of its own."""
-ADDING_NODES = (add_nodes, add_nodes_to_domain)
-"""The remedies that the search tries even when it has found enough others."""
 
 
 def row_of(finding: Finding) -> Row:

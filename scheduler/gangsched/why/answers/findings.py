@@ -7,10 +7,11 @@ from collections.abc import Iterable
 from gangsched.host.jobs.index import PARTLY_RUNNING, state_of
 from gangsched.why.causes.members import lost_minimum
 from gangsched.why.causes.preemption import why_no_preemption
+from gangsched.why.evidence.lingering import lingering_container
 from gangsched.why.model import Answer, Forecast, Remedy
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
-from gangsched.why.wording import listed
+from gangsched.why.wording import capitalized, listed
 from gangsched_framework.objects import Pod
 
 
@@ -52,4 +53,6 @@ def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterabl
     else:
         nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
         summary = f"Nothing waits: it is on {listed(nodes)}."
+        if lingering := lingering_container(cluster, pods):
+            details = (f"{capitalized(lingering)}.", *details)
     return Answer(name, "running" if bound else "finished", bound, len(pods), summary=summary, details=tuple(details))

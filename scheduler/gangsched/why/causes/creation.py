@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 
 from gangsched.host.controller import Obstacle
 from gangsched.manifests.dumps.facts import workload_key
@@ -14,6 +15,7 @@ from gangsched.why.state.queues import budget_holders
 from gangsched.why.wording import counted, listed, quota_number
 from gangsched_framework.objects import Pod, ResourceQuota
 from gangsched_framework.resource_quota import covers, quota_usage
+from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def not_created(cluster: Cluster, goal: Goal) -> Finding | None:
@@ -87,7 +89,7 @@ def _not_enqueued(cluster: Cluster, goal: Goal) -> Finding | None:
     diagnosis = cluster.session.get(goal.job.root) if goal.job.root and not goal.job.pods else None
     if diagnosis is None or not diagnosis.refusals.keys() & {"session", "enqueue"}:
         return None
-    attempt = of_session(diagnosis, goal)
+    attempt = of_session(diagnosis, goal, partial(cluster.view.refusal_category, VOLCANO))
     summary = f"Volcano does not admit it, so it has no pods yet: {attempt.queue}."
     details = [*budget_holders(cluster, goal, attempt), "Add its workload to the input to get remedies."]
     return Finding("queue", summary, details, attempt=attempt)

@@ -199,7 +199,7 @@ class Shortage:
             return None
         # A Filter plugin refuses nodes that have room.
         if self.filtered and self._fitting() < len(self.needed) - len(self.left):
-            return "constraint", f"{self._fit()} {self.filtered_text()}"
+            return self.of_refusal, f"{self._fit()} {self.filtered_text()}"
         if (room := self.allowed_room()) and self._only_reserved_nodes_have_room():
             return "capacity", f"{self._fit()} {room}"
         return "constraint", f"{self._fit()} {self.exclusions_text()}".strip()
@@ -253,7 +253,7 @@ class Shortage:
         if self.attempt.veto:
             return self.of_refusal, f"{self.attempt.veto}."
         if self.filtered:
-            return "constraint", f"{self._fit()} {self.filtered_text()}"
+            return self.of_refusal, f"{self._fit()} {self.filtered_text()}"
         if self.attempt.refusal:
             return self.of_refusal, f"{self.attempt.refusal}."
         if self.attempt.pipelined and (action := self.cluster.evicts_first) and not self.cluster.terminating:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
 from itertools import count
 from typing import Any
@@ -46,6 +46,8 @@ SpecEdit = tuple[PodSpec, dict[str, Any]]
 """A new spec, and the patch of ``spec`` that leads to it."""
 _OWN_GATES = ("", "example.com")
 """The domains of gates that no controller owns. A controller prefixes its gate with its own domain."""
+_MAX_SPARED = 16
+"""How many groups ``remove_topology`` tries to leave as they are. Each costs a trial."""
 _ONE_PER_JOB = ("master", "chief", "launcher", "leader", "driver", "headgroup")
 _HIGHEST_USER_PRIORITY = 1_000_000_000
 
@@ -136,13 +138,30 @@ def add_members(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
     yield prover.proved(Remedy("add-members", text, Change(add=pods), missing))
 
 
-def remove_topology(_cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    groups = [_group_as_given(prover, group.key) for group in prover.goal.job.groups if group.topology_key]
-    for label in dict.fromkeys(group.topology_key for group in groups):
-        edited = [evolve(group, topology_key="") for group in groups if group.topology_key == label]
+def remove_topology(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Remove a topology constraint from as few groups as will do: first from the failed group or an ancestor."""
+
+    def removed_from(groups: Sequence[Group]) -> Remedy | None:
+        edited = [evolve(_group_as_given(prover, group.key), topology_key="") for group in groups]
         change = Change(patch=tuple((group, {"spec": {"schedulingConstraints": None}}) for group in edited))
-        text = f"remove the topology constraint {label} from {listed(group.name for group in edited)}"
-        yield prover.proved(Remedy("remove-topology", text, change))
+        text = f"remove the topology constraint {groups[0].topology_key} from {listed(each.name for each in groups)}"
+        return prover.proved(Remedy("remove-topology", text, change))
+
+    failed = cluster.constrained_groups(finding)
+    for group in failed:
+        yield removed_from([group])
+    # Several children may fail, of which the finding names only the first.
+    waiting = [each for each in prover.goal.job.groups if cluster.jobs.pending(cluster.jobs.below(each.key))]
+    for label in dict.fromkeys(group.topology_key for group in waiting if group.topology_key):
+        groups = [group for group in waiting if group.topology_key == label]
+        if len(groups) == 1 and groups[0] in failed:
+            continue
+        remedy = removed_from(groups)
+        for spared in groups[:_MAX_SPARED]:
+            others = [group for group in groups if group is not spared]
+            if remedy and others and not prover.effort.ends_search() and (smaller := removed_from(others)):
+                remedy, groups = smaller, others
+        yield remedy
 
 
 # --- pods -----------------------------------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import count, islice
 from math import ceil
@@ -10,7 +10,10 @@ from math import ceil
 import numpy as np
 from attrs import evolve
 
+from gangsched.documents.errors import printable
+from gangsched.manifests.kueue.topology import REQUIRED
 from gangsched.why.documents import amounts_of
+from gangsched.why.evidence.kueue import Queued
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.remedies.proof import Prover
@@ -27,6 +30,7 @@ from gangsched_framework.values import UNSET
 
 HOSTNAME = "kubernetes.io/hostname"
 MAX_NEW_NODES = 10_000
+_MAX_OTHER_DOMAINS = 6
 _Labels = Callable[[int], Mapping[str, str]]
 """Index of a new node -> the labels in which it differs from the node that it copies."""
 
@@ -48,32 +52,91 @@ def copies_of(node: Node, number: int, taken: Container[str]) -> tuple[Node, ...
     return tuple(evolve(model, name=name, uid=f"Node|{name}", labels={**node.labels, HOSTNAME: name}) for name in names)
 
 
+def required_levels(cluster: Cluster, prover: Prover) -> list[str]:
+    """Kueue's levels from the widest down to the one that the job requires. Empty if it requires none."""
+    unplaced = Queued.of(cluster, prover.goal.job).unplaced
+    if unplaced is None or unplaced.ask is None or unplaced.ask.request.mode != REQUIRED:
+        return []
+    levels = unplaced.ask.flavor.levels
+    return list(levels[: levels.index(unplaced.ask.request.level) + 1])
+
+
 def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    left = finding.left or finding.needed
-    shapes = shapes_of(left)
+    """Add copies of a node. If the job needs one domain, name it, because the nodes help only there."""
+    if finding.row == "kueue-topology":
+        levels = required_levels(cluster, prover)
+    else:
+        levels = [group.topology_key for group in reversed(cluster.constrained_groups(finding))]
+    levels = [label for label in dict.fromkeys(levels) if label != HOSTNAME]
+    pods = [shape[0] for shape in shapes_of(finding.left or finding.needed)]
     # The most nodes to try. Other pending pods may take the new nodes first, but each needs at most one.
     most = min(sum(not pod.node_name for pod in prover.given.pods.values()) + 8, MAX_NEW_NODES)
-    for node in islice(_models(cluster, finding, [shape[0] for shape in shapes]), 3):
-        model = as_worker(node)
-        have = amounts_of(model.allocatable)
-        daemons = daemons_for(cluster, _as_new(model), model.name)
-        taken = total_of(daemons)
-        larger: dict[str, int] = {}
-        for pod, *_ in shapes:
-            needs = {name: n + taken[name] for name, n in requests_of(pod.spec).items()}
-            larger |= {name: n for name, n in needs.items() if n > (have | larger).get(name, 0)}
-        have |= larger
-        like = _likeness(node, model, have, larger)
-        if larger:
-            written = {name: value * UNIT // per_unit(name) for name, value in have.items()}
-            model = evolve(model, allocatable=resources_from_amounts(written), written_allocatable=written)
-        guess = sum(
-            len(pods) / min((have[r] - taken[r]) // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes
-        )
-        kind = "add-larger-nodes" if larger else "add-nodes"
-        for where, labels_of in _placements(cluster, finding, model):
-            make = partial(_added, cluster, kind, model, like, daemons, where, labels_of)
-            yield prover.smallest(make, ceil(guess), most, per_node=1)
+    for node in islice(_models(cluster, finding, pods), 3):
+        for remedy in _add_copies(cluster, finding, prover, node, levels, most):
+            # In a tree, an earlier sibling may take the domain with the new nodes, so another may need fewer.
+            if remedy and levels and len(prover.goal.job.groups) > 1:
+                fewest = remedy
+                for other in _models_of_other_domains(cluster, finding, pods, node, levels):
+                    fewest = _with_fewer(cluster, finding, prover, other, levels, fewest)
+                yield fewest
+            else:
+                yield remedy
+
+
+def _with_fewer(
+    cluster: Cluster, finding: Finding, prover: Prover, node: Node, levels: Sequence[str], best: Remedy
+) -> Remedy:
+    """Return a remedy of the same kind with fewer nodes, all copies of ``node``, or else ``best``."""
+    most = (best.count or 1) - 1
+    if not most or prover.effort.ends_search():
+        return best
+    found = _add_copies(cluster, finding, prover, node, levels, most)
+    return next((each for each in found if each and each.kind == best.kind), best)
+
+
+def _add_copies(
+    cluster: Cluster, finding: Finding, prover: Prover, node: Node, levels: Sequence[str], most: int
+) -> Iterator[Remedy | None]:
+    """For each way to place them, add the fewest copies of ``node`` that start the job, up to ``most``."""
+    shapes = shapes_of(finding.left or finding.needed)
+    model = as_worker(node)
+    have = amounts_of(model.allocatable)
+    daemons = daemons_for(cluster, _as_new(model), model.name)
+    taken = total_of(daemons)
+    larger: dict[str, int] = {}
+    for pod, *_ in shapes:
+        needs = {name: n + taken[name] for name, n in requests_of(pod.spec).items()}
+        larger |= {name: n for name, n in needs.items() if n > (have | larger).get(name, 0)}
+    have |= larger
+    like = _likeness(node, model, have, larger)
+    if larger:
+        written = {name: value * UNIT // per_unit(name) for name, value in have.items()}
+        model = evolve(model, allocatable=resources_from_amounts(written), written_allocatable=written)
+    guess = sum(
+        len(pods) / min((have[r] - taken[r]) // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes
+    )
+    kind = "add-larger-nodes" if larger else "add-nodes"
+    for where, labels_of in _placements(cluster, finding, model):
+        make = partial(_added, cluster, kind, model, like, daemons, where, labels_of, levels)
+        yield prover.smallest(make, ceil(guess), most, per_node=1)
+
+
+def _models_of_other_domains(
+    cluster: Cluster, finding: Finding, pods: list[Pod], tried: Node, levels: Sequence[str]
+) -> Iterator[Node]:
+    """Yield a node to copy from each of a few domains other than that of ``tried``, the roomiest first.
+
+    Of the domains with equal room it takes the last, because the failed group's siblings fill them from the first.
+    """
+    nodes = cluster.nodes
+    rows_of: dict[tuple[str | None, ...], list[int]] = {}
+    for row, info in enumerate(nodes.infos):
+        rows_of.setdefault(tuple(map(info.node.labels.get, levels)), []).append(row)
+    rows_of.pop(tuple(map(tried.labels.get, levels)), None)
+    slots = nodes.slots(pods[0]) * nodes.allowed(pods[0])
+    by_room = {int(slots[rows].sum()): rows for domain, rows in rows_of.items() if None not in domain}
+    for room in sorted(by_room, reverse=True)[:_MAX_OTHER_DOMAINS]:
+        yield from islice(_models(cluster, evolve(finding, domain=by_room[room]), pods), 1)
 
 
 def _likeness(node: Node, model: Node, amounts: Mapping[str, int], larger: Mapping[str, int]) -> str:
@@ -124,6 +187,7 @@ def _added(
     daemons: list[Pod],
     where: Callable[[int], str],
     labels_of: _Labels,
+    levels: Sequence[str],
     number: int,
 ) -> Remedy:
     copies = copies_of(model, number, cluster.view.nodes)
@@ -131,6 +195,8 @@ def _added(
     like += where(number)
     patch = joining(cluster.view.hypernodes, model, nodes)
     like += f" to HyperNode {listed(each.name for each, _ in patch)}" if patch else ""
+    if levels and all(label in nodes[0].labels for label in levels):
+        like += f" to {levels[-1]} {printable('/'.join(nodes[0].labels[label] for label in levels))}"
     return Remedy(
         kind,
         f"add {counted(number, 'node')} {like}",

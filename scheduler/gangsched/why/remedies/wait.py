@@ -9,6 +9,7 @@ import numpy as np
 from attrs import evolve
 
 from gangsched.manifests.workloads.keys import real_kind
+from gangsched.why.evidence.lingering import lingering_container
 from gangsched.why.forecast import never_ends
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
@@ -42,7 +43,10 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
             chosen = others
     # The search above ended the jobs after the scheduler had placed all it can. Prove that the remedy also works if
     # they end before that, unless both orders start from the same state.
-    yield remedy if prover.alone and not prover.small else prover.proved(_ended(chosen))
+    proved = remedy if prover.alone and not prover.small else prover.proved(_ended(chosen))
+    if proved and (lingering := lingering_container(cluster, (pod for job in chosen for pod in job.pods))):
+        proved = evolve(proved, caveats=(*proved.caveats, lingering))
+    yield proved
 
 
 def _may_be_deleted(cluster: Cluster, job: Job) -> bool:

@@ -13,7 +13,7 @@ from gangsched.engine.kube.reconcile import TreeError
 from gangsched.engine.model.results import GroupResult, PodOutcome
 from gangsched.why.state.jobs import Goal
 from gangsched_framework.objects import EntityKey, Pod
-from gangsched_framework.refusals import Category
+from gangsched_framework.refusals import Category, deciding_category
 from gangsched_framework.status import Code, GroupedRefusals, Status
 from gangsched_framework.volcano import Diagnosis, Limit
 from gangsched_framework.volcano.infos import PIPELINED
@@ -47,7 +47,7 @@ class Attempt:
     plugin: str = ""
     """The plugin behind ``queue``, ``refusal`` or ``veto``."""
     category: Category = "other"
-    """The category of that plugin's refusals."""
+    """The category of that plugin's refusals, or else of the Filters behind ``reasons``."""
     veto: str = ""
     """A clause that says which plugin refuses a whole group for a reason of its own, and why."""
     needed: list[Pod] = field(factory=list)
@@ -150,19 +150,22 @@ def _refused(outcome: PodOutcome, category: CategoryOf) -> Attempt:
         return _with_refusal(pod, status, category)
     statuses = error.node_statuses
     if isinstance(statuses, GroupedRefusals):
-        reasons = statuses.reason_counts()
+        reasons, plugins = statuses.reason_counts(), statuses.plugins()
     else:
         reasons = Counter(reason for status in statuses.values() for reason in status.reasons)
+        plugins = frozenset(status.plugin for status in statuses.values())
     if error.excluded is not None and error.excluded_count:
         reasons[error.excluded.message] = error.excluded_count
-    return Attempt(pod=pod, reasons=reasons)
+    return Attempt(pod=pod, reasons=reasons, category=deciding_category([category(each) for each in plugins]))
 
 
-def of_session(diagnosis: Diagnosis, goal: Goal) -> Attempt:
+def of_session(diagnosis: Diagnosis, goal: Goal, category: CategoryOf) -> Attempt:
     attempt = Attempt(group=goal.job.root, placed=len(diagnosis.discarded))
     attempt.pod = next((pod for pod in goal.pending if pod.key in diagnosis.fit_errors), None)
     if attempt.pod is not None:
-        attempt.reasons = dict(diagnosis.fit_errors[attempt.pod.key].reasons)
+        errors = diagnosis.fit_errors[attempt.pod.key]
+        attempt.reasons = dict(errors.reasons)
+        attempt.category = deciding_category([category(each) for each in errors.plugins])
     if (cause := diagnosis.cause) is not None:
         attempt.queue, attempt.limit, attempt.plugin = str(cause), cause.limit, cause.plugin
         attempt.enqueued = "enqueue" not in diagnosis.refusals

@@ -307,12 +307,18 @@ class Cluster:
         has_choice = len(smallest) < len(self.jobs.pending(self.jobs.below(group)))
         return self.jobs.needed(group, is_possible) if has_choice else smallest
 
+    def constrained_groups(self, finding: Finding) -> list[Group]:
+        """Return the failed group and its ancestors that have a topology constraint, from the inside out."""
+        if finding.group is None or self.jobs.forest.root(finding.group) is None:
+            return []
+        return [group for group in self.jobs.forest.chain(finding.group) if group.topology_key]
+
     def attempt(self, goal: Goal) -> Attempt:
         key = self.entity_of(goal)
-        if self.jobs.in_sessions(goal.pending[0]):
-            return of_session(self.session.get(key) or Diagnosis(), goal)
-        state = self.state_of(key)
         category = partial(self.view.refusal_category, goal.pending[0].scheduler_name)
+        if self.jobs.in_sessions(goal.pending[0]):
+            return of_session(self.session.get(key) or Diagnosis(), goal, category)
+        state = self.state_of(key)
         attempt = of_cycle(self.core.evaluate(key), goal, category, partial(self.needed, goal.group))
         if state is not None and state.reason:
             attempt.queue = attempt.queue or state.reason
