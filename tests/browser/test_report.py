@@ -23,16 +23,19 @@ def test_the_answer_is_on_the_first_screen_and_200_queues_are_folded_away(page, 
 
     assert page.locator("h1").inner_text().endswith("?")
     assert "1x8gpu (8 GPUs)" in page.locator("h1 + p").inner_text()
-    assert all(sentence in page.locator(".finding").inner_text() for sentence in result.finding["sentences"])
-    figures = page.locator("table").first.bounding_box()
-    assert figures["y"] + figures["height"] <= page.viewport_size["height"]
-    assert page.evaluate("document.documentElement.scrollHeight") < 2600
-    assert page.locator("svg:visible").count() == 1
+    assert result.finding["sentences"][0] in page.locator(".finding").inner_text()
+    assert page.locator(".effects").count() == len(policies) - 1
+    effects = page.locator(".effects").first.bounding_box()
+    assert effects["y"] + effects["height"] <= page.viewport_size["height"]
     assert page.locator("svg:visible image").count() == len(policies)
-    queues = page.locator("td:visible").filter(has_text=re.compile(r"^q\d+$"))
-    assert queues.count() == 8
-    page.get_by_text("All 200 rows").click()
-    assert queues.count() == 208
+    queues = page.locator("td:visible").filter(has_text=re.compile(r"^ *q\d+$"))
+    assert queues.count() == 10
+    page.get_by_text("Every figure").click()
+    assert queues.count() == 210
+
+    page.set_viewport_size({"width": 375, "height": 800})
+    for picture in page.locator(".panels > *:visible").all():  # none of the opening pictures scrolls sideways
+        assert picture.evaluate("each => each.scrollWidth") <= 375
 
 
 def test_the_report_needs_no_network_and_names_stay_text(page, tmp_path):
@@ -47,11 +50,12 @@ def test_the_report_needs_no_network_and_names_stay_text(page, tmp_path):
 
     assert [url for url in requests if not url.startswith("data:")] == [file.as_uri()]
     assert page.locator("script, img, link, a").count() == 0
-    charts = page.locator("svg").all()
-    assert len(charts) == 8
+    charts = page.locator("figure > svg").all()
+    assert len(charts) == 7 + len(NAMES)  # each run has its own chart of the shares
     for chart in charts:
         assert chart.bounding_box()["height"] > 200
         assert set(NAMES) <= set(chart.locator("text").all_text_contents())
+    assert set(NAMES[1:]) <= set(page.locator(".effects th").all_text_contents())
     assert set(NAMES) <= set(page.locator(".waits td").all_text_contents())
     for width in (1366, 400):
         page.set_viewport_size({"width": width, "height": 800})

@@ -34,8 +34,9 @@ from gangsched.experiments.running.grid import MOST_RUNS, distinct_seeds
 from gangsched.experiments.running.policies import Policies, listed, named_policies
 from gangsched.experiments.running.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.running.varied_arguments import idle_arguments
-from gangsched.experiments.text.finding import Finding, finding
+from gangsched.experiments.text.finding import Finding, Words, finding
 from gangsched.experiments.text.idle_time import idle_warnings
+from gangsched.experiments.text.main_table import MainTable
 from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs
 from gangsched.experiments.text.views import Shown, as_markdown, as_text
 from gangsched.queue_check import QueueCheck
@@ -80,7 +81,8 @@ class Comparison(ShownAsText):
         ]
         resampled = self._resamples.figures if has_seeds else [()] * len(figures)
         queue_check = self._queue_checks[-1] if self._goals else QueueCheck()
-        return Outcome([run.name for run in self.runs], figures, resampled, self._by, self._goals, queue_check)
+        names = [run.name for run in self.runs]
+        return Outcome(names, figures, resampled, self._by, self._goals, queue_check, self._resamples.resample)
 
     @property
     def _values(self) -> Sequence[Value]:
@@ -91,7 +93,7 @@ class Comparison(ShownAsText):
     def finding(self) -> Finding:
         """Return the comparison's conclusion in words.
 
-        ``sentences`` open the printed text, and the first of them is the verdict. ``details`` holds further sentences.
+        ``sentences`` give the result without a table, and the first is the verdict. ``details`` holds further ones.
         ``winner`` names the run that is best in ``metric``, if one clearly is.
         """
         return finding(self._outcome, self.recorded, Estimated.in_summary(self.runs[-1].summary))
@@ -293,16 +295,9 @@ class Comparison(ShownAsText):
         check_report(path)
         report = Report(
             runs=self.runs,
-            outcome=self._outcome,
-            finding=self.finding["sentences"],
-            details=self.finding["details"],
-            breakdowns=self._breakdowns(),
-            by_size=self.by_size,
-            recorded=self.recorded,
+            shown=self._shown(),
             recorded_waits=[job["wait"] for job in self._recorded_jobs],
-            not_judged=self.not_judged,
             warnings=[text for text in self.warnings if not any(each.endswith(text) for each in self.not_judged)],
-            notes=[*self._matches(), *self._difference()],
             command=command,
         )
         page = report_page(report)
@@ -328,20 +323,8 @@ class Comparison(ShownAsText):
             raise not_one_of(name, every, "chart")
         return charts.as_figure(*every[name])
 
-    def _breakdowns(self) -> list[Outcome]:
-        """The report has the rows of ``by``, and in any case the queues, if there are several."""
-        outcome = self._outcome
-        if self._by is None:
-            return [evolve(outcome, by="queue", goals=())] if len(outcome.values) > 1 else []
-        asked = [outcome] if outcome.values else []
-        if self._by == "queue":
-            return asked
-        figures = [Figures.of(run, "queue") for run in self.runs]
-        queues = Outcome(outcome.names, figures, [()] * len(figures), "queue", ())
-        return [*asked, queues] if len(queues.values) > 1 else asked
-
     def text(self, width: int = 120, *, wide: bool = False) -> str:
-        """Return the finding and a short table as text. ``wide`` adds every metric and every value of ``by``.
+        """Return the verdict and one table as text. ``wide`` adds every metric and every value of ``by``.
 
         Runs that do not fit in ``width`` continue in another block.
         """
@@ -356,27 +339,18 @@ class Comparison(ShownAsText):
         return as_markdown(self._shown())
 
     def _shown(self) -> Shown:
+        outcome, causes = self._outcome, [run.summary.get("causes") for run in self.runs]
+        matches = (run.summary.get("recorded", {}).get("match") for run in self.runs)
         return Shown(
-            outcome=self._outcome,
-            finding=self.finding["sentences"],
-            details=self.finding["details"],
-            recorded=self.recorded,
-            by_size=self.by_size,
-            causes=[run.summary.get("causes") for run in self.runs],
-            matches=self._matches(),
-            difference=self._difference(),
+            table=MainTable(outcome=outcome, recorded=self.recorded, by_size=self.by_size, causes=causes),
+            words=Words.of(outcome),
+            matches=[f"{label}: {match}" for label, match in zip(outcome.labels, matches, strict=True) if match],
+            difference=difference_lines(self.first_difference) if len(self.runs) == 2 else [],
             not_judged=self.not_judged,
         )
 
     def __str__(self) -> str:
         return self.text()
-
-    def _matches(self) -> list[str]:
-        matches = (run.summary.get("recorded", {}).get("match") for run in self.runs)
-        return [f"{label}: {match}" for label, match in zip(self._outcome.labels, matches, strict=True) if match]
-
-    def _difference(self) -> list[str]:
-        return difference_lines(self.first_difference) if len(self.runs) == 2 else []
 
 
 def _replay_one_history(runs: Sequence[Run]) -> bool:

@@ -72,6 +72,8 @@ class Run:
     """The table ``Replay.whole_jobs``."""
     capacity: list[Row] = field(factory=list, kw_only=True)
     """The GPUs and CPUs from each time on. It is empty if they never changed, and in a folder of 0.6.0 or earlier."""
+    evictions: list[Row] = field(factory=list, kw_only=True)
+    """The table ``Replay.evictions``. It is empty in a folder of 0.6.0 or earlier."""
     cause_bins: list[Row] = field(factory=list, kw_only=True)
     """The table ``Replay.causes``."""
     warnings: Sequence[str] = field(default=Factory(lambda run: run.summary.get("warnings", ()), True), kw_only=True)
@@ -90,7 +92,7 @@ class Run:
         run = cls(
             name, options, replay.summary, *tables, whole_rows=replay.whole_jobs, cause_bins=replay.causes, cut=cut
         )
-        run.capacity = capacity_rows(records)
+        run.capacity, run.evictions = capacity_rows(records), [] if only_figures else replay.evictions
         if replay.figures.queues is not None:
             run.excess_over_time = replay.figures.queues.excess_over_time
         if (causes := replay.figures.causes) is not None:
@@ -210,6 +212,8 @@ def read_run(path: File) -> Run:
     run = Run(
         name, options, summary, jobs, pods, shares, trace_sha256=digest, whole_rows=whole, cause_bins=bins, cut=cut
     )
+    if "evictions" in files and files["evictions"].is_file():  # only a chart needs it
+        run.evictions = _table(files["evictions"], "time", "pod", "id")
     if "capacity" in files:
         run.capacity = _table(files["capacity"], *CAPACITY_COLUMNS, numbers=frozenset(CAPACITY_COLUMNS))
     # The tree of a table's job has no optional child.

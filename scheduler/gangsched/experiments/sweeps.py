@@ -30,7 +30,7 @@ from gangsched.experiments.running.grid import Point, by_name, grid
 from gangsched.experiments.running.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
 from gangsched.experiments.running.policies import Policies, named_policies
 from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
-from gangsched.experiments.running.progress import Countdown
+from gangsched.experiments.running.progress import Countdown, is_watched
 from gangsched.experiments.running.replays import process_count, replayed
 from gangsched.experiments.running.varied_arguments import idle_arguments
 from gangsched.experiments.running.workers import in_processes, on_dask
@@ -101,7 +101,7 @@ def sweep(
     early_warnings = [*store.warnings(runs), *([] if goals else _queue_warnings(runs))]
     for warning in early_warnings:
         options.note(warning)
-    results |= _replay_uncached(every, results, blobs, store, processes, scheduler, options.note)
+    results |= _replay_uncached(every, results, blobs, store, processes, scheduler, options)
 
     rows = [run.labels | results[run.key]["row"] for run in every]
     notes = (Note.from_line(line) for run in runs for line in results[run.key]["notes"])
@@ -141,17 +141,18 @@ def _replay_uncached(
     store: _Cache,
     processes: int,
     scheduler: str | None,
-    note: Callable[[Note | str], None],
+    options: ReplayOptions,
 ) -> dict[str, Row]:
     """Replay the runs that are not in ``cached``, and return their results by key.
 
     The notes of the cached runs are shown first, so that the user sees the same warnings with and without a cache.
     """
-    log = NoteLog(note)
+    log = NoteLog(options.note)
     for result in cached.values():
         log.add_lines(result["notes"])
     missing = list({run.key: run for run in runs if run.key not in cached}.values())  # equal runs are replayed once
-    return _collect(_replay_all(missing, blobs, processes, scheduler, note), len(missing), store, log)
+    progress = Countdown(len(missing), log, every_run=options.on_note is not None or is_watched())
+    return _collect(_replay_all(missing, blobs, processes, scheduler, options.note), progress, store, log)
 
 
 def _idle_argument_warnings(rows: Sequence[Row]) -> list[Note]:
@@ -163,10 +164,10 @@ def _idle_argument_warnings(rows: Sequence[Row]) -> list[Note]:
 
 
 def _collect(
-    ending: Generator[tuple[_Run, Row], None, None], count: int, store: _Cache, log: NoteLog
+    ending: Generator[tuple[_Run, Row], None, None], progress: Countdown, store: _Cache, log: NoteLog
 ) -> dict[str, Row]:
     """The result of each run by its key. Each is cached as it ends, so that an interrupted sweep can resume."""
-    results, progress = {}, Countdown(count, log)
+    results = {}
     with closing(ending):
         for run, result in ending:
             results[run.key] = result

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cached_property
 from os.path import basename, dirname
+from typing import Literal
 
 from attrs import field, frozen
 
 from gangsched.experiments.judging.effects import Effect, Values, clearly_best, paired_effect
 from gangsched.experiments.judging.figures import DEFAULT_COLUMN, Figures, Value, in_order, value_text
 from gangsched.experiments.judging.goals import Goal, Replays, Verdict
-from gangsched.experiments.judging.metrics import has_rows, metric_named
+from gangsched.experiments.judging.metrics import HEADLINE, has_rows, metric_named
 from gangsched.experiments.judging.pairing import Pair
 from gangsched.queue_check import QueueCheck
 
@@ -22,8 +23,8 @@ _NAMED_BY_VALUE = ("queues=", "nodes=")
 class Outcome:
     """``names``, ``runs`` and ``resamples`` have an item for each run. ``runs`` are on the unchanged trace.
 
-    ``by`` is the column that the user asked for. Without one, the rows are the queues, and only the finding reads them.
-    ``queue_check`` is that of the last run's queues, if there are goals.
+    ``by`` is the column that the user asked for. Without one, the rows are the queues, which no goal then judges.
+    ``queue_check`` is that of the last run's queues, if there are goals. ``resample`` says what the seeds varied.
     """
 
     names: Sequence[str]
@@ -32,6 +33,7 @@ class Outcome:
     by: str | None
     goals: Sequence[Goal]
     queue_check: QueueCheck = field(factory=QueueCheck)
+    resample: str = "days"
 
     @cached_property
     def labels(self) -> list[str]:
@@ -51,6 +53,11 @@ class Outcome:
         return len(self.resamples[0])
 
     @property
+    def reorders(self) -> bool:
+        """Whether the resamples put whole days or weeks in another order."""
+        return self.resample in ("days", "weeks")
+
+    @property
     def column(self) -> str:
         return self.by or DEFAULT_COLUMN
 
@@ -61,14 +68,22 @@ class Outcome:
 
     @property
     def row_metric(self) -> str:
-        """The metric that is shown for each row: that of the first goal that rows have, or the p90 time queued."""
-        return next((goal.metric for goal in self.goals if has_rows(goal.metric)), "queued_p90")
+        """The metric that is shown for each row: that of the first goal that rows have, or the mean time queued."""
+        return next((goal.metric for goal in self.goals if has_rows(goal.metric)), HEADLINE)
 
     @cached_property
     def verdicts(self) -> list[Verdict]:
         """The goals, judged on the last run."""
         first, last = (Replays(self.runs[index], self.resamples[index]) for index in (0, -1))
         return [verdict for goal in self.goals for verdict in goal.verdicts(last, first, by_rows=self.by is not None)]
+
+    def verdict(self, goal: Goal, value: Value | None) -> Verdict | None:
+        """The verdict on the jobs with this value, or on all jobs. None if the goal does not judge them."""
+        return self._verdicts_by_row.get((goal.text, value))
+
+    @cached_property
+    def _verdicts_by_row(self) -> dict[tuple[str, Value | None], Verdict]:
+        return {(each["goal"], each["value"]): each for each in self.verdicts}
 
     @property
     def passes(self) -> bool:
@@ -97,6 +112,22 @@ class Outcome:
     def effect(self, index: int, metric: str, value: Value | None = None) -> Effect | None:
         """How the run at ``index`` differs from the first. None without resamples."""
         return paired_effect(metric, self._values(0, metric, value), self._values(index, metric, value))
+
+    def clear_change(
+        self, index: int, metric: str, value: Value | None = None
+    ) -> Literal["better", "worse", "other"] | None:
+        """How the run at ``index`` clearly differs from the first, or None if it does not.
+
+        The result is ``other`` if the metric has no better side, or if the run gains time by serving fewer jobs.
+        """
+        effect, rules = self.effect(index, metric, value), metric_named(metric)
+        if effect is None or effect["direction"] is None:
+            return None
+        if rules.best is None:
+            return "other"
+        if (effect["direction"] == "less") != (rules.best == "least"):
+            return "worse"
+        return "other" if rules.needs_served_jobs and self.unserved(index) > self.unserved(0) else "better"
 
     def unserved(self, index: int) -> int:
         """The jobs that never started or were stopped, on the unchanged trace and in all resamples together."""

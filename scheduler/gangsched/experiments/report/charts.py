@@ -17,12 +17,11 @@ from numpy.typing import NDArray
 
 from gangsched.experiments.judging.sizes import SIZE_UNITS, size_unit
 from gangsched.experiments.run import Run, same_in_every_run
-from gangsched.replay.results.tables import Row
+from gangsched.replay.results.tables import LOST, Row
 from gangsched.traces.times import SECOND
 from gangsched_framework.errors import on_one_line
 
 POINTS = 300
-MOST_QUEUES = 24
 MOST_JOBS = 30
 
 Floats = NDArray[np.float64]
@@ -31,6 +30,7 @@ _RowSpan = tuple[int, float, float]
 _COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000", "#7f3c8d", "#8c8c8c")
 _GPU_TIME = {"useful": "#7cc7a8", "held": "#f0c05a", "lost": "#e8906a", "idle": "#dddddd"}
 _RECORDED: Any = {"color": "#444444", "linestyle": "--"}
+_STOP: Any = {"marker": "x", "color": "#000000", "linestyle": "none", "markersize": 6}
 _TICKS = {0: "0", 1: "1 s", 10: "10 s", 60: "1 min", 600: "10 min", 3600: "1 h", 21_600: "6 h", 86_400: "1 d"}
 _TICKS |= {604_800: "7 d", 2_592_000: "30 d", 31_536_000: "365 d"}
 _STYLE: Any = {
@@ -100,7 +100,7 @@ def time_in_line_cdf(runs: Sequence[Run]) -> Figure:
 def _distribution(
     runs: Sequence[Run], of_jobs: Sequence[Sequence[float | None]], recorded: Sequence[float], across: str, up: str
 ) -> Figure:
-    figure, (axes,) = _figure(runs, recorded=bool(recorded))
+    figure, (axes,) = _figure(runs, recorded=bool(recorded), width=5, height=2.3)  # narrow enough for a phone
     known = [np.sort([time for time in each if time is not None]) for each in of_jobs]
     longest = 1.2 * max(each.max(initial=10) for each in (*known, np.array(recorded)))
     times = np.concatenate(([0], np.geomspace(0.1, longest, POINTS)))
@@ -110,7 +110,7 @@ def _distribution(
     if recorded:
         axes.plot(times, np.searchsorted(np.sort(recorded), times, side="right") / len(recorded), **_RECORDED)
     axes.set_xscale("symlog", linthresh=1, linscale=0.3)
-    axes.set_xticks(list(_TICKS), _TICKS.values())
+    axes.set_xticks(list(_TICKS), _TICKS.values(), size=8)
     axes.minorticks_off()
     axes.set(xlim=(0, longest), xlabel=across, ylabel=up)
     axes.set_ylim(max(axes.get_ylim()[0], -0.005), 1.005)
@@ -219,7 +219,11 @@ def timeline_jobs(run: Run) -> list[Row]:
 
 
 def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
-    """A panel for each run, with a row for each of ``jobs``, which are whole jobs of the first run."""
+    """A panel for each run, with a row for each of ``jobs``, which are whole jobs of the first run.
+
+    If those are not all jobs, the panels show only their time, and a strip below shows the whole replay.
+    """
+    is_whole = all(len(jobs) >= len(run.whole_rows) for run in runs)
     across = 2 if len(runs) == 4 else min(len(runs), 3)
     rows = {same_in_every_run(job[runs[0].own.id]): at for at, job in enumerate(jobs)}
     figure, panels = _figure(runs, -(-len(runs) // across), across, height=max(1.4, 0.14 * len(jobs)))
@@ -228,21 +232,62 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
     start = jobs[0]["created"]
     starts = max([jobs[-1]["created"], *(bar[1] for each in bars for bar in each)]) - start
     ends = max([jobs[-1]["created"], *(bar[2] for each in bars for bar in each)]) - start
-    length = (ends if ends < 3 * starts or not starts else 3 * starts) or 1  # one long job must not squeeze the others
+    if is_whole:
+        length = max(ends, *(run.end - start for run in runs)) or 1
+    else:  # one long job must not squeeze the others
+        length = (ends if ends < 3 * starts or not starts else 3 * starts) or 1
+        _overview(figure, runs, start, start + length)
     (unit, seconds), counted = time_unit(length), size_unit([run.jobs for run in runs])
     labels = [f"{short(str(job['name']), 16)} ({job[counted] or 0:g} {SIZE_UNITS[counted]})" for job in jobs]
     for number, axes in enumerate(panels[: len(runs)]):
         for spans, colour, width in ((waits[number], "#666666", 0.8), (bars[number], _colour(number), 6)):
             row, left, right = _merged(spans, length / POINTS)
             axes.hlines(row, (left - start) / seconds, (right - start) / seconds, colour, linewidth=width)
+        stops = [(rows[key], time) for key, time in stops_in(runs[number]) if key in rows]
+        axes.plot([(time - start) / seconds for _, time in stops], [row for row, _ in stops], **_STOP)
         axes.set(xlim=(0, 1.02 * length / seconds), ylim=(len(jobs) - 0.4, -0.6))
         axes.set_yticks(*((range(len(jobs)), labels) if number % across == 0 else ([], [])), size=7.5)
         axes.xaxis.set_major_locator(MaxNLocator(5, prune="upper"))
         axes.grid(visible=False, axis="y")
     for axes in panels[len(runs) :]:
         axes.remove()
-    figure.supxlabel(f"{unit} after the first of these arrivals", size=9)
+    below_panels = figure.subplotpars.bottom - 0.55 / figure.get_figheight()
+    figure.supxlabel(f"{unit} after the first of these arrivals", y=below_panels, size=9)
     return figure
+
+
+def stops_in(run: Run) -> list[tuple[str, float]]:
+    """Return the job and the time of each eviction, and of each other stop that lost work, such as an outage.
+
+    A job's time queued cannot tell of these, because the job may restart at once.
+    """
+    stops = {(str(row["id"]), row["time"]) for row in run.evictions}
+    evicted: dict[str, list[float]] = {}
+    for row in run.evictions:
+        evicted.setdefault(row["pod"], []).append(row["time"])
+    for pod in run.pods:
+        if pod.get(LOST) and pod["bound"] is not None and pod["deleted"] is not None and pod["finished"] is None:
+            is_eviction = any(pod["bound"] <= time <= pod["deleted"] for time in evicted.get(pod["pod"], ()))
+            if not is_eviction and (job := run.job_of(pod)) is not None:
+                stops.add((job[run.own.id], pod["deleted"]))
+    return sorted((same_in_every_run(job), time) for job, time in stops)
+
+
+def _overview(figure: Figure, runs: Sequence[Run], start: float, end: float) -> None:
+    """Add a strip with every stop of the whole replay below the panels. It shades the time that the panels show."""
+    old, strip, margins = figure.get_figheight(), 0.1 + 0.16 * len(runs), figure.subplotpars
+    height = old + strip + 0.6
+    figure.set_figheight(height)
+    figure.subplots_adjust(bottom=1 - (1 - margins.bottom) * old / height, top=1 - (1 - margins.top) * old / height)
+    axes = figure.add_axes((margins.left, 0.45 / height, margins.right - margins.left, strip / height))
+    whole = max(run.end for run in runs) or 1
+    unit, seconds = time_unit(whole)
+    axes.axvspan(start / seconds, end / seconds, color="#cfd6e0")
+    for number, run in enumerate(runs):
+        times = np.unique(np.round([time / whole for _, time in stops_in(run)], 3)) * whole  # at most 1,000 marks
+        axes.plot(times / seconds, [number] * len(times), **_STOP)
+    axes.set_yticks(range(len(runs)), [short(run.name, 26) for run in runs], size=7.5)
+    axes.set(xlim=(0, whole / seconds), ylim=(len(runs) - 0.4, -0.6), xlabel=f"the whole replay ({unit})")
 
 
 def _waits_and_bars(run: Run, rows: Mapping[str, int]) -> tuple[list[_RowSpan], list[_RowSpan]]:
@@ -285,32 +330,6 @@ def _merged(spans: Sequence[tuple[int, float, float]], least: float) -> Floats:
     return np.array(merged, float).reshape(-1, 3).T
 
 
-def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> Figure:
-    across = min(len(queues), 2)
-    figure, panels = _figure(runs, rows=-(-len(queues) // across), across=across, height=1.7)
-    edges, (unit, seconds) = np.linspace(start, end, POINTS // 3 + 1), time_unit(end)
-    for number, run in enumerate(runs):
-        times = sorted({row["time"] for row in run.shares})
-        following = dict(zip(times, [*times[1:], run.end], strict=False))
-        samples: dict[str, list[Row]] = {}
-        for row in run.shares:
-            if row["resource"] == resource:
-                samples.setdefault(on_one_line(str(row["queue"])), []).append(row)
-        for axes, queue in zip(panels, map(on_one_line, queues), strict=False):
-            for column, line in (("allocated", "-"), ("deserved", ":")) if queue in samples else ():
-                spans = [(row["time"], following[row["time"]], row[column]) for row in samples[queue]]
-                axes.plot(middles(edges) / seconds, span_means(spans, edges), line, color=_colour(number))
-    for axes, queue in zip(panels, queues, strict=False):
-        axes.set(xlim=(start / seconds, end / seconds), ylim=(0, None))
-        axes.set_title(short(queue), loc="left", size=9, weight="bold")
-        axes.yaxis.set_major_locator(MaxNLocator(3))
-    for axes in panels[len(queues) :]:
-        axes.remove()
-    figure.supxlabel(f"time ({unit})", size=9)
-    figure.supylabel(resource, size=9)
-    return figure
-
-
 def span_means(spans: Sequence[tuple[float, float, float]], edges: Floats) -> Floats:
     """For each interval between ``edges``, the mean sum of the active amounts. A span is (start, end, amount)."""
     starts, ends, amounts = np.array([(0, edges[-1], 0), *spans], float).T
@@ -322,15 +341,15 @@ def span_means(spans: Sequence[tuple[float, float, float]], edges: Floats) -> Fl
 
 
 def _figure(
-    runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7, recorded: bool = False
+    runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7, width: float = 9, recorded: bool = False
 ) -> tuple[Figure, list[Any]]:
     """Panels under a legend of the runs. Margins are fixed, because automatic layout draws everything twice."""
     labels = [short(run.name) for run in runs] + ["recorded"] * recorded
-    in_a_row = 110 // (max(map(len, labels)) + 10)
+    in_a_row = max(1, int(12.3 * width) // (max(map(len, labels)) + 10))
     top, bottom = 0.3 + 0.22 * -(-len(labels) // in_a_row), 0.65
     total = rows * height + top + bottom
-    figure = Chart((9, total))
-    figure.subplots_adjust(0.09, bottom / total, 0.98, 1 - top / total, wspace=0.15, hspace=0.75 / height)
+    figure = Chart((width, total))
+    figure.subplots_adjust(0.81 / width, bottom / total, 0.98, 1 - top / total, wspace=0.15, hspace=0.75 / height)
     handles = [Line2D([], [], color=_colour(number), linewidth=4) for number in range(len(runs))]
     handles += [Line2D([], [], **_RECORDED)] * recorded
     legend = figure.legend(handles, ["run"] * len(labels), loc="upper center", ncols=in_a_row, frameon=False)

@@ -1,6 +1,6 @@
 """The HTML report: one file with inline charts, no script and no link.
 
-It opens with the question and its answer. The queues and the causes follow, and the rest is folded away.
+It opens with the answer and its pictures. The figures and the causes follow, and the rest is folded away.
 """
 
 from __future__ import annotations
@@ -10,36 +10,24 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from importlib.util import find_spec
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.documents.errors import found
 from gangsched.experiments.judging.cheapest import Choice
-from gangsched.experiments.judging.metrics import DEFINITIONS, shown
-from gangsched.experiments.judging.outcome import Outcome
+from gangsched.experiments.judging.metrics import DEFINITIONS, HEADLINE, shown
+from gangsched.experiments.report.effect_chart import effect_chart
 from gangsched.experiments.report.markup import HEAD, box, figure, folded, table, tag
 from gangsched.experiments.run import Run
 from gangsched.experiments.running.policies import Options, listed
 from gangsched.experiments.text.not_judged import HEADING
-from gangsched.experiments.text.tables import (
-    Best,
-    Cells,
-    Missed,
-    by_table,
-    cause_cells,
-    goal_lines,
-    lost_work_table,
-    metric_cells,
-    queue_lines,
-)
+from gangsched.experiments.text.tables import Cells, Missed, cause_cells, goal_lines, queue_lines
+from gangsched.experiments.text.views import Shown, legend
 from gangsched.extras import missing_extra
 from gangsched.replay.options import DEFAULTS, ROWS, flag_of
 from gangsched.replay.results.causes.model import MEANINGS
-from gangsched.replay.results.causes.text import LEGEND, SplitDocument, total_of
-from gangsched.replay.results.tables import Row
 from gangsched.replay.run import File
 
-_FEW_ROWS, _FEW_WARNINGS = 8, 2
-_MARKS = " A run that is marked green is clearly the best, and would be on other days like these."
+_FEW_ROWS, _FEW_WARNINGS = 6, 2
 _FLAGS = (*(name for name, option in ROWS.items() if option.recorded), "causes")
 _DEFAULTS = {**DEFAULTS, "format": "auto", "restart_cost": "0s"}
 
@@ -66,39 +54,41 @@ def require_charts(user: str) -> None:
 class Report:
     """What the page shows.
 
-    ``breakdowns`` each give a table with a row for every value of their column. ``recorded`` has the metrics of the
-    trace's own start times, and ``recorded_waits`` those waits. ``command`` reproduces the page.
+    ``recorded_waits`` are those of the trace's own start times. ``command`` reproduces the page.
     """
 
     runs: Sequence[Run]
-    outcome: Outcome
-    finding: Sequence[str]
-    details: Sequence[str] = ()
-    breakdowns: Sequence[Outcome]
-    by_size: Sequence[Row]
-    recorded: Row | None
-    recorded_waits: Sequence[float]
-    not_judged: Sequence[str]
-    warnings: Sequence[str]
-    notes: Sequence[str]
-    command: str
+    shown: Shown
+    recorded_waits: Sequence[float] = ()
+    warnings: Sequence[str] = ()
+    command: str = ""
 
 
 def report_page(report: Report) -> str:
-    from gangsched.experiments.report.page_details import MOST_ROWS, details  # it imports matplotlib
+    from gangsched.experiments.report import page_details  # it imports matplotlib
 
-    runs, outcome = report.runs, report.outcome
-    start, end = time_shown(runs)
-    every_metric = table(metric_cells(outcome, report.recorded, report.by_size, wide=True))
+    runs, main = report.runs, report.shown.table
+    labels, (start, end) = main.outcome.labels, time_shown(runs)
+    wide = evolve(main, wide=True, most_rows=page_details.MOST_ROWS)
+    every_figure, notes = wide.cells(), [*report.shown.matches, *report.shown.difference]
     definitions = "".join(tag("dt", term) + tag("dd", text) for term, text in DEFINITIONS.items())
     parts = [
         HEAD,
         *_opening(report),
-        *(part for each in report.breakdowns for part in _breakdown(each, runs, MOST_ROWS)),
-        *_causes(runs, outcome.labels, start, end),
+        *effect_chart(evolve(main, most_rows=_FEW_ROWS)),
+        *(tag("p", line) for line in (*report.shown.words.losers, *report.shown.words.doubts)),
+        *page_details.shares(runs, labels, start, end),
+        *page_details.distribution(runs),
+        *_figures(report.shown),
+        *_causes(runs, labels, start, end),
         tag("h2", "Details"),
-        folded("Every metric", every_metric, tag("pre", *report.notes) if report.notes else ""),
-        *details(runs, report.by_size, report.recorded_waits, start, end),
+        folded(
+            "Every figure",
+            table(every_figure),
+            tag("p", *legend(wide, every_figure)),
+            tag("pre", *notes) if notes else "",
+        ),
+        *page_details.details(runs, main.by_size, report.recorded_waits, start, end),
         folded("Definitions", f"<dl>{definitions}</dl>"),
         folded("Reproduce", *_commands(runs, report.command)),
     ]
@@ -128,24 +118,18 @@ def sweep_page(choice: Choice, verdict: Sequence[str], cells: Cells, not_judged:
 
 
 def _opening(report: Report) -> Iterator[str]:
-    outcome, runs = report.outcome, report.runs
+    outcome, words = report.shown.table.outcome, report.shown.words
     question = _question(outcome.labels)
     yield tag("title", question)
-    failure = [] if outcome.passes else report.finding[:1]
+    failure = [] if outcome.passes else words.verdict[:1]
     yield box("missed", failure)
     yield tag("h1", question)
-    yield tag("p", *_settings(runs, outcome.labels))
-    yield box("finding", report.finding[len(failure) :])
-    cells = metric_cells(outcome, report.recorded, report.by_size, wide=False)
-    if any("causes" in run.summary for run in runs):
-        of_runs = (_main_cause(run.summary.get("causes")) for run in runs)
-        cells.append(["main cause of time queued", *of_runs, *["-"] * bool(report.recorded)])
-    yield table(cells)
-    if outcome.seed_count:
-        is_marked = any(isinstance(cell, Best) for row in cells for cell in row)
-        yield tag("p", "The figures are those of the unchanged trace." + _MARKS * is_marked)
-    yield from (tag("p", line) for line in (*goal_lines(outcome), *queue_lines(outcome), *report.details))
-    warnings = [f"{HEADING}: {text}." for text in report.not_judged]
+    yield tag("p", *_settings(report.runs, outcome.labels))
+    opening = [*words.verdict[len(failure) :], words.scope]
+    if not words.verdict:  # a single run has no verdict, so its main figure answers the question
+        opening.insert(0, f"The mean time queued is {shown(outcome.runs[0].metric(HEADLINE), 'seconds')}.")
+    yield box("finding", list(filter(None, opening)))
+    warnings = [f"{HEADING}: {text}." for text in report.shown.not_judged]
     warnings += [f"Warning: {text}." for text in report.warnings]
     yield box("warning", warnings[:_FEW_WARNINGS])
     if more := warnings[_FEW_WARNINGS:]:
@@ -155,9 +139,8 @@ def _opening(report: Report) -> Iterator[str]:
 def _question(labels: Sequence[str]) -> str:
     if len(labels) == 1:
         return f"How long are jobs queued under {labels[0]}, and why?"
-    if len(labels) == 2:
-        return f"Do jobs spend less time queued under {labels[1]} than under {labels[0]}?"
-    return f"Under which of these {len(labels):,} settings do jobs spend the least time queued?"
+    others = " or ".join(labels[1:]) if len(labels) <= 3 else f"any of {len(labels) - 1:,} other settings"
+    return f"Do jobs spend less time queued under {others} than under {labels[0]}?"
 
 
 def _settings(runs: Sequence[Run], labels: Sequence[str]) -> list[str]:
@@ -194,67 +177,38 @@ def _cluster(options: Options) -> str:
     return " + ".join(name if "=" in name else os.path.basename(name) for name in map(_word, parts))
 
 
-def _main_cause(split: SplitDocument | None) -> str:
-    if not split or not (total := total_of(split)):
-        return "-"
-    cause = max(split, key=lambda cause: split[cause]["job_seconds"])
-    return f"{cause}, {split[cause]['job_seconds'] / total:.0%}"
+# --- figures and causes -----------------------------------------------------------------------------------------------
 
 
-# --- queues and causes ------------------------------------------------------------------------------------------------
-
-
-def _breakdown(outcome: Outcome, runs: Sequence[Run], most: int) -> Iterator[str]:
-    """The rows that miss a goal or change most, and folded away all of them."""
-    few, splits = by_table(outcome, _FEW_ROWS), runs[-1].summary.get("causes_by_queue")
-
-    def with_causes(cells: Sequence[Sequence[str]]) -> str:
-        if outcome.by != "queue" or not splits:
-            return table(cells)
-        header, *rows = cells
-        return table([[*header, "MAIN CAUSE"], *([*row, _main_cause(splits.get(row[0]))] for row in rows)])
-
-    yield tag("h2", "Queues" if outcome.by == "queue" else f"By {outcome.by}")
-    text = few.title[0].upper() + few.title[1:].removesuffix(":") + "."
-    if outcome.by == "queue" and splits and len(runs) > 1:
-        text += f" The main cause is the one under {outcome.labels[-1]}."
-    if few.footnote:
-        which = "miss a goal or change most" if outcome.goals else "change most" if len(runs) > 1 else "wait longest"
-        text += f" These {_FEW_ROWS} of {len(outcome.values):,} {which}."
-    yield tag("p", text)
-    yield with_causes(few.cells)
-    if few.footnote:
-        every = by_table(outcome, most)
-        yield folded(f"All {len(outcome.values):,} rows", with_causes(every.cells), tag("p", every.footnote))
-    if lost := lost_work_table(outcome, _FEW_ROWS):
-        yield tag("p", lost.title.removesuffix(":") + (f" ({lost.footnote})." if lost.footnote else "."))
-        yield table(lost.cells)
+def _figures(comparison: Shown) -> Iterator[str]:
+    outcome, cells = comparison.table.outcome, comparison.table.cells()
+    yield tag("h2", "Figures")
+    yield table(cells)
+    yield from (
+        tag("p", line) for line in (*legend(comparison.table, cells), *goal_lines(outcome), *queue_lines(outcome))
+    )
 
 
 def time_shown(runs: Sequence[Run]) -> tuple[float, float]:
-    """From the first arrival to shortly after the last start. The long tail of a replay would squeeze the rest."""
-    whole = max(run.end for run in runs) or 1
-    arrivals = [job["created"] for run in runs for job in run.jobs]
-    last = max([*arrivals, *(pod["bound"] or 0 for run in runs for pod in run.pods)], default=0)
-    start = min(arrivals, default=0)
-    return (start, min(whole, start + 1.1 * (last - start))) if last > start and whole > start else (0, whole)
+    """From the first arrival to the end of the longest replay."""
+    end = max(run.end for run in runs) or 1
+    start = min((job["created"] for run in runs for job in run.jobs), default=0)
+    return start if start < end else 0, end
 
 
 def _causes(runs: Sequence[Run], labels: Sequence[str], start: float, end: float) -> Iterator[str]:
     from gangsched.experiments.report import charts
     from gangsched.experiments.report.cause_chart import causes_over_time
 
-    title, whole = "Why jobs are queued", max(run.end for run in runs)
+    title = "Why jobs are queued"
     yield tag("h2", title)
     if cells := cause_cells(labels, [run.summary.get("causes") for run in runs]):
-        header, *rows = cells
-        explained = ([f"{name}: {MEANINGS[name]}" if name in MEANINGS else name, *rest] for name, *rest in rows)
-        yield table([[LEGEND, *header[1:]], *explained])
+        meanings = {f"  {cause}": f"  {cause}: {meaning}" for cause, meaning in MEANINGS.items()}
+        yield table([meanings.get(name, name), *rest] for name, *rest in cells)
     if not all("causes" in run.summary for run in runs):
         yield tag("p", "Not every run has recorded its causes. Replay it with --causes, or with causes=True.")
     text = f"Each point is the mean over {shown((end - start) / charts.POINTS, 'seconds')}."
     text += " In the last row, a paler node is less in use, and nodes that never had a pod are left out."
-    text += f" No job starts after the time shown; the replay ends at {shown(whole, 'seconds')}." if end < whole else ""
     yield figure(title, text, charts.svg(causes_over_time, runs, labels, start, end))
 
 

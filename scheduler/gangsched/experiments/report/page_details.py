@@ -1,21 +1,46 @@
-"""The charts and tables that the report folds away."""
+"""The sections of the report that need matplotlib, and the tables that it folds away."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from gangsched.documents.columns import listed
 from gangsched.experiments.judging.metrics import shown
 from gangsched.experiments.judging.sizes import size_unit
-from gangsched.experiments.report import charts
+from gangsched.experiments.report import charts, share_chart
 from gangsched.experiments.report.cause_chart import causes_over_time
-from gangsched.experiments.report.markup import folded, folded_chart, table, tag
+from gangsched.experiments.report.markup import folded, folded_chart, picture, side_by_side, table, tag
 from gangsched.experiments.run import Run
 from gangsched.replay.results.causes.text import LEGEND, cell, present, total_of
 from gangsched.replay.results.tables import Row
 
 MOST_ROWS = 1000
+_FEW_QUEUES = 6
+
+
+def shares(runs: Sequence[Run], labels: Sequence[str], start: float, end: float) -> Iterator[str]:
+    """Yield the section on fair shares, with a chart for each run. A single queue has nobody to share with."""
+    title, (resource, sizes) = "What each queue held and deserved", share_chart.sizes_of_queues(runs)
+    if not resource or len(sizes) < 2:
+        return
+    largest = [name for name, _ in sizes.most_common(_FEW_QUEUES)]
+    series = share_chart.Shares.of(runs, largest, resource, start, end)
+    text = "A queue deserves its fair part of the cluster, up to what it asks for. The less orange, the fairer the run."
+    text += f" These are the {len(largest)} largest of {len(sizes):,} queues." if len(largest) < len(sizes) else ""
+    if lacking := [label for label, own in zip(labels, series.of_runs, strict=True) if not own]:
+        text += f" No shares were recorded under {listed(lacking)}."
+    drawn = ({index: label} for index, label in enumerate(labels) if series.of_runs[index])
+    yield tag("h2", title)
+    yield tag("p", text)
+    yield side_by_side(picture(title, charts.svg(share_chart.queue_shares, series, each)) for each in drawn)
+
+
+def distribution(runs: Sequence[Run]) -> Iterator[str]:
+    title = "How long jobs are queued"
+    yield tag("h2", title)
+    yield tag("p", "Higher is better. The time includes waits after an eviction or a failure.")
+    yield side_by_side([picture(title, charts.svg(charts.time_in_line_cdf, runs))])
 
 
 def details(
@@ -24,15 +49,12 @@ def details(
     """``recorded`` holds the trace's own waits. The charts over time run from ``start`` to ``end``."""
     yield from _causes_by_queue(runs)
     yield folded("Longest waits", *_longest_waits(runs))
-    yield folded_chart(
-        "Time queued",
-        "Higher is better. Unlike the wait, this includes the time after an eviction or a failure.",
-        charts.svg(charts.time_in_line_cdf, runs),
-    )
-    yield folded_chart(
+    yield folded(
         "Waiting time",
-        "Higher is better. A curve that stays below 100 % has jobs that were never placed.",
-        charts.svg(charts.waiting_cdf, runs, recorded),
+        tag(
+            "p", "This is the wait for the first start. A curve that stays below 100 % has jobs that were never placed."
+        ),
+        side_by_side([picture("Waiting time", charts.svg(charts.waiting_cdf, runs, recorded))]),
     )
     yield folded_chart(
         "Waiting by gang size",
@@ -46,7 +68,7 @@ def details(
     )
     yield from _gpu_time(runs)
     yield from _timeline(runs)
-    yield from _queues(runs, start, end)
+    yield from _mean_shares(runs)
 
 
 def every_chart(
@@ -69,10 +91,11 @@ def every_chart(
         every["gpu_time"] = charts.gpu_time, measured
     if jobs := charts.timeline_jobs(runs[0]):
         every["timeline"] = charts.timeline, runs, jobs
-    resource, sizes = _sizes_of_queues(runs)
+    resource, sizes = share_chart.sizes_of_queues(runs)
     if resource and sizes:
-        largest = [name for name, _ in sizes.most_common(charts.MOST_QUEUES)]
-        every["queues"] = charts.queue_shares, runs, largest, resource, start, end
+        largest = [name for name, _ in sizes.most_common(share_chart.MOST_QUEUES)]
+        series = share_chart.Shares.of(runs, largest, resource, start, end)
+        every["queues"] = share_chart.queue_shares, series, dict(enumerate(labels))
     return every
 
 
@@ -102,34 +125,19 @@ def _gpu_time(runs: Sequence[Run]) -> Iterator[str]:
 def _timeline(runs: Sequence[Run]) -> Iterator[str]:
     if jobs := charts.timeline_jobs(runs[0]):
         text = "A job waits along the thin line and runs along the bar."
+        text += " A cross marks an eviction, or an outage that lost work."
         if len(jobs) < (total := len(runs[0].whole_rows)):
             text += f" Of {total:,} jobs, these {len(jobs)} arrived around the longest wait under {runs[0].name}."
+            text += " The strip below shades their time, and has the crosses of all jobs."
         yield folded_chart("Timeline of jobs", text, charts.svg(charts.timeline, runs, jobs))
 
 
-def _sizes_of_queues(runs: Sequence[Run]) -> tuple[str, Counter[str]]:
-    """The resource whose shares are shown, or '', and how much of it each queue deserved."""
-    used = {row["resource"] for run in runs for row in run.shares}
-    resource = min(used, key=lambda name: (not name.endswith("/gpu"), "/" not in name, name), default="")
-    if "cpu" in used and size_unit([run.jobs for run in runs]) == "cpus":
-        resource = "cpu"
-    sizes: Counter[str] = Counter()
-    for queues in (run.summary.get("queues", {}) for run in runs):
-        sizes.update({name: queue["deserved"].get(resource, 0) for name, queue in queues.items()})
-    return resource, sizes
-
-
-def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
-    title, (resource, sizes) = "Allocated against deserved", _sizes_of_queues(runs)
+def _mean_shares(runs: Sequence[Run]) -> Iterator[str]:
+    title, (resource, sizes) = "Mean shares of the queues", share_chart.sizes_of_queues(runs)
     means = [run.summary.get("queues", {}) for run in runs]
     if not resource or not sizes:
         yield folded(title, tag("p", "These runs did not record the shares of queues."))
         return
-    names = [name for name, _ in sizes.most_common(MOST_ROWS)]
-    drawn = names[: charts.MOST_QUEUES]
-    text = "A solid line shows what a queue held, and a dotted line what it deserved."
-    text += f" The {len(drawn)} largest of {len(sizes):,} queues are drawn." if len(drawn) < len(sizes) else ""
-    chart = charts.svg(charts.queue_shares, runs, drawn, resource, start, end)
 
     def means_of(queue: Row | None) -> str:
         if queue is None:
@@ -138,9 +146,9 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
         waits = queue["waiting_seconds"]
         return f"{held:,.1f} / {deserved:,.1f} ({shown(waits['mean'] if waits['count'] else None, 'seconds')})"
 
-    legend = tag("p", "Each cell shows means over the whole run, as allocated / deserved (wait).")
-    rows = ([name, *(means_of(queues.get(name)) for queues in means)] for name in names)
-    yield folded_chart(title, text, chart, legend, table([["queue", *(run.name for run in runs)], *rows]))
+    legend = tag("p", "Each cell shows means over the whole run, as held / deserved (wait).")
+    rows = ([name, *(means_of(queues.get(name)) for queues in means)] for name, _ in sizes.most_common(MOST_ROWS))
+    yield folded(title, legend, table([["queue", *(run.name for run in runs)], *rows]))
 
 
 def _longest_waits(runs: Sequence[Run]) -> Iterator[str]:

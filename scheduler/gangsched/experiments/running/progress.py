@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import sys
 import time
 from collections.abc import Callable
 
@@ -10,17 +12,29 @@ from gangsched.experiments.judging.metrics import shown
 from gangsched.notes import print_note
 
 _QUIET_SECONDS = 20
+_LINES_IN_A_LOG = 3
+
+
+def is_watched() -> bool:
+    """Return whether stderr is a terminal. In a log or a pipe, many lines of progress would bury the result."""
+    return sys.stderr is not None and sys.stderr.isatty()
 
 
 class Countdown:
-    """One line for each run that ends, with an estimate of the time that the others need."""
+    """Counts the runs that end, with an estimate of the time that the others need.
 
-    def __init__(self, total: int, tell: Callable[[str], None]) -> None:
+    Without ``every_run``, it tells only of each failure and of each third of the runs.
+    """
+
+    def __init__(self, total: int, tell: Callable[[str], None], *, every_run: bool = True) -> None:
         self._total, self._tell = total, tell
+        self._step = 1 if every_run else math.ceil(total / _LINES_IN_A_LOG)
         self._done, self._start = 0, time.monotonic()
 
     def ended(self, name: str, error: str | None = None) -> None:
         self._done += 1
+        if error is None and self._done % self._step and self._done < self._total:
+            return
         left = round((time.monotonic() - self._start) / self._done * (self._total - self._done))
         rest = f" (about {shown(left, 'seconds')} left)" if left else ""
         self._tell(f"[{self._done}/{self._total}] {name}{rest if error is None else f' FAILED: {error}'}")

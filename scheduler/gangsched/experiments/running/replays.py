@@ -16,7 +16,7 @@ from gangsched.experiments.judging.removed_objects import with_removed_objects
 from gangsched.experiments.run import Run
 from gangsched.experiments.running.inputs import rereadable, with_distinct_files, with_own_plugins
 from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
-from gangsched.experiments.running.progress import Countdown, Heartbeat
+from gangsched.experiments.running.progress import Countdown, Heartbeat, is_watched
 from gangsched.experiments.running.workers import Outcomes, in_processes, usable_cpus
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.queue_check import QueueCheck
@@ -78,7 +78,7 @@ def replay_all(
         check_outage_tables(every)
         column, resample, seeds = _look_ahead(every, plan, log)
         warnings = log.warnings
-        prints = common.on_note is None and not common.quiet
+        prints = common.on_note is None and not common.quiet and is_watched()
         tasks = [_Task(name, each, None, column, prints) for name, each in zip(named, every, strict=True)]
         # If the seeds vary only the outages, a policy without outages gives its unchanged run each time.
         varying = [task for task in tasks if resample != "none" or task.options.mtbf is not None]
@@ -89,7 +89,7 @@ def replay_all(
         ]
         with_seeds = f", also with {len(seeds):,} seed{'s' * (len(seeds) > 1)}" if seeds else ""
         log(f"replaying under {', '.join(named)}{with_seeds}")
-        results = dict(_results(tasks, plan.processes, log))
+        results = dict(_results(tasks, plan.processes, log, every_run=prints or common.on_note is not None))
     runs = [result for name in named if isinstance(result := results[name, None], Run)]
     figures = []
     for run, as_replayed in zip(runs, every, strict=True):
@@ -122,7 +122,7 @@ def _look_ahead(every: Sequence[ReplayOptions], plan: Plan, log: NoteLog) -> tup
 
 
 def _results(
-    tasks: Sequence[_Task], processes: int | None, log: NoteLog
+    tasks: Sequence[_Task], processes: int | None, log: NoteLog, *, every_run: bool
 ) -> Iterator[tuple[tuple[str, int | None], Run | Figures]]:
     """Each task's name and seed with its result, as it ends."""
     if processes is None and len(tasks) == usable_cpus() + 1 > 2:
@@ -132,7 +132,7 @@ def _results(
         outcomes = in_processes(_replay_one, [(task,) for task in tasks], process_count(processes))
     else:
         outcomes = ((index, _replay_one(task)) for index, task in enumerate(tasks))
-    countdown = Countdown(len(tasks), log)
+    countdown = Countdown(len(tasks), log, every_run=every_run)
     of_runs: list[str] = []
     of_resamples: list[str] = []
     with closing(outcomes):

@@ -6,7 +6,9 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 
 from gangsched.experiments.judging.effects import DAYS_FOR_A_SIZE, LEAST_DAYS, NEGLIGIBLE_SECONDS, Effect
+from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.metrics import metric_named, shown
+from gangsched.experiments.judging.outcome import Outcome
 
 _YEAR = 365
 
@@ -20,6 +22,32 @@ def change_text(effect: Effect) -> str:
     if effect["direction"] is None or effect["on_trace"] is None:
         return "no clear difference"
     return " ".join(_amount(effect, effect["on_trace"]))
+
+
+def signed_change(outcome: Outcome, index: int, metric: str, value: Value | None = None) -> str:
+    """Return how the run at ``index`` differs from the first on the unchanged trace, such as ``-21%`` or ``+5m``.
+
+    It is an amount if either figure is 0, or if the effect's interval is one. It is '' if a figure is unknown.
+    """
+    before, after = (outcome.runs[at].metric(metric, value) for at in (0, index))
+    if before is None or after is None:
+        return ""
+    effect = outcome.effect(index, metric, value)
+    if before and after and (effect is None or effect["kind"] == "ratio"):
+        return _signed(*_percent(after / before - 1))
+    return _signed(shown(abs(after - before), metric_named(metric).unit), "less" if after < before else "more")
+
+
+def signed_range(effect: Effect, low: float | None, high: float | None) -> str:
+    """Return two values of an effect as changes, such as ``-46% to +8%``, or '' if they are unknown."""
+    if low is None or high is None:
+        return ""
+    return " to ".join(dict.fromkeys(_signed(*_amount(effect, each)) for each in (low, high)))
+
+
+def _signed(size: str, word: str) -> str:
+    is_zero = not any(digit in size for digit in "123456789")
+    return size if is_zero or size.startswith("over") else f"{'-' if word == 'less' else '+'}{size}"
 
 
 def percent_text(before: float, after: float) -> str:
@@ -47,25 +75,6 @@ def evidence_text(effect: Effect) -> str:
     return f"95%: {interval}; {_count_of_resamples(effect)}"
 
 
-def other_days_text(effect: Effect) -> str:
-    """Return a clause that says whether the difference in mean time queued between two runs is likely to generalise.
-
-    A trace covers only some days of a cluster's history, so the difference may be peculiar to those days. The clause
-    begins, for example, with ``other days would agree`` or ``other days may differ``. In the second case, it also says
-    whether a longer trace or a higher ``--seeds`` would give a clear answer.
-    """
-    if _is_always_equal(effect):
-        return f"the mean time queued is equal in {_every_resample(effect)}"
-    if (interval := _interval(effect)) is None:
-        return f"other days may differ ({_range_of_resamples(effect)}); {_what_would_settle([effect])}".rstrip("; ")
-    evidence = f"the 95% confidence interval for the mean time queued is {interval} ({_count_of_resamples(effect)})"
-    if effect["direction"]:
-        return f"other days would agree: {evidence}"
-    if effect["needs"] is None:
-        return f"other days would show no difference that matters: {evidence}"
-    return f"other days may differ: {evidence}; {_what_would_settle([effect])}"
-
-
 def advice(effects: Iterable[Effect]) -> Iterator[str]:
     """Yield sentences of advice about the measured differences between runs (``effects``).
 
@@ -73,7 +82,7 @@ def advice(effects: Iterable[Effect]) -> Iterator[str]:
     would make them clear. Another sentence warns if a confidence interval rests on less than two weeks of jobs.
     """
     effects = list(effects)
-    if remedy := _what_would_settle(effects):
+    if remedy := what_would_settle(effects):
         yield f"{remedy[0].upper()}{remedy[1:]}."
     if warning := size_warning(effects):
         yield warning
@@ -91,7 +100,7 @@ def size_warning(effects: Iterable[Effect]) -> str:
     return f"With less than two weeks of jobs ({days} whole days), the true size may well lie outside the interval."
 
 
-def _what_would_settle(effects: Sequence[Effect]) -> str:
+def what_would_settle(effects: Sequence[Effect]) -> str:
     """Return a clause that says what would make the differences between runs (``effects``) statistically clear.
 
     That is either a trace with more days, or more random variations of the same trace (``--seeds``). Returns '' if no

@@ -1,34 +1,28 @@
-"""The few sentences that open a comparison, in a terminal, in a comment and in the report.
-
-They give the verdict, what changed in this history, who loses, and whether other days would agree, in that order.
-"""
+"""A comparison in words: the verdict, what changed in this history, who loses, and whether other days would agree."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple, TypedDict
 
+from gangsched.documents.columns import counted
 from gangsched.experiments.judging.effects import NEGLIGIBLE_SECONDS
 from gangsched.experiments.judging.losers import RowChanges
 from gangsched.experiments.judging.metrics import HEADLINE, shown
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.text import unserved
-from gangsched.experiments.text.effect_text import other_days_text, percent_text, size_warning
+from gangsched.experiments.text.effect_text import evidence_text, percent_text, size_warning, what_would_settle
 from gangsched.experiments.text.lost_work import lost_work_sentence
-from gangsched.experiments.text.opening import check_sentences, ranking_sentence
-from gangsched.experiments.text.wording import MOST_RUNS_NAMED, as_sentence, joined
+from gangsched.experiments.text.opening import check_sentences, verdict_on_times
+from gangsched.experiments.text.wording import MOST_RUNS_NAMED, joined, named_runs
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.tables import Row
-
-_USUAL_LENGTH = 6
-_MOST_RUNS_DISCUSSED = 2
-"""For how many of the later runs the finding itself has a sentence of each sort."""
 
 
 class Finding(TypedDict):
     """What a comparison shows about ``metric``. ``winner`` is the run that is clearly better than each other one.
 
-    ``sentences`` stand above the tables, and the first is the verdict. ``details`` stand below them.
+    ``sentences`` give the result without a table, and the first is the verdict. ``details`` matter less.
     """
 
     metric: str
@@ -37,63 +31,60 @@ class Finding(TypedDict):
     details: list[str]
 
 
-class _Sentence(NamedTuple):
-    """One that is not ``is_needed`` moves to the details if the finding is long enough without it."""
+class Words(NamedTuple):
+    """The sentences that go with the table, and so do not repeat it.
 
-    text: str
-    is_needed: bool = True
+    The ``verdict`` and the ``scope`` stand above the table. The ``losers`` and the ``doubts`` stand below it.
+    """
+
+    verdict: Sequence[str] = ()
+    scope: str = ""
+    losers: Sequence[str] = ()
+    doubts: Sequence[str] = ()
+
+    @classmethod
+    def of(cls, outcome: Outcome) -> Words:
+        rows = RowChanges(outcome)
+        verdict = list(check_sentences(outcome, rows)) if outcome.goals else []
+        if all(run.metric(HEADLINE) is None for run in outcome.runs):
+            return cls([*verdict, "No job arrived."])
+        if not verdict and len(outcome.runs) > 1:
+            verdict = [verdict_on_times(outcome, rows)]
+        losers, doubts = filter(None, _who_loses(outcome, rows)), filter(None, _doubts(outcome))
+        return cls(verdict, _scope(outcome), list(losers), list(doubts))
 
 
 def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None = None) -> Finding:
-    """Give the verdict, and the facts that a reader needs to trust it or to doubt it."""
-    rows, best = RowChanges(outcome), outcome.best(HEADLINE)
+    """Give the verdict, and the facts that a reader without the table needs to trust it or to doubt it."""
+    words, best = Words.of(outcome), outcome.best(HEADLINE)
     of_estimates = "" if estimated is None else estimated.sentence()
-    every = [
-        *_verdict(outcome, rows),
-        *_what_changed(outcome),
-        *_who_loses(outcome, rows),
-        *_other_days(outcome),
-    ]
-    sentences, details = _split([each for each in every if each.text])
-    if of_estimates and len(sentences) < _USUAL_LENGTH:  # it also stands under "Not judged"
-        sentences.append(of_estimates)
+    changes = (
+        [f"In this history, the mean time queued {_means(outcome)}.", lost_work_sentence(outcome)]
+        if words.scope
+        else []
+    )
+    sentences = [*words.verdict, *changes, *words.losers, *_intervals(outcome), *words.doubts, of_estimates]
+    details = [_opposite_maximum(outcome, index) for index in outcome.changed_runs]
     if recorded is not None:
         whose = ", for the jobs that had started" if of_estimates else ""
         details.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}{whose}.")
-    details += filter(None, [rows.other_losers_sentence()])
-    winner = None if best is None else outcome.names[best]
-    return {"metric": HEADLINE, "winner": winner, "sentences": sentences, "details": details}
+    return {
+        "metric": HEADLINE,
+        "winner": None if best is None else outcome.names[best],
+        "sentences": list(filter(None, sentences)),
+        "details": list(filter(None, details)),
+    }
 
 
-def _split(every: Sequence[_Sentence]) -> tuple[list[str], list[str]]:
-    """The sentences of the finding, and the details. The earliest optional ones fill the places that are left."""
-    places_left = _USUAL_LENGTH - sum(each.is_needed for each in every)
-    sentences, details = list[str](), list[str]()
-    for each in every:
-        (sentences if each.is_needed or places_left > 0 else details).append(each.text)
-        places_left -= not each.is_needed
-    return sentences, details
-
-
-def _has_jobs(outcome: Outcome) -> bool:
-    return any(run.metric(HEADLINE) is not None for run in outcome.runs)
-
-
-def _verdict(outcome: Outcome, rows: RowChanges) -> Iterator[_Sentence]:
-    if outcome.goals:
-        yield from map(_Sentence, check_sentences(outcome, rows))
-    elif len(outcome.runs) > 1 and _has_jobs(outcome):
-        yield _Sentence(ranking_sentence(outcome, rows))
-
-
-def _what_changed(outcome: Outcome) -> Iterator[_Sentence]:
-    if not _has_jobs(outcome):
-        yield _Sentence("No job arrived.")
-        return
-    yield _Sentence(f"In this history, the mean time queued {_means(outcome)}.")
-    for index in outcome.changed_runs:
-        yield _Sentence(_opposite_maximum(outcome, index), is_needed=False)
-    yield _Sentence(lost_work_sentence(outcome))
+def _scope(outcome: Outcome) -> str:
+    """Say how much evidence the comparison has."""
+    first = outcome.runs[0]
+    jobs = counted(first.whole.metrics.get("jobs", 0), "job")
+    if not outcome.seed_count:
+        return f"{jobs}, replayed once."
+    days = f" over {counted(first.days, 'whole day')}" if first.days else ""
+    others = f"[other order|other orders] of the {outcome.resample}" if outcome.reorders else "resample"
+    return f"{jobs}{days}, also replayed in {counted(outcome.seed_count, others)}."
 
 
 def _means(outcome: Outcome) -> str:
@@ -130,31 +121,42 @@ def _opposite_maximum(outcome: Outcome, index: int) -> str:
     return f"Under {outcome.labels[index]}, the maximum moves the other way, {times}{scope}."
 
 
-def _who_loses(outcome: Outcome, rows: RowChanges) -> Iterator[_Sentence]:
-    stuck = filter(None, (unserved.newly_unserved_sentence(outcome, index) for index in outcome.changed_runs))
-    yield from (_Sentence(text, at < _MOST_RUNS_DISCUSSED) for at, text in enumerate(stuck))
-    yield _Sentence(rows.loser_sentence())
-    yield _Sentence(unserved.always_unserved_sentence(outcome))
-    yield _Sentence(unserved.newly_served_sentence(outcome))
-    yield _Sentence(rows.gainer_sentence(), is_needed=False)
+def _who_loses(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
+    newly_unserved = [unserved.newly_unserved_sentence(outcome, index) for index in outcome.changed_runs]
+    for of_runs in (newly_unserved, map(rows.loser_sentence, outcome.changed_runs)):
+        sentences = list(filter(None, of_runs))
+        yield from sentences[:MOST_RUNS_NAMED]
+        if more := len(sentences[MOST_RUNS_NAMED:]):
+            yield f"There are also such losers in {counted(more, 'more run')}."
+    yield unserved.always_unserved_sentence(outcome)
+    yield unserved.newly_served_sentence(outcome)
 
 
-def _other_days(outcome: Outcome) -> Iterator[_Sentence]:
-    if len(outcome.runs) < 2 or not _has_jobs(outcome):
+def _intervals(outcome: Outcome) -> Iterator[str]:
+    for index in outcome.changed_runs:
+        if (effect := outcome.effect(index, HEADLINE)) is not None:
+            other_days = "would agree" if effect["direction"] else "may differ" if effect["needs"] else "show no change"
+            subject = f"On the mean time queued under {outcome.labels[index]}"
+            yield f"{subject}, other days {other_days} ({evidence_text(effect)})."
+
+
+def _doubts(outcome: Outcome) -> Iterator[str]:
+    """Yield what limits the trust in the effects of the table, and what would help."""
+    if len(outcome.runs) < 2:
         return
     if not outcome.seed_count:
-        yield _Sentence(
-            "One replay cannot tell whether other days would agree. To find out, run compare on a trace with --seeds 8."
-        )
+        yield "One replay cannot tell whether other days would agree. To find out, compare a trace with --seeds 8."
         return
-    effects = {index: outcome.effect(index, HEADLINE) for index in outcome.changed_runs}
-    for at, (index, effect) in enumerate(effects.items()):
-        if effect is None:
-            clause = f"no resample has jobs under both {outcome.labels[index]} and {outcome.labels[0]}"
-        else:
-            clause = other_days_text(effect)
-        whose = f" under {outcome.labels[index]}" if len(outcome.runs) > 2 else ""
-        subject = f"for all jobs{whose}, " if whose or outcome.named_values else ""
-        yield _Sentence(as_sentence(subject + clause), at < _MOST_RUNS_DISCUSSED)
-    yield _Sentence(unserved.resamples_sentence(outcome), is_needed=False)
-    yield _Sentence(size_warning(filter(None, effects.values())))
+    effects = {outcome.labels[index]: outcome.effect(index, outcome.row_metric) for index in outcome.changed_runs}
+    by_remedy: dict[str, list[str]] = {}
+    for label, effect in effects.items():
+        remedy = (
+            f"no resample has jobs to compare with {outcome.labels[0]}"
+            if effect is None
+            else what_would_settle([effect])
+        )
+        by_remedy.setdefault(remedy, []).append(label)
+    for remedy in list(filter(None, by_remedy))[:MOST_RUNS_NAMED]:
+        yield f"Unclear for {named_runs(by_remedy[remedy])}: {remedy}."
+    yield unserved.resamples_sentence(outcome)
+    yield size_warning(filter(None, effects.values()))

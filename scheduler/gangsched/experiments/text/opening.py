@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from enum import Enum
 
 from gangsched.documents.columns import counted, listed
 from gangsched.experiments.judging.effects import NEGLIGIBLE_SECONDS
@@ -13,7 +14,7 @@ from gangsched.experiments.judging.metrics import HEADLINE, LOST_WORK, has_rows
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.text.lost_work import hours_text, more_lost
 from gangsched.experiments.text.tables import verdict_evidence
-from gangsched.experiments.text.wording import joined
+from gangsched.experiments.text.wording import MOST_RUNS_NAMED, joined, named_runs
 from gangsched.queue_check import Problem
 
 _LOSS_METRICS = (LOST_WORK, "gpu_lost")
@@ -95,13 +96,13 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
     cover, such as more lost GPU time. Another warns that the pass may be luck, if a goal is met on only a few of the
     random variations of the trace (``--seeds``).
     """
-    goals, harms = outcome.goals, []
+    goals, last, harms = outcome.goals, len(outcome.runs) - 1, []
     if not any(goal.needs_served_jobs for goal in goals):
-        harms += _unserved_harm(outcome)
+        harms += _unserved_harm(outcome, last)
     if not any(goal.metric in _LOSS_METRICS for goal in goals):
-        harms += _lost_work_harm(outcome)
+        harms += _lost_work_harm(outcome, last)
     if outcome.by is None or not any(has_rows(goal.metric) and goal.needs_served_jobs for goal in goals):
-        harms += _row_harm(outcome, rows)
+        harms += _row_harm(outcome, rows, last)
     text = f", but {joined(harms)}, which no goal limits" if harms else ""
     if lucky := list(filter(may_be_luck, outcome.verdicts)):
         least = min(lucky, key=lambda verdict: verdict["met_in"] / verdict["resamples"])
@@ -115,86 +116,87 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
 # --- without goals ----------------------------------------------------------------------------------------------------
 
 
-def ranking_sentence(outcome: Outcome, rows: RowChanges) -> str:
-    """Return a sentence that says in which of the compared runs jobs spend the least time queued, and how certain that
-    is.
+class _Result(Enum):
+    """What a run does against the baseline, in the order of the verdict. Each has a full and a short wording."""
+
+    CUTS_MOST = ("{clearly}cut{s} the mean time queued against {first}, more than the others",)
+    CUTS = "{clearly}cut{s} the mean time queued against {first}", "also {clearly}cut{s} it"
+    RAISES = "{clearly}raise{s} the mean time queued against {first}", "{clearly}raise{s} it"
+    UNCLEAR = "make{s} no clear difference to the mean time queued against {first}", "make{s} no clear difference to it"
+    SAME = "leave{s} the mean time queued about the same as under {first}", "leave{s} it about the same"
+    CUTS_BY_SERVING_FEWER = ("cut{s} the mean time queued against {first}, but serve{s} fewer jobs in the resamples",)
+    SERVES_MORE = ("serve{s} more jobs than {first}",)
+    SERVES_FEWER = ("serve{s} fewer jobs than {first}",)
+    UNKNOWN = ("cannot be compared with {first}",)
+
+
+def verdict_on_times(outcome: Outcome, rows: RowChanges) -> str:
+    """Say what each later run does to the mean time queued, against the first run.
+
+    Runs with the same result share a sentence. The sizes are left to the table.
     """
-    if len(outcome.runs) > 2:
-        return _of_many_runs(outcome)
-    first, label = outcome.labels
-    more_unserved = outcome.runs[1].whole.unserved - outcome.runs[0].whole.unserved
-    if more_unserved > 0:
-        return f"Under {label}, fewer jobs are served than under {first}."
-    harms = [*_unserved_harm(outcome), *_lost_work_harm(outcome), *_row_harm(outcome, rows)]
-    but = f", but under {label} {joined(harms)}" if harms else ""
-    if more_unserved < 0:
-        return f"Under {label}, more jobs are served than under {first}{but}."
-    if (direction := _direction(outcome)) is None:
-        return f"{_no_direction(outcome)}{but}."
-    opening, how = ("Jobs", "clearly spend") if outcome.seed_count else ("In this one run, jobs", "spend")
-    text = f"{opening} {how} {direction} time queued under {label} than under {first}"
-    return f"{text}{f', but {joined(harms)}' if harms and direction == 'less' else ''}."
+    results = {index: _result(outcome, index) for index in outcome.changed_runs}
+    cutting = [index for index, result in results.items() if result is _Result.CUTS]
+    if len(cutting) > 1 and (best := _best_of(outcome, cutting)) is not None:
+        results[best] = _Result.CUTS_MOST
+    alike: dict[tuple[_Result, str], list[str]] = {}
+    for index in sorted(results, key=lambda index: list(_Result).index(results[index])):
+        is_bad_news = results[index] in (_Result.RAISES, _Result.SERVES_FEWER, _Result.CUTS_BY_SERVING_FEWER)
+        but = "" if is_bad_news else _but(outcome, rows, index)
+        alike.setdefault((results[index], but), []).append(outcome.labels[index])
+    sentences = list[str]()
+    for (result, but), labels in alike.items():
+        wording = result.value[-1 if sentences else 0]
+        words = wording.format(
+            s="s" * (len(labels) == 1), clearly="clearly " * bool(outcome.seed_count), first=outcome.labels[0]
+        )
+        sentences.append(f"{named_runs(labels)} {words}{but}.")
+    return ("" if outcome.seed_count else "In this one replay, ") + " ".join(sentences)
 
 
-def _direction(outcome: Outcome) -> str | None:
-    """Return ``less`` or ``more`` if the mean time queued is lower or higher in the second run than in the first.
-
-    Returns None if the difference is negligible or unknown or, with ``--seeds``, is not statistically clear.
-    """
+def _best_of(outcome: Outcome, cutting: Sequence[int]) -> int | None:
+    """Return the index of the run that cuts the time most, if one stands out."""
     if outcome.seed_count:
-        return {None: None, 0: "more", 1: "less"}[outcome.best(HEADLINE)]
-    before, after = outcome.pair(1).values(HEADLINE)
-    if before is None or after is None or abs(after - before) <= NEGLIGIBLE_SECONDS:
-        return None
-    return "less" if after < before else "more"
+        return best if (best := outcome.best(HEADLINE)) in cutting else None
+    (least, best), (second, _), *_ = sorted((outcome.runs[index].metric(HEADLINE) or 0, index) for index in cutting)
+    return best if second - least > NEGLIGIBLE_SECONDS else None
 
 
-def _no_direction(outcome: Outcome) -> str:
-    runs = f"{outcome.labels[1]} and {outcome.labels[0]}"
-    if None in outcome.pair(1).values(HEADLINE):
-        return f"The time queued cannot be compared between {runs}"
-    if not outcome.seed_count:
-        return f"In this one run, the mean time queued is about the same under {runs}"
-    effect = outcome.effect(1, HEADLINE)
-    if effect is not None and effect["direction"]:
-        return f"There is no winner between {runs}, because the one with less time queued serves fewer jobs"
-    return f"There is no clear difference in time queued between {runs}"
-
-
-def _of_many_runs(outcome: Outcome) -> str:
-    """Return a sentence that names the run with the least time queued, for a comparison of three or more runs.
-
-    Only the runs with the fewest unserved jobs can win. A job is unserved if it fails, gets stuck or never starts.
-    """
+def _result(outcome: Outcome, index: int) -> _Result:
+    """Judge one run. Unserved jobs come first, because they skew the times."""
+    if more_unserved := outcome.runs[index].whole.unserved - outcome.runs[0].whole.unserved:
+        return _Result.SERVES_FEWER if more_unserved > 0 else _Result.SERVES_MORE
+    before, after = outcome.pair(index).values(HEADLINE)
+    if before is None or after is None:
+        return _Result.UNKNOWN
     if outcome.seed_count:
-        if (best := outcome.best(HEADLINE)) is None:
-            return f"None of these {len(outcome.runs):,} runs clearly has the least time queued."
-        return f"Jobs clearly spend the least time queued under {outcome.labels[best]}."
-    fewest_unserved = min(run.whole.unserved for run in outcome.runs)
-    means = {
-        label: mean
-        for label, run in zip(outcome.labels, outcome.runs, strict=True)
-        if run.whole.unserved == fewest_unserved and (mean := run.metric(HEADLINE)) is not None
-    }
-    least = [label for label, mean in means.items() if mean - min(means.values()) <= NEGLIGIBLE_SECONDS]
-    if len(least) in (0, len(outcome.runs)):
-        return f"In this one run, none of these {len(outcome.runs):,} has less time queued than the others."
-    among = ", among the runs that serve most jobs" * any(run.whole.unserved > fewest_unserved for run in outcome.runs)
-    return f"In this one run, jobs spend the least time queued under {listed(least)}{among}."
+        results = {"better": _Result.CUTS, "worse": _Result.RAISES, "other": _Result.CUTS_BY_SERVING_FEWER}
+        return results.get(outcome.clear_change(index, HEADLINE) or "", _Result.UNCLEAR)
+    if abs(after - before) <= NEGLIGIBLE_SECONDS:
+        return _Result.SAME
+    return _Result.CUTS if after < before else _Result.RAISES
 
 
-# --- the harm that the last run does, as a list of at most one clause -------------------------------------------------
+def _but(outcome: Outcome, rows: RowChanges, index: int) -> str:
+    """Return the end of a sentence that names the harm which a run does, or ''."""
+    harms = [*_unserved_harm(outcome, index), *_lost_work_harm(outcome, index), *_row_harm(outcome, rows, index)]
+    if harms and len(outcome.changed_runs) > MOST_RUNS_NAMED:  # or each run would need a sentence of its own
+        return ", but some jobs are worse off"
+    return f", but {joined(harms)}" if harms else ""
 
 
-def _unserved_harm(outcome: Outcome) -> list[str]:
-    count = outcome.pair(-1).newly_unserved
+# --- the harm that a run does, as a list of at most one clause --------------------------------------------------------
+
+
+def _unserved_harm(outcome: Outcome, index: int) -> list[str]:
+    count = outcome.pair(index).newly_unserved
     return [f"{counted(count, 'job')} {'is' if count == 1 else 'are'} no longer served"] if count else []
 
 
-def _lost_work_harm(outcome: Outcome) -> list[str]:
-    hours = more_lost(outcome, -1)
+def _lost_work_harm(outcome: Outcome, index: int) -> list[str]:
+    hours = more_lost(outcome, index)
     return [f"jobs lose {hours_text(hours)} more GPU hours of work"] if hours > 0 else []
 
 
-def _row_harm(outcome: Outcome, rows: RowChanges) -> list[str]:
-    return [f"some jobs of {outcome.row_name(each.value)} are queued longer" for each in rows.sure_losers[:1]]
+def _row_harm(outcome: Outcome, rows: RowChanges, index: int) -> list[str]:
+    return [f"some jobs of {outcome.row_name(each.value)} are queued longer" for each in rows.sure_losers(index)[:1]]

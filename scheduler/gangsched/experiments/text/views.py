@@ -5,28 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from textwrap import TextWrapper
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.documents import markdown
+from gangsched.documents.columns import columns, counted, shortened
 from gangsched.experiments.judging.outcome import Outcome
+from gangsched.experiments.text.finding import Words
+from gangsched.experiments.text.main_table import CLEAR, MainTable
 from gangsched.experiments.text.not_judged import HEADING
-from gangsched.experiments.text.tables import (
-    Cells,
-    Missed,
-    by_table,
-    cause_cells,
-    goal_lines,
-    in_blocks,
-    lost_work_table,
-    metric_cells,
-    queue_lines,
-    short_by_table,
-)
-from gangsched.replay.results.causes.text import LEGEND, SplitDocument
-from gangsched.replay.results.tables import Row
+from gangsched.experiments.text.tables import Cells, Missed, cause_cells, goal_lines, in_blocks, queue_lines
 from gangsched_framework.errors import on_one_line
 
-_SCREEN_LINES = 40
+_LONGEST_LINE = 100
+"""Sentences are hard to read in longer lines."""
+_SHORTEST_TITLE = 22
 _MOST_GAPS = 10
 _MOST_ROWS_OF_COMMENT = 25
 """A host refuses a comment above about 65,000 characters."""
@@ -35,52 +27,86 @@ _LONGEST_GAP = 1000
 
 @frozen(kw_only=True)
 class Shown:
-    """Holds everything that the text output and the Markdown output show about a comparison of replays.
+    """Holds what the terminal, a comment and the report show about a comparison.
 
-    ``causes`` has one item for each replay. The item splits the jobs' time queued by cause, and is None if the replay
-    did not record the causes.
+    ``matches`` say how near each run is to the recorded history. Only the first run, which is the setting of today,
+    should match it. ``difference`` is the first decision that differs.
     """
 
-    outcome: Outcome
-    finding: Sequence[str]
-    details: Sequence[str] = ()
-    recorded: Row | None
-    by_size: Sequence[Row]
-    causes: Sequence[SplitDocument | None]
-    matches: Sequence[str]
-    difference: Sequence[str]
-    not_judged: Sequence[str]
+    table: MainTable
+    words: Words
+    matches: Sequence[str] = ()
+    difference: Sequence[str] = ()
+    not_judged: Sequence[str] = ()
+
+
+def legend(table: MainTable, cells: Cells) -> list[str]:
+    """Return the sentences that explain the marks of a table, and count the rows that it leaves out."""
+    outcome, sentences = table.outcome, []
+    if any(cell.endswith(CLEAR) for row in cells[1:] for cell in row[1:]):
+        sentences.append(f"{CLEAR} Clearly differs from {outcome.labels[0]}, so other days would agree.")
+    headings = {cell.strip() for cell in cells[0]}
+    rows = len(outcome.named_values) - len(table.values())
+    runs = sum(label.strip() not in headings for label in outcome.labels)
+    if hidden := [counted(count, what) for count, what in ((rows, "row"), (runs, "run")) if count]:
+        sentences.append(f"Not shown: {' and '.join(hidden)}.")
+    return sentences
 
 
 def as_text(shown: Shown, width: int, *, wide: bool) -> str:
-    outcome = shown.outcome
-    parts = [_wrapped(shown.finding, width)]
-    parts.append(in_blocks(metric_cells(outcome, shown.recorded, shown.by_size, wide=wide), width))
-    if causes := cause_cells(outcome.labels, shown.causes):
-        parts.append(f"{_wrapped([f'{LEGEND}, by cause:'], width)}\n{in_blocks(causes, width)}")
-    hides_rows = False
-    if outcome.by is not None and outcome.values:
-        rows = by_table(outcome, None) if wide else short_by_table(outcome, width)
-        hides_rows = bool(rows.footnote) and not wide
-        for table in filter(None, [rows, lost_work_table(outcome, None) if wide else lost_work_table(outcome)]):
-            footnote = f"\n{table.footnote}; -o wide shows all" if table.footnote else ""
-            parts.append(f"{_wrapped([table.title], width)}\n{in_blocks(table.cells, width)}{footnote}")
-
-    def ending_with(goals: Iterable[str], facts: Iterable[str]) -> str:
-        ending = _wrapped([*goals, *queue_lines(outcome)], width), _wrapped(facts, width)
-        return "\n\n".join(filter(None, [*parts, *ending, not_judged_text(shown.not_judged, width, every=wide)]))
-
+    table = evolve(shown.table, wide=True, most_rows=None) if wide else shown.table
+    outcome, words, cells = table.outcome, shown.words, table.cells()
+    cells = _with_hanging_marks(cells)
+    if not wide:
+        cells = _narrowed(cells, outcome, width)
+    causes = cause_cells(outcome.labels, table.causes) if wide else []
     goals = list(goal_lines(outcome))
-    text = ending_with(goals, [*shown.details, *shown.matches, *shown.difference])
-    if not hides_rows or text.count("\n") < _SCREEN_LINES:
-        return text
-    # The table points to -o wide already, so the details wait there too. The verdict has stated a single goal.
-    return ending_with(goals if len(goals) > 1 else (), shown.matches)
+    if not wide:  # the verdict has the evidence for a single goal, and the table says which are met
+        goals = [line for line in goals if isinstance(line, Missed) and len(goals) > 1]
+    hints = " ".join([*legend(table, cells), *([] if wide else ["-o wide shows every figure."])])
+    notes = [hints, *goals, *queue_lines(outcome), *words.losers, *words.doubts]
+    line_length = min(width, _LONGEST_LINE)
+    parts = [
+        _wrapped([*words.verdict, words.scope], line_length),
+        in_blocks(cells, width),
+        in_blocks(causes, width) if causes else "",
+        _wrapped(notes, line_length),
+        _wrapped([*(shown.matches if wide else shown.matches[:1]), *shown.difference], width),
+        not_judged_text(shown.not_judged, width, every=wide),
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def _narrowed(cells: Cells, outcome: Outcome, width: int) -> Cells:
+    """Make the table fit ``width`` in one block, if that needs no more than shorter titles and fewer columns.
+
+    The count of jobs goes first. Goals judge only the last run, so then the runs between it and the first may go too.
+    """
+    every = list(range(len(cells[0])))
+    first_run = 2 if outcome.named_values else 1
+    without_jobs = [0, *every[first_run:]]
+    between = range(first_run + 1, first_run + len(outcome.runs) - 1) if outcome.goals else range(0)
+    least_room = min(_SHORTEST_TITLE, max(len(row[0]) for row in cells))
+    for kept in (every, without_jobs, [at for at in without_jobs if at not in between]):
+        figures = [[row[at] for at in kept[1:]] for row in cells]
+        room = width - max(map(len, columns([["", *row] for row in figures], right=range(len(kept))).split("\n")))
+        if room >= least_room:
+            return [[shortened(row[0], room), *own] for row, own in zip(cells, figures, strict=True)]
+    return cells
+
+
+def _with_hanging_marks(cells: Cells) -> Cells:
+    """Pad the other cells of a column that has a mark, so that the figures stay aligned."""
+    marked = {at for row in cells[1:] for at, cell in enumerate(row) if at and cell.endswith(CLEAR)}
+    return [
+        [f"{cell} " if at in marked and cell and not cell.endswith(CLEAR) else cell for at, cell in enumerate(row)]
+        for row in cells
+    ]
 
 
 def _wrapped(lines: Iterable[str], width: int, indent: str = "  ") -> str:
     wrapper = TextWrapper(width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
-    return "\n".join(wrapper.fill(on_one_line(line)) for line in lines)
+    return "\n".join(wrapper.fill(on_one_line(line)) for line in lines if line)
 
 
 def not_judged_text(texts: Sequence[str], width: int | None, *, every: bool = False) -> str:
@@ -94,29 +120,22 @@ def _first(texts: Sequence[str]) -> list[str]:
 
 
 def as_markdown(shown: Shown) -> str:
-    """Return a comparison of replays as Markdown.
-
-    The conclusion comes first, with its first sentence in bold. The table of results by queue comes next, because that
-    table shows whose jobs are affected. The overall metrics and the details follow.
-    """
-    outcome = shown.outcome
-    parts = [*map(markdown.bold, shown.finding[:1]), markdown.bullets(shown.finding[1:])]
-    if outcome.by is not None and outcome.values:
-        tables = by_table(outcome, _MOST_ROWS_OF_COMMENT), lost_work_table(outcome, _MOST_ROWS_OF_COMMENT)
-        for table in filter(None, tables):
-            parts += [_sentence(table.title), markdown_table(table.cells), _sentence(table.footnote)]
-    parts.append(markdown_table(metric_cells(outcome, shown.recorded, shown.by_size, wide=False)))
-    if causes := cause_cells(outcome.labels, shown.causes):
-        parts += [_sentence(f"{LEGEND}, by cause:"), markdown_table(causes)]
+    """Return a comparison as Markdown: the verdict in bold, the table, and then who loses and the causes."""
+    table = evolve(shown.table, most_rows=_MOST_ROWS_OF_COMMENT)
+    outcome, words, cells = table.outcome, shown.words, table.cells()
+    causes = cause_cells(outcome.labels, table.causes)
     goals = sorted(goal_lines(outcome), key=lambda line: not isinstance(line, Missed))
     problems = (line[:_LONGEST_GAP] for line in queue_lines(outcome))
-    match = shown.matches[:1]  # only the setting of today should match the history
-    parts.append(markdown.bullets([*goals, *problems, *shown.details, *match]))
-    return "\n\n".join(filter(None, [*parts, not_judged_markdown(shown.not_judged)]))
-
-
-def _sentence(text: str) -> str:
-    return markdown.text(text[:1].upper() + text[1:])
+    parts = [
+        *map(markdown.bold, words.verdict[:1]),
+        *map(markdown.text, [*words.verdict[1:], words.scope]),
+        markdown_table(cells),
+        markdown.text(" ".join(legend(table, cells))),
+        markdown.bullets([*goals, *problems, *words.losers, *words.doubts, *shown.matches[:1]]),
+        markdown_table(causes) if causes else "",
+        not_judged_markdown(shown.not_judged),
+    ]
+    return "\n\n".join(filter(None, parts))
 
 
 def markdown_table(cells: Cells, names: int = 1) -> str:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from gangsched.documents.columns import listed
+
 MOST_RUNS_NAMED = 4
 
 
@@ -11,6 +13,11 @@ def joined(items: Sequence[str]) -> str:
     """Join the items into an English list, such as ``a, b and c``."""
     *others, last = items
     return f"{', '.join(others)} and {last}" if others else last
+
+
+def named_runs(labels: Sequence[str]) -> str:
+    """Name a few runs, or name the first of many and count the others."""
+    return joined(labels) if len(labels) <= MOST_RUNS_NAMED else listed(labels)
 
 
 def as_sentence(clause: str) -> str:

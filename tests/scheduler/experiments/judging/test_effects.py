@@ -172,7 +172,7 @@ def test_a_metric_of_the_cluster_has_no_interval():
 def test_one_run_names_no_winner():
     result = compare(week(), "1x8gpu", policies=["strict-fifo", "sjf"], quiet=True)
     assert (result.finding["winner"], result.effects) == (None, [])
-    assert "In this one run" in repr(result)
+    assert "In this one replay" in repr(result)
 
 
 def test_a_sweep_of_two_single_runs_says_that_they_may_be_noise():
@@ -218,14 +218,14 @@ def test_the_words_for_an_effect(before, after, text, helps):
 
 def test_a_run_does_not_win_by_leaving_jobs_out():
     found = finding(outcome({"queued_mean": 100}, {"queued_mean": 10, "never_placed": 2}), None)
-    assert (found["winner"], found["sentences"][0]) == (None, "Under b, fewer jobs are served than under a.")
+    assert (found["winner"], found["sentences"][0]) == (None, "b serves fewer jobs than a.")
 
 
 def test_the_winner_beats_each_other_run_and_its_price_is_named():
     a, b, c = ({"queued_mean": mean, "queued_max": most} for mean, most in ((100, 200), (10, 400), (50, 200)))
     found = finding(outcome(a, b, c), None)
     price = "Under b, the maximum moves the other way, from 3m 20s to 6m 40s (100% more)."
-    assert (found["winner"], found["sentences"][2]) == ("b", price)
+    assert (found["winner"], found["details"]) == ("b", [price])
     assert finding(outcome(a, b, b), None)["winner"] is None
 
 

@@ -3,6 +3,7 @@
 import csv
 import html
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -168,22 +169,20 @@ def test_slowdown_counts_the_wait_of_a_job_without_a_duration():
 # --- the finding, and what was not judged -----------------------------------------------------------------------------
 
 
-def test_the_finding_names_the_rows_that_lose_and_gain_most():
-    loser, gainer = by_user([]).finding["sentences"][2:4]
-    assert loser.startswith("User nightly loses most under sjf: its mean time queued goes from 1h to 4h")
-    assert gainer == "User ads gains most under sjf: its mean time queued goes from 8h 59m to 1h 29m."
+def test_the_finding_names_the_row_that_loses_most():
+    assert by_user([]).finding["sentences"][2] == "Under sjf, user nightly loses most (p90: 1h to 4h)."
 
 
 def test_several_queues_are_named_without_being_asked_for():
     result = compare(NIGHTLY, "1x8gpu", policies=["fifo", "sjf"], columns="queue=user", quiet=True)
-    assert result.finding["sentences"][2].startswith("Queue nightly loses most")
+    assert result.finding["sentences"][2].startswith("Under sjf, queue nightly loses most")
     assert result.by == []
     assert "loses" not in compare(NIGHTLY, "1x8gpu", policies=["fifo", "sjf"], quiet=True).text()
 
 
 def test_a_loss_that_the_p90_hides_is_named():
     calm = [dict(submit=100_000 + 10 * at, duration=1, gpus=1, user="nightly") for at in range(20)]
-    assert "User nightly loses most under sjf: its mean" in by_user([], jobs=NIGHTLY + calm).finding["sentences"][2]
+    assert "user nightly loses most (max: 1h to 4h)" in by_user([], jobs=NIGHTLY + calm).finding["sentences"][2]
 
 
 def test_a_row_whose_jobs_never_start_is_no_gainer():
@@ -209,7 +208,7 @@ def test_what_was_not_judged_stands_under_the_verdict_and_fails_no_check():
     for output in ("table", "markdown"):
         result = gangsched(*line, "-o", output)
         verdict, _, under = " ".join(result.stdout.split()).partition("Not judged")
-        assert (result.exit_code, "is met" in verdict, gaps[2] in under) == (0, True, True)
+        assert (result.exit_code, "The check passes" in verdict, gaps[2] in under) == (0, True, True)
     swept = sweep("late.csv", "1x8gpu", policies=["fifo", "sjf"], lenient=True, until="1h", processes=1, quiet=True)
     assert swept.not_judged == gaps[:2]
     assert all("jobs that arrive after 1h are left out" in text for text in (swept.text(), swept.markdown()))
@@ -266,8 +265,8 @@ def test_200_queues_fit_one_screen(policies):
         lines = result.text(width).splitlines()
         assert len(lines) <= 40
         assert max(map(len, lines)) <= width
-        assert sum(line.startswith("team-") and "MISSED" in line for line in lines) == 10
-    assert result.text(wide=True).count("\nteam-") == 200
+        assert sum(line.startswith("  team-") and "MISSED" in line for line in lines) == 10
+    assert len(set(re.findall(r"^  (team-\d+)  ", result.text(wide=True), re.MULTILINE))) == 200
 
 
 def test_of_many_rows_those_that_change_most_are_shown():
@@ -275,7 +274,7 @@ def test_of_many_rows_those_that_change_most_are_shown():
         {"submit": at * 1000, "duration": 200 + at, "gpus": 8, "user": f"steady-{at}"} for at in range(60) for _ in "ab"
     ]
     helped = [{"submit": 10**5, "duration": duration, "gpus": 8, "user": "helped"} for duration in (900, 1)]
-    assert "\nhelped " in by_user([], jobs=[*steady, *helped]).text(120)
+    assert "\n  helped " in by_user([], jobs=[*steady, *helped]).text(120)
 
 
 def test_a_comment_for_a_pull_request_opens_with_the_missed_goal():
@@ -294,7 +293,7 @@ def test_the_report_opens_with_a_missed_goal_and_marks_only_a_clear_winner():
     result = compare(jobs, policies=["fifo+nodes=1x8gpu", "fifo+nodes=2x8gpu"], **asked)
     result.write_report("r.html")
     page = Path("r.html").read_text(encoding="utf-8")
-    assert all(text in page for text in (html.escape(result.finding["sentences"][0]), "<td>&lt;b&gt;team-1</td>"))
+    assert all(text in page for text in (html.escape(result.finding["sentences"][0]), "<td>  &lt;b&gt;team-1</td>"))
     assert page.index('<div class="missed">') < page.index("<h1>")
     marked = [row for row in page.split("<tr>") if "<mark>" in row]
     assert any("time queued, mean" in row for row in marked)

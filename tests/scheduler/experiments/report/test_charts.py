@@ -7,9 +7,11 @@ import numpy as np
 import pytest
 from matplotlib.colors import to_hex
 
+from gangsched import compare, replay_trace
 from gangsched.experiments.comparison import Comparison
 from gangsched.experiments.report import charts
 from gangsched.experiments.report.cause_chart import causes_over_time
+from gangsched.experiments.report.share_chart import POINTS, Shares, queue_shares
 from tests.scheduler.experiments.given_results import GPU, job, run, split, texts
 
 MINUTE, HOUR, DAY = 60, 3600, 86_400
@@ -177,18 +179,33 @@ def share(time, queue, allocated, deserved, resource=GPU):
     return dict(time=time, queue=queue, resource=resource, allocated=allocated, deserved=deserved)
 
 
-def test_each_queue_has_a_panel_with_what_it_held_and_what_it_deserved():
+def test_each_queue_has_a_panel_in_each_run_with_what_it_held_what_it_deserved_and_the_excess():
     shares = share(0, "a", 8, 4), share(0, "a", 99, 99, "pods"), share(240, "a", 2, 3), share(240, "b", 6, 5)
-    figure = charts.queue_shares([run("r", shares=shares, end=480), run("unmeasured")], ["a", "b", "c"], GPU, 60, 600)
-    assert places_of(figure) == ([(0, 0), (0, 1), (1, 0)], (2, 2))
-    curves = {
-        axes.get_title("left"): [(line.get_linestyle(), at(line, 2, 6, 9)) for line in axes.lines]
-        for axes in figure.axes
-    }
-    assert curves == {"a": [("-", [8, 2, 0]), (":", [4, 3, 0])], "b": [("-", [0, 6, 0]), (":", [0, 5, 0])], "c": []}
-    assert figure.axes[0].lines[0].get_xdata()[[0, -1]] == pytest.approx([1.045, 9.955])  # 100 intervals
-    assert {(axes.get_xlim(), axes.get_ylim()[0]) for axes in figure.axes} == {((1, 10), 0)}
-    assert (figure.get_supxlabel(), figure.get_supylabel()) == ("time (minutes)", GPU)
+    series = Shares.of([run("r", shares=shares, end=480), run("unmeasured")], ["a", "b"], GPU, 0, 600)
+    figure = queue_shares(series, {0: "first", 1: "second"})
+    assert places_of(figure) == ([(0, 0), (0, 1), (1, 0), (1, 1)], (2, 2))
+    assert [(axes.get_title("left"), len(axes.patches)) for axes in figure.axes] == [
+        ("a", 3),
+        ("a", 0),
+        ("b", 3),
+        ("b", 0),
+    ]
+    held, deserved, excess = (patch.get_data() for patch in figure.axes[0].patches)
+    at_times = [10, 60, 110]
+    drawn = held.values[at_times], deserved.values[at_times], (excess.values - excess.baseline)[at_times]
+    assert np.allclose(drawn, [[8, 2, 0], [4, 3, 0], [4, 0, 0]])
+    assert (texts(figure.texts), legend_of(figure)) == (
+        ["first", "second"],
+        ["GPUs held", "beyond deserved", "deserved"],
+    )
+    alone = queue_shares(series, {1: "second"}).axes[0]
+    assert (alone.get_xlim(), alone.get_ylim()) == ((0, 10), pytest.approx((0, 8.4)))  # the scale of the other run
+
+
+def test_a_shortfall_does_not_cancel_an_excess_in_the_same_interval():
+    own = run("r", shares=[share(0, "a", 8, 4), share(1, "a", 0, 4)], end=2)
+    first = [means[0] for means in Shares.of([own], ["a"], GPU, 0, 2 * POINTS).of_runs[0]["a"]]
+    assert first == pytest.approx([4, 4, 2])
 
 
 # --- the timeline -----------------------------------------------------------------------------------------------------
@@ -231,7 +248,7 @@ def test_a_job_waits_along_a_line_and_runs_along_a_bar_in_the_panel_of_each_run(
 
 
 def test_jobs_that_run_together_keep_their_own_rows():
-    own = run("a", job("x", 0, 0, 50), job("y", 0, 0, 60), job("z", 0, 1, 2))
+    own = run("a", job("x", 0, 0, 50), job("y", 0, 0, 60), job("z", 0, 1, 2), end=60)
     assert spans_of(charts.timeline([own], own.whole_rows).axes[0].collections[1]) == [
         (0, 0, 50),
         (1, 0, 60),
@@ -240,7 +257,7 @@ def test_jobs_that_run_together_keep_their_own_rows():
 
 
 def test_the_bar_of_an_evicted_job_has_a_gap_and_the_pods_of_a_gang_have_one_bar():
-    own = run("a", job("x", 0, 5, 90, pods=4))
+    own = run("a", job("x", 0, 5, 90, pods=4), end=90)
     for pod, (bound, ended) in zip(own.pods, [(5, 30), (10, 20), (30, 40), (60, 90)], strict=True):
         pod.update(bound=bound, finished=ended)
     assert spans_of(charts.timeline([own], own.whole_rows).axes[0].collections[1]) == [(0, 5, 40), (0, 60, 90)]
@@ -256,9 +273,43 @@ def test_the_bar_of_an_evicted_job_has_a_gap_and_the_pods_of_a_gang_have_one_bar
         pytest.param([job("x", 10, None)], 1, id="nothing starts"),
     ],
 )
-def test_one_long_job_does_not_squeeze_the_timeline(jobs, seconds):
-    own = run("a", *jobs)
-    assert charts.timeline([own], own.whole_rows).axes[0].get_xlim() == pytest.approx((0, 1.02 * seconds))
+def test_one_long_job_does_not_squeeze_the_timeline_of_some_jobs(jobs, seconds):
+    own = run("a", *jobs, job("not shown", 500, 500), end=600)
+    panel, whole = charts.timeline([own], own.whole_rows[:-1]).axes
+    assert (panel.get_xlim(), whole.get_xlim()) == (pytest.approx((0, 1.02 * seconds)), (0, 10))
+
+
+def test_the_timeline_of_all_jobs_lasts_as_long_as_the_replay():
+    own = run("a", job("x", 10, 10, 20), job("y", 10, 11, 110), end=110)
+    (panel,) = charts.timeline([own], own.whole_rows).axes
+    assert panel.get_xlim() == pytest.approx((0, 102))
+
+
+LOW = dict(name="low", submit=0, duration=100, gpus=4, priority=1)
+
+
+@pytest.mark.parametrize(
+    "jobs, options",
+    [
+        ([LOW, dict(submit=50, duration=9, gpus=8, priority=9)], dict(evicted="resume")),
+        ([LOW], dict(failures=[dict(node="a", down=50, up=60)])),
+    ],
+    ids=["an eviction that loses nothing", "an outage"],
+)
+def test_the_timeline_marks_a_stop_even_if_the_job_restarts_at_once(jobs, options):
+    nodes = [dict(name="a", gpus=8), dict(name="b", gpus=4)]
+    replay = replay_trace(jobs, nodes, retry="on-release", out="run", quiet=True, **options)
+    for source in (replay, "run"):
+        (panel,) = compare(runs=[source]).chart("timeline").axes
+        row = [label.startswith("low") for label in texts(panel.get_yticklabels())].index(True)
+        assert panel.lines[0].get_xydata().tolist() == [[50, row]]
+
+
+def test_the_strip_below_the_timeline_marks_the_evictions_of_the_other_jobs():
+    own = run("a", job("x", 0, 0, 10), job("late", 60, 60), end=120)
+    own.evictions = [dict(time=90, pod="late-0", id="late")]
+    panel, whole = charts.timeline([own], own.whole_rows[:1]).axes
+    assert (panel.lines[0].get_xydata().tolist(), whole.lines[0].get_xydata().tolist()) == ([], [[90, 0]])
 
 
 @pytest.mark.parametrize("count, grid, named", [(4, (2, 2), [0, 2]), (5, (2, 3), [0, 3])])
@@ -287,6 +338,8 @@ WITH_CAUSES = run("a", *QUEUES, causes=split(capacity=1))
         (charts.over_time, (LONG_NAMES, 0, 300)),
         (charts.gpu_time, (LONG_NAMES[:2],)),
         (charts.timeline, ([run("a", *ROWS)], run("a", *ROWS).whole_rows)),
+        (charts.timeline, ([run("a", *ROWS)], run("a", *ROWS).whole_rows[:3])),
+        (charts.time_in_line_cdf, (LONG_NAMES,)),
         (causes_over_time, ([WITH_CAUSES], ["a"], 0, 300)),
     ],
 )

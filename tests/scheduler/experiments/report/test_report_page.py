@@ -7,11 +7,16 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
+from attrs import evolve
 
 from gangsched import GangschedError, compare
 from gangsched.experiments.comparison import Comparison
 from gangsched.experiments.report import charts, page, page_details
+from gangsched.experiments.report.effect_chart import effect_chart, mark_of
 from gangsched.experiments.sweep_result import Sweep
+from gangsched.experiments.text.finding import Words
+from gangsched.experiments.text.main_table import MainTable
+from gangsched.experiments.text.views import Shown
 from tests.scheduler.experiments.given_results import GPU, figures, job, outcome, run, split
 
 
@@ -22,10 +27,9 @@ def lines_of(elements):
     return [html.unescape(line) for line in re.split(r"<[^>]*>|\n", text) if line]
 
 
-def opening(own, runs=None, **parts):
-    nothing = dict(breakdowns=[], by_size=[], recorded=None, recorded_waits=[], notes=[], command="")
-    parts = dict(finding=[], not_judged=[], warnings=[]) | nothing | parts
-    return page._opening(page.Report(runs=runs or [run(name) for name in own.names], outcome=own, **parts))
+def opening(own, runs=None, verdict=(), not_judged=(), warnings=()):
+    shown = Shown(table=MainTable(outcome=own), words=Words(verdict), not_judged=not_judged)
+    return page._opening(page.Report(runs=runs or [run(name) for name in own.names], shown=shown, warnings=warnings))
 
 
 def queue(deserved, allocated=0, wait=None, resource=GPU):
@@ -39,51 +43,32 @@ def shares_of(*resources):
 
 # --- the first screen -------------------------------------------------------------------------------------------------
 
-UNCHANGED = "The figures are those of the unchanged trace."
-GREEN = f"{UNCHANGED} A run that is marked green is clearly the best, and would be on other days like these."
-OF_TWO = "Do jobs spend less time queued under b than under a?"
-OF_THREE = "Under which of these 3 settings do jobs spend the least time queued?"
+OF_THREE = "Do jobs spend less time queued under b or c than under a?"
 
 
 @pytest.mark.parametrize(
-    "means, seeds, question, cells, note",
+    "runs, verdict, question, answer",
     [
-        ([9], 0, "How long are jobs queued under a, and why?", "9s", []),
-        ([9, 1], 0, OF_TWO, "9s|1s", []),
-        ([9, 9], 2, OF_TWO, "9s|9s", [UNCHANGED]),
-        ([9, 1, 1], 0, OF_THREE, "9s|1s|1s", []),
-        ([9, 1, 1], 1, OF_THREE, "9s|1s|1s", [UNCHANGED]),
-        ([9, 1, 9], 2, OF_THREE, "9s|*1s*|9s", [GREEN]),
+        (1, [], "How long are jobs queued under a, and why?", "The mean time queued is 9s."),
+        (2, ["Yes."], "Do jobs spend less time queued under b than under a?", "Yes."),
+        (3, ["Yes."], OF_THREE, "Yes."),
+        (4, ["Yes."], "Do jobs spend less time queued under any of 3 other settings than under a?", "Yes."),
     ],
 )
-def test_the_first_screen_asks_a_question_and_says_how_sure_the_answer_is(means, seeds, question, cells, note):
-    own = outcome(*(figures(queued_mean=mean) for mean in means), seeds=seeds)
-    title, heading, _, *rest = lines_of(opening(own, finding=["The finding."]))
-    assert title == heading == question
-    assert [line for line in rest if not line.startswith(("|", "jobs|"))] == [
-        "The finding.",
-        f"time queued, mean|{cells}",
-        *note,
-    ]
+def test_the_first_screen_asks_a_question_and_answers_it(runs, verdict, question, answer):
+    own = outcome(*[figures(queued_mean=9)] * runs)
+    assert lines_of(opening(own, verdict=verdict)) == [question, question, "The jobs.", answer]
 
 
 def test_a_failed_check_stands_above_the_question_and_all_but_two_warnings_are_folded_away():
-    own = outcome(figures(), figures(), figures(), require=["jobs<=1", "jobs<=0"])
-    runs = [run("a", causes=split(capacity=1, order=3)), run("b", causes=split(order=0)), run("c")]
-    parts = dict(
-        finding=["It FAILS.", "<b>old"], recorded={"jobs": 2}, not_judged=["a gap"], warnings=["one", "two", "three"]
-    )
-    assert lines_of(opening(own, runs, **parts)) == [
+    own = outcome(figures(), figures(), figures(), require="jobs<=0")
+    parts = dict(verdict=["It FAILS.", "<b>old"], not_judged=["a gap"], warnings=["one", "two", "three"])
+    assert lines_of(opening(own, **parts)) == [
         OF_THREE,
         "It FAILS.",
         OF_THREE,
         "The jobs.",
         "<b>old",
-        "|a|b|c|recorded",
-        "jobs|1|1|*1*|2",
-        "main cause of time queued|order, 75%|-|-|-",
-        "Goal jobs<=1 is met under c: 1.",
-        "*Goal jobs<=0 is MISSED under c: 1.*",
         "Not judged: a gap.",
         "Warning: one.",
         "More warnings: 2",
@@ -123,47 +108,40 @@ def test_runs_on_different_clusters_have_a_line_for_each():
     assert setting_line(*runs) == "a, c: The jobs, replayed on old. // b: The jobs, replayed on new."
 
 
-# --- queues -----------------------------------------------------------------------------------------------------------
+# --- the effects ------------------------------------------------------------------------------------------------------
 
 
-def queues(count):
-    return figures(by={f"q{at}": dict(queued_p90=at) for at in range(count)})
+def test_each_later_run_has_a_panel_with_the_effects_on_all_jobs_the_queues_fairness_and_lost_work():
+    def one(mean, of_x, excess, lost):
+        queues = {"x": dict(queued_mean=of_x), "y": dict(queued_mean=10)}
+        return figures(queued_mean=mean, excess_gpu_seconds=excess, lost_gpu_hours=lost, by=queues)
+
+    own = outcome(one(100, 10, 80, 0), one(50, 40, 20, 3), one(100, 10, 80, 0), seeds=2)
+    heading, _, panels = effect_chart(MainTable(outcome=own))
+    rows = re.findall(r'<tr class="(\w+).*?<td>(.*?)</td>.*?(?:<circle cx|<text x)="(.*?)%".*?<td>(.*?)</td>', panels)
+    assert (heading, re.findall('aria-label="(.)"', panels)) == ("<h2>Changes against a</h2>", ["b", "c"])
+    assert rows[:6] == [
+        ("better", "time queued, mean", "27.0", "-50%"),
+        ("worse", "queue x", "96.0", "+300%"),
+        ("unclear", "queue y", "50.0", "0%"),
+        ("better", "unfairness: GPU time beyond deserved", "15.5", "-75%"),
+        ("worse", "GPU hours lost", "96.0", "+3.00"),
+        ("unclear", "time queued, mean", "50.0", "0%"),
+    ]
 
 
-@pytest.mark.parametrize(
-    "by, runs, has_causes, lines",
-    [
-        ("queue", 1, False, ["Queues", "Time queued, p90, by queue.", "QUEUE|JOBS|a", "q0|1|0s", "q1|1|1s"]),
-        ("team", 2, True, ["By team", "Time queued, p90, by team.", "TEAM|JOBS|a|b", "q0|1|0s|0s", "q1|1|1s|1s"]),
-        (
-            "queue",
-            1,
-            True,
-            ["Queues", "Time queued, p90, by queue.", "QUEUE|JOBS|a|MAIN CAUSE", "q0|1|0s|-", "q1|1|1s|order, 100%"],
-        ),
-    ],
-)
-def test_only_the_rows_of_queues_have_a_main_cause(by, runs, has_causes, lines):
-    last = run("", causes_by_queue={"q1": split(order=1)} if has_causes else {})
-    assert lines_of(page._breakdown(outcome(*[queues(2)] * runs, by=by), [last] * runs, 99)) == lines
+@pytest.mark.parametrize("after, kind, interval", [(50, "ratio", (-0.5, -0.2)), (0, "difference", (-1, -0.2))])
+def test_an_interval_is_drawn_as_a_part_of_the_baselines_value(after, kind, interval):
+    first, second = figures(queued_mean=100), figures(queued_mean=after)
+    own = evolve(outcome(first, second), resamples=[[first] * 2, [figures(queued_mean=80)] * 2])
+    assert own.effect(1, "queued_mean")["kind"] == kind
+    assert mark_of(own, 1, "queued_mean", None).interval == pytest.approx(interval)
+    low, high = (f"{50 + 46 * end / abs(interval[0]):.1f}%" for end in interval)
+    assert f'<line x1="{low}" x2="{high}"' in "".join(effect_chart(MainTable(outcome=own)))
 
 
-@pytest.mark.parametrize(
-    "runs, require, has_causes, ending",
-    [
-        (1, (), True, "These 8 of 10 wait longest."),
-        (2, (), False, "These 8 of 10 change most."),
-        (2, (), True, "The main cause is the one under b. These 8 of 10 change most."),
-        (1, "queued_p90<=1h", False, "These 8 of 10 miss a goal or change most."),
-    ],
-)
-def test_eight_rows_are_shown_and_the_rest_is_folded_away(runs, require, has_causes, ending):
-    every = [*[run("")] * (runs - 1), run("", causes_by_queue={"q1": split(order=1)} if has_causes else {})]
-    _, text, *lines = lines_of(page._breakdown(outcome(*[queues(10)] * runs, by="queue", require=require), every, 9))
-    assert text == f"Time queued, p90, by queue. {ending}"
-    longest = [f"q{at}" for at in range(9, 0, -1)]
-    first_cells = ["QUEUE", *longest[:8], "All 10 rows", "QUEUE", *longest, "not shown: 1 row"]
-    assert [line.partition("|")[0] for line in lines] == first_cells
+def test_one_run_has_no_effects():
+    assert list(effect_chart(MainTable(outcome=outcome(figures(queued_mean=1))))) == []
 
 
 # --- the time shown ---------------------------------------------------------------------------------------------------
@@ -172,16 +150,13 @@ def test_eight_rows_are_shown_and_the_rest_is_folded_away(runs, require, has_cau
 @pytest.mark.parametrize(
     "jobs, end, shown",
     [
-        pytest.param([job("x", 100, 200), job("y", 150, None)], 900, (100, 210), id="the last start"),
-        pytest.param([job("x", 0, 0), job("y", 0.5, None)], 900, (0, 0.55), id="the last arrival"),
-        pytest.param([job("x", 100, 200)], 205, (100, 205), id="the end"),
-        pytest.param([job("x", 100, 100)], 900, (0, 900), id="everything at once"),
+        pytest.param([job("x", 100, 200), job("y", 150, None)], 900, (100, 900), id="long after the last start"),
         pytest.param([job("x", 100, None), job("y", 200, None)], 100, (0, 100), id="no time after the first arrival"),
         pytest.param([], 900, (0, 900), id="no job"),
         pytest.param([], 0, (0, 1), id="no time"),
     ],
 )
-def test_the_charts_run_from_the_first_arrival_to_shortly_after(jobs, end, shown):
+def test_the_charts_run_from_the_first_arrival_to_the_end_of_the_replay(jobs, end, shown):
     assert page.time_shown([run("empty", end=0), run("a", *jobs, end=end)]) == pytest.approx(shown)
 
 
@@ -219,16 +194,15 @@ def test_the_shares_are_drawn_in_the_resource_that_the_jobs_compete_for(resource
         "large": queue(2, resource=drawn),
     }
     own = run("a", job("x", 0, 0, gpus=int(not on_cpus), cpus=1), shares=shares_of(*resources), queues=sizes)
-    _, _, names, resource, *_ = page_details.every_chart([own], ["a"], [], [], 0, 1)["queues"]
-    assert (names, resource) == (["large", "small", "other"], drawn)
+    _, shares, _ = page_details.every_chart([own], ["a"], [], [], 0, 1)["queues"]
+    assert (shares.queues, shares.resource) == (["large", "small", "other"], drawn)
 
 
-def test_no_queue_is_said_to_be_left_out_if_all_are_drawn():
-    own = run("a", shares=shares_of(GPU), queues={"a": queue(1)})
-    assert (
-        lines_of(page_details._queues([own], 0, 1))[1]
-        == "A solid line shows what a queue held, and a dotted line what it deserved."
-    )
+@pytest.mark.parametrize("count, ending", [(6, "the fairer the run."), (7, "These are the 6 largest of 7 queues.")])
+def test_the_shares_say_if_queues_are_left_out(count, ending, monkeypatch):
+    monkeypatch.setattr(charts, "svg", lambda *_: "")
+    own = run("a", shares=shares_of(GPU), queues={name: queue(1) for name in "abcdefg"[:count]})
+    assert lines_of(page_details.shares([own], ["a"], 0, 1))[1].endswith(ending)
 
 
 @pytest.mark.parametrize("known", [dict(shares=shares_of(GPU)), dict(queues={"a": queue(1)})])
@@ -249,7 +223,6 @@ def sections_of(result, *command):
 
 
 def test_the_details_of_a_report(monkeypatch):
-    monkeypatch.setattr(charts, "MOST_QUEUES", 1)
     monkeypatch.setattr(charts, "MOST_JOBS", 2)
     jobs = job("x", 0, 0, 100), job("y", 60, 600, 900), job("z", 90, None, pods=2, gpus=16, why="too large")
     full = run(
@@ -269,25 +242,30 @@ def test_the_details_of_a_report(monkeypatch):
         drawn
         == [title for title in sections if title in drawn]
         == [
+            "What each queue held and deserved",
+            "How long jobs are queued",
             "Why jobs are queued",
-            "Time queued",
             "Waiting time",
             "Waiting by gang size",
             "Utilisation and backlog",
             "Where the GPU time went",
             "Timeline of jobs",
-            "Allocated against deserved",
         ]
     )
-    assert sections["Why jobs are queued"] == [
-        "job hours queued (idle GPU hours that those jobs wanted)|full|bare",
-        "capacity: too little is free in total|1.0 (2.0)|-",
-        "of_a_later_release|2.0 (4.0)|-",
-        "Not every run has recorded its causes. Replay it with --causes, or with causes=True.",
-        "Each point is the mean over 2s. In the last row, a paler node is less in use, and nodes that never had a pod "
-        "are left out. No job starts after the time shown; the replay ends at 15m.",
+    assert list(sections)[:6] == ["Changes against full", *drawn[:2], "Figures", drawn[2], "Details"]
+    assert sections[drawn[0]][0].endswith("No shares were recorded under bare.")
+    assert sections["Why jobs are queued"][:4] == [
+        "BY CAUSE|full|bare",
+        "job hours queued|3.0|-",
+        "  capacity: too little is free in total|1.0|-",
+        "  of_a_later_release|2.0|-",
     ]
-    assert sections["Every metric"][-2:] == [
+    assert sections["Why jobs are queued"][-2:] == [
+        "Not every run has recorded its causes. Replay it with --causes, or with causes=True.",
+        "Each point is the mean over 3s. In the last row, a paler node is less in use, and nodes that never had a pod "
+        "are left out.",
+    ]
+    assert sections["Every figure"][-2:] == [
         "mean wait, 9-16 GPUs (n=1)|- (1 never)|-",
         "First difference, after 10m: pod y-0 of job y //   full binds it to n1 at 600 s //   bare does not bind it",
     ]
@@ -302,14 +280,9 @@ def test_the_details_of_a_report(monkeypatch):
         "bare",
         "No job waited.",
     ]
-    assert sections["Timeline of jobs"] == [
-        "A job waits along the thin line and runs along the bar. "
-        "Of 3 jobs, these 2 arrived around the longest wait under full."
-    ]
-    assert sections["Allocated against deserved"] == [
-        "A solid line shows what a queue held, and a dotted line what it deserved. "
-        "The 1 largest of 2 queues are drawn.",
-        "Each cell shows means over the whole run, as allocated / deserved (wait).",
+    assert "Of 3 jobs, these 2 arrived around the longest wait under full." in sections["Timeline of jobs"][0]
+    assert sections["Mean shares of the queues"] == [
+        "Each cell shows means over the whole run, as held / deserved (wait).",
         "queue|full|bare",
         "a|4.2 / 6.0 (1m 30s)|-",
         "idle|0.0 / 0.0 (-)|-",
@@ -324,13 +297,13 @@ def test_the_details_of_a_report(monkeypatch):
 
 def test_a_report_leaves_out_what_its_runs_do_not_have():
     sections, _ = sections_of(Comparison([run("a", job("x", 0, 0, gpus=0), causes={}, shares=shares_of(GPU))]))
-    assert {"Queues", "Causes by queue", "Where the GPU time went"}.isdisjoint(sections)
+    assert {"What each queue held and deserved", "Causes by queue", "Where the GPU time went"}.isdisjoint(sections)
     assert sections["Why jobs are queued"] == [
         "Each point is the mean over 1s. In the last row, a paler node is less in use, and nodes that never had a pod "
         "are left out."
     ]
-    assert sections["Timeline of jobs"] == ["A job waits along the thin line and runs along the bar."]
-    assert sections["Allocated against deserved"] == ["These runs did not record the shares of queues."]
+    assert "strip" not in sections["Timeline of jobs"][0]
+    assert sections["Mean shares of the queues"] == ["These runs did not record the shares of queues."]
     assert "<pre></pre>" not in Path("r.html").read_text(encoding="utf-8")
 
 

@@ -1,5 +1,6 @@
 """A CPU cluster's log with recorded waits: the table, the report, sweeps and resampling."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -38,8 +39,7 @@ def test_a_few_gpu_jobs_leave_the_classes_in_cpus():
     result = compare([dict(submit=0, duration=1, cpu=2, gpus=int(at == 0)) for at in range(11)], "1x1gpu")
     assert [(row["unit"], row["size"]) for row in result.by_size] == [("cpus", "2")]
     assert result.table[0]["wait_mean_1_gpus"] == 0
-    result.write_report("r.html")
-    assert ">cpu</text>" in Path("r.html").read_text(encoding="utf-8")
+    assert result.chart("queues").legends[0].get_texts()[0].get_text() == "cpu held"
 
 
 def test_a_sweep_shows_the_resource_that_the_jobs_ask_for(result):
@@ -51,8 +51,8 @@ def test_a_sweep_shows_the_resource_that_the_jobs_ask_for(result):
 def test_the_report_opens_with_its_finding_and_marks_no_winner_of_one_run(result):
     result.write_report("r.html")
     page = Path("r.html").read_text(encoding="utf-8")
-    assert '"finding"><p>In this one run, jobs spend more time queued under strict-fifo than under easy.' in page
-    assert "The trace recorded a mean wait of 1m 50s." in page
+    assert '"finding"><p>In this one replay, strict-fifo raises the mean time queued against easy.' in page
+    assert re.search("<td>wait, mean</td>.*<td>1m 50s</td></tr>", page)  # as the trace recorded it
     assert "<td>wait, max</td><td>1m 40s</td><td>3m 10s</td><td>3m 30s</td>" in page
     assert "<td>CPU utilisation</td><td>78.1%</td><td>62.5%</td>" in page
     assert "<td>evictions</td><td>0</td>" in page

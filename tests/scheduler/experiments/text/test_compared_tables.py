@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gangsched import GangschedError, InputError, compare, replay_trace
+from gangsched import GangschedError, InputError, compare, replay_trace, sweep
 from gangsched.experiments.comparison import Comparison
 from gangsched.experiments.judging.days import Days
 from gangsched.experiments.judging.metrics import shown
@@ -310,6 +310,14 @@ def test_seeds_on_enough_days_reorder_them_unless_another_resample_is_asked_for(
         ]
 
 
+@pytest.mark.parametrize("is_terminal, counts", [(False, [3, 6, 8]), (True, [1, 2, 3, 4, 5, 6, 7, 8])])
+@pytest.mark.parametrize("experiment, seeds", [(compare, 7), (sweep, 8)])
+def test_only_a_terminal_gets_a_line_for_each_run(experiment, seeds, is_terminal, counts, capsys, monkeypatch):
+    monkeypatch.setattr("sys.stderr.isatty", lambda: is_terminal)
+    experiment(TWO, "1x8gpu", policies=["fifo"], seeds=seeds, resample="chance", processes=1)
+    assert list(map(int, re.findall(r"^\[(\d+)/8\]", capsys.readouterr().err, re.MULTILINE))) == counts
+
+
 def test_a_warning_that_only_resamples_give_is_said_once(monkeypatch):
     def with_warnings(*, options, on_note, **keywords):
         on_note(f"warning: {options.seed or 0},000 jobs are odd")
@@ -357,20 +365,12 @@ def report(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "queues, by, headings",
-    [
-        ("a", None, []),
-        ("ab", None, ["Queues"]),
-        ("a", "queue", ["Queues"]),
-        ("ab", "queue", ["Queues"]),
-        ("a", "gpus", ["By gpus"]),
-        ("ab", "gpus", ["By gpus", "Queues"]),
-        ("", "gpus", []),
-    ],
+    "queues, by, columns",
+    [("a", None, []), ("ab", None, ["queue"]), ("a", "queue", ["queue"]), ("ab", "gpus", ["gpus"]), ("", "gpus", [])],
 )
-def test_a_report_has_the_rows_that_were_asked_for_and_those_of_several_queues(report, queues, by, headings):
+def test_a_report_has_the_rows_that_were_asked_for_or_else_those_of_several_queues(report, queues, by, columns):
     page = report(Comparison([run("run", *(job(name, 0, 0, queue=name) for name in queues))], by=by))
-    assert re.findall("<h2>(.*?)</h2>", page)[:-2] == headings
+    assert re.findall("time queued, mean, by (.*?)<", page.partition("<details>")[0]) == columns
 
 
 def test_a_report_gives_each_warning_once(report):

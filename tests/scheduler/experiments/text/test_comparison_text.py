@@ -1,20 +1,19 @@
 """The tables of a comparison, and how they stand in a terminal and in a comment."""
 
 import pytest
+from attrs import evolve
 
 from gangsched.experiments.judging.sizes import size_unit, waits_by_size
-from gangsched.experiments.text.tables import (
-    Best,
-    Missed,
-    by_table,
-    cause_cells,
-    goal_lines,
-    in_blocks,
-    metric_cells,
-    short_by_table,
-)
+from gangsched.experiments.text.effect_text import signed_range
+from gangsched.experiments.text.finding import Words
+from gangsched.experiments.text.main_table import MainTable
+from gangsched.experiments.text.tables import Best, Missed, Worse, cause_cells, goal_lines, in_blocks
 from gangsched.experiments.text.views import Shown, as_markdown, as_text, not_judged_markdown, not_judged_text
 from tests.scheduler.experiments.given_results import figures, job, outcome, split
+
+
+def cells_of(own, **more):
+    return MainTable(outcome=own, **more).cells()
 
 
 def marked(cells, kind):
@@ -22,84 +21,119 @@ def marked(cells, kind):
 
 
 def teams(**seconds):
-    return figures(by={team: dict(queued_p90=each) for team, each in seconds.items()})
+    return figures(by={team: dict(queued_mean=each, queued_p90=each) for team, each in seconds.items()})
 
 
 # --- metrics ----------------------------------------------------------------------------------------------------------
 
 EVERY_KIND = dict(wait_max=1, wait_mean=1, cost_per_day=0, node_hours=1, queued_p50=1, queued_mean=1, evictions=0)
+FAIRNESS = "unfairness: GPU time beyond deserved"
+GPU_USE, CPU_USE = (f"{resource}_utilisation_until_last_arrival" for resource in ("gpu", "cpu"))
 
 
 @pytest.mark.parametrize(
-    "metrics, require, titles",
+    "before, after, titles",
     [
-        (EVERY_KIND, (), ["time queued, mean", "node hours", "wait, mean"]),
-        (dict(wait_max=1, evictions=0), ["wait_max<=1", "evictions<=0"], ["evictions", "wait, max"]),
-        (dict(wait_mean=1, cost_per_day=2, evictions=1), (), ["evictions", "cost per day", "wait, mean"]),
-        (dict(goodput=0.5, gpu_held=0, gpu_lost=0), (), []),
-        (dict(goodput=0.5, gpu_held=0.1, gpu_lost=0), (), ["goodput"]),
-        (dict(goodput=0.5, gpu_held=0, gpu_lost=0.1), (), ["goodput"]),
-        (
-            dict(cpu_utilisation_until_last_arrival=0.5, gpu_utilisation_until_last_arrival=0.1),
-            (),
-            ["CPU utilisation to last arrival"],
-        ),
-        (
-            dict(cpu_utilisation_until_last_arrival=0, gpu_utilisation_until_last_arrival=0.1),
-            (),
-            ["GPU utilisation to last arrival"],
-        ),
+        (EVERY_KIND, EVERY_KIND, []),
+        (dict(queued_p90=5, queued_max=5), dict(queued_p90=5, queued_max=9), ["time queued, max"]),
+        (dict(node_hours=1000), dict(node_hours=1005), []),
+        (dict(node_hours=1000), dict(node_hours=1020), ["node hours"]),
+        (dict(jobs=1000), dict(jobs=1001), ["jobs"]),
+        (dict(queued_mean=1, wait_mean=1), dict(queued_mean=9, wait_mean=9), []),
+        (dict(queued_mean=1, wait_mean=1), dict(queued_mean=9, wait_mean=1), ["wait, mean"]),
+        (dict(queued_mean=1, completion_mean=11), dict(queued_mean=9, completion_mean=19), []),
+        (dict(queued_mean=1, completion_mean=11), dict(queued_mean=9, completion_mean=15), ["completion, mean"]),
+        (dict(evictions=0, cost_per_day=2), dict(evictions=1, cost_per_day=2), ["evictions", "cost per day"]),
+        (dict(lost_gpu_hours=2), dict(lost_gpu_hours=2), ["GPU hours lost"]),
+        (dict(lost_gpu_hours=0), dict(lost_gpu_hours=0), []),
+        (dict(excess_gpu_seconds=0), dict(excess_gpu_seconds=0), []),
+        (dict(excess_gpu_seconds=0, jain_share=1), dict(excess_gpu_seconds=9, jain_share=0.5), [FAIRNESS]),
+        (dict(goodput=0.4), dict(goodput=0.5, gpu_held=0), []),
+        (dict(goodput=0.4), dict(goodput=0.5, gpu_held=0.1), ["goodput"]),
+        ({}, {CPU_USE: 0.5, GPU_USE: 0.1}, ["CPU utilisation to last arrival"]),
+        ({}, {CPU_USE: 0, GPU_USE: 0.1}, ["GPU utilisation to last arrival"]),
     ],
 )
-def test_the_short_table_has_the_main_metrics_those_of_the_goals_and_what_went_wrong(metrics, require, titles):
-    cells = metric_cells(outcome(figures(), figures(**metrics), require=require), None, [], wide=False)
-    assert [row[0] for row in cells] == ["", "jobs", *titles]
+def test_the_short_table_leaves_out_what_is_equal_or_follows_from_the_time_queued(before, after, titles):
+    cells = cells_of(outcome(figures(**before), figures(**after)))
+    assert [row[0] for row in cells[2:] if row[0] != "  change"] == titles
 
 
-def test_the_wide_table_has_counts_first_then_time_in_line_and_its_cost_and_the_sizes_last():
+def test_several_queues_have_a_row_for_fairness_even_if_it_is_perfect():
+    fair = figures(excess_gpu_seconds=0, by={"x": {}, "y": {}})
+    assert cells_of(outcome(fair, fair))[-1] == [FAIRNESS, "", "0s", "0s"]
+
+
+def test_the_wide_table_has_every_metric_and_the_sizes_last():
     sizes = {"wait_mean_1_gpus": 60, "wait_mean_3-4_gpus": None, "never_placed_3-4_gpus": 1200}
     by_size = [dict(unit="gpus", size=size, jobs=jobs) for size, jobs in (("1", 1000), ("3-4", 5), ("3-4", 6))]
     own = outcome(figures(**EVERY_KIND, **sizes, jobs_stopped=2))
-    assert metric_cells(own, {"jobs": 7, "wait_mean_3-4_gpus": 5}, by_size, wide=True) == [
+    assert cells_of(own, recorded={"jobs": 7, "wait_mean_3-4_gpus": 5}, by_size=by_size, wide=True) == [
         ["", "a", "recorded"],
+        ["time queued, mean", "1s", ""],
         ["jobs", "1", "7"],
-        ["never placed", "0", "-"],
-        ["evictions", "0", "-"],
-        ["stopped by outages", "2", "-"],
-        ["time queued, mean", "1s", "-"],
-        ["time queued, p50", "1s", "-"],
-        ["node hours", "1.00", "-"],
-        ["cost per day", "0.00", "-"],
-        ["wait, mean", "1s", "-"],
-        ["wait, max", "1s", "-"],
+        ["time queued, p50", "1s", ""],
+        ["never placed", "0", ""],
+        ["evictions", "0", ""],
+        ["stopped by outages", "2", ""],
+        ["wait, mean", "1s", ""],
+        ["wait, max", "1s", ""],
+        ["node hours", "1.00", ""],
+        ["cost per day", "0.00", ""],
         ["mean wait, 1 GPU (n=1,000)", "1m", "-"],
         ["mean wait, 3-4 GPUs", "- (1,200 never)", "5s"],
     ]
-    assert not any("GPU" in row[0] for row in metric_cells(own, None, by_size, wide=False))
+    assert not any("GPU" in row[0] for row in cells_of(own, by_size=by_size))
 
 
-def test_the_clearly_best_cell_is_marked_and_so_is_that_of_a_missed_goal_of_the_last_run():
-    runs = [figures(queued_mean=mean, wait_mean=mean // 5, queued_max=9) for mean in (100, 10, 50)]
-    own = outcome(*runs, seeds=2, require=["wait_mean<=5", "queued_max<=9"])
-    cells = metric_cells(own, {"wait_mean": 1}, [], wide=False)
-    assert (marked(cells, Best), marked(cells, Missed)) == (
-        [("time queued, mean", 2), ("wait, mean", 2)],
-        [("wait, mean", 3)],
-    )
-    assert cells[-1] == ["wait, mean", "20s", "2s", "10s", "1s"]
+def test_each_run_has_its_effect_and_its_queues_are_marked_against_the_first_run():
+    runs = [
+        figures(queued_mean=mean, jobs=1200, by={"x": dict(queued_mean=of_x), "y": dict(queued_mean=7)})
+        for mean, of_x in ((100, 10), (50, 20), (100, 5))
+    ]
+    cells = cells_of(outcome(*runs, seeds=2))
+    assert cells == [
+        ["", "JOBS", "a", "b", "c"],
+        ["time queued, mean", "1,200", "1m 40s", "50s*", "1m 40s"],
+        ["  change", "", "", "-50%", "0%"],
+        ["  95% interval", "", "", "-50%", "0%"],
+        ["  in other orders", "", "", "-50%", "0%"],
+        ["time queued, mean, by queue", "", "", "", ""],
+        ["  x", "1", "10s", "20s*", "5s*"],
+        ["  y", "1", "7s", "7s", "7s"],
+    ]
+    assert (marked(cells, Best), marked(cells, Worse)) == ([("time queued, mean", 3), ("  x", 4)], [("  x", 3)])
 
 
-def test_a_goal_that_one_row_misses_marks_no_figure_of_all_jobs():
-    own = outcome(figures(queued_p90=1, by={"x": dict(queued_p90=9)}), by="team", require="queued_p90<=5")
-    assert marked(metric_cells(own, None, [], wide=False), Missed) == []
+@pytest.mark.parametrize(
+    "before, lines",
+    [(100, ["-50%", "-75% to +25%"]), (0, ["+50s", "+25s to +2m 5s"])],
+)
+def test_the_interval_and_the_range_of_the_resamples_have_a_line_each(before, lines):
+    first, second = figures(queued_mean=before), figures(queued_mean=50)
+    resamples = [[first] * 2, [figures(queued_mean=25), figures(queued_mean=125)]]
+    own = evolve(outcome(first, second), resamples=resamples, resample="chance")
+    effect = own.effect(1, "queued_mean")
+    titles, _, texts = zip(*cells_of(own)[2:], strict=True)
+    assert (titles, texts[::2]) == (("  change", "  95% interval", "  in resamples"), tuple(lines))
+    assert texts[1] == signed_range(effect, effect["ci_low"], effect["ci_high"]) != texts[2]
 
 
-def test_causes_have_a_dash_for_a_run_that_did_not_record_them():
+def test_a_gain_by_serving_fewer_jobs_is_not_marked_as_good():
+    cells = cells_of(outcome(figures(queued_mean=100), figures(queued_mean=10, never_placed=1), seeds=2))
+    assert (cells[1][2], marked(cells, Best)) == ("10s*", [])
+
+
+def test_each_cause_has_one_unit_in_a_cell_and_a_dash_for_a_run_that_did_not_record_it():
     assert cause_cells("abc", [split(capacity=2, order=0), None, split(queue=3, evicted=1)]) == [
-        ["", "a", "b", "c"],
-        ["capacity", "2.0 (4.0)", "-", "0"],
-        ["queue", "0", "-", "3.0 (6.0)"],
-        ["of all, after evictions", "0", "-", "1.0"],
+        ["BY CAUSE", "a", "b", "c"],
+        ["job hours queued", "2.0", "-", "3.0"],
+        ["  capacity", "2.0", "-", "0"],
+        ["  queue", "0", "-", "3.0"],
+        ["idle GPU hours that they wanted", "4.0", "-", "6.0"],
+        ["  capacity", "4.0", "-", "0"],
+        ["  queue", "0", "-", "6.0"],
+        ["job hours queued after evictions", "0", "-", "1.0"],
     ]
     assert cause_cells("ab", [split(capacity=0), None]) == []
 
@@ -125,72 +159,57 @@ def test_a_size_is_rounded_up_to_a_power_of_two():
 # --- rows -------------------------------------------------------------------------------------------------------------
 
 
-def test_a_row_has_each_runs_value_the_effect_of_the_last_and_the_verdict():
+def test_the_first_goal_that_rows_have_gives_the_metric_and_each_line_has_its_verdict():
     before = teams(gone=5, helped=100, same=7)
     after = figures(
-        by={"": dict(queued_p90=1), "helped": dict(queued_p90=80, jobs=1200), "same": dict(queued_p90=7)}, node_hours=1
+        by={"": dict(queued_p90=1), "helped": dict(queued_p90=80), "same": dict(queued_p90=7)}, node_hours=1
     )
-    own = outcome(before, before, after, by="team", seeds=2, require=["node_hours<=1", "queued_p90<=1m"])
-    table = by_table(own, None)
-    assert table == (
-        "time queued, p90, by team (EFFECT: c against a, if other days would agree):",
-        [
-            ["TEAM", "JOBS", "a", "b", "c", "EFFECT", "GOAL"],
-            ["<none>", "1", "-", "-", "1s", "-", "met; in 2 of 2"],
-            ["gone", "1", "5s", "5s", "-", "-", "-"],
-            ["helped", "1,200", "1m 40s", "1m 40s", "1m 20s", "20% less", "MISSED; met in 0 of 2"],
-            ["same", "1", "7s", "7s", "7s", "unclear", "met; in 2 of 2"],
-        ],
-        "",
-    )
-    assert marked(table.cells, Missed) == [("helped", 6)]
+    cells = cells_of(outcome(before, after, by="team", seeds=2, require=["node_hours<=0", "queued_p90<=1m"]))
+    assert cells == [
+        ["", "JOBS", "a", "b", "GOAL"],
+        ["time queued, p90", "1", "-", "-", ""],
+        ["time queued, p90, by team", "", "", "", ""],
+        ["  <none>", "1", "-", "1s", "met; in 2 of 2"],
+        ["  gone", "1", "5s", "-", ""],
+        ["  helped", "1", "1m 40s", "1m 20s*", "MISSED queued_p90<=1m; met in 0 of 2"],
+        ["  same", "1", "7s", "7s", "met; in 2 of 2"],
+        ["node hours", "", "-", "1.00", "MISSED; met in 0 of 2"],
+    ]
+    assert marked(cells, Missed) == [("  helped", 4), ("node hours", 4)]
 
 
-def test_several_goals_have_a_column_each_and_the_first_gives_the_figures():
-    own = outcome(figures(by={"x": dict(wait_max=9)}), by="team", require=["wait_max<=5", "jobs<=1"])
-    assert by_table(own, None)[:2] == (
-        "wait, max, by team:",
-        [["TEAM", "JOBS", "a", "wait_max<=5", "jobs<=1"], ["x", "1", "9s", "MISSED", "met"]],
-    )
-
-
-@pytest.mark.parametrize("runs, seeds, has_effect", [(1, 1, False), (2, 0, False), (2, 1, True)])
-def test_an_effect_needs_two_runs_and_a_seed(runs, seeds, has_effect):
-    header, _ = by_table(outcome(*[teams(x=1)] * runs, seeds=seeds), None).cells
-    assert header == ["QUEUE", "JOBS", *"ab"[:runs], *["EFFECT"] * has_effect]
+def test_a_row_that_meets_the_first_goal_still_shows_that_it_misses_another():
+    own = outcome(figures(by={"x": dict(wait_max=9)}), by="team", require=["jobs<=1", "wait_max<=5"])
+    assert cells_of(own)[3] == ["  x", "1", "1", "MISSED wait_max<=5"]
 
 
 @pytest.mark.parametrize(
-    "most, rows, footnote",
-    [
-        (6, "calm down long missed new up", ""),
-        (5, "missed down up new long", "not shown: 1 row"),
-        (2, "missed down", "not shown: 4 rows"),
-    ],
+    "most, rows", [(6, "calm down long missed new up"), (5, "missed down up new long"), (2, "missed down")]
 )
-def test_of_many_rows_a_missed_goal_comes_first_then_the_largest_change_and_then_the_longest_time(most, rows, footnote):
+def test_of_many_rows_a_missed_goal_comes_first_then_the_largest_change_and_then_the_longest_time(most, rows):
     before = teams(calm=1, down=50, long=40, missed=99, up=10)
     after = teams(calm=1, down=20, long=40, missed=99, new=0.5, up=30)
-    table = by_table(outcome(before, after, after, by="team", require="queued_p90<=1m"), most)
-    assert ([row[0] for row in table.cells[1:]], table.footnote) == (rows.split(), footnote)
+    own = outcome(before, after, after, by="team", require="queued_p90<=1m")
+    assert MainTable(outcome=own, most_rows=most).values() == rows.split()
 
 
 @pytest.mark.parametrize(
-    "name, width, shown_as, runs",
+    "width, heading, name, hint",
     [
-        ("the-team-of-research", 42, "the-team-of-research", "abc"),
-        ("the-team-of-research", 39, "the-tea...esearch", "abc"),
-        ("the-team-of-research", 37, "the-te...search", "abc"),
-        ("the-team-of-research", 36, "the-team...research", "ac"),
-        ("the-team-of-research", 20, "the-te...search", "ac"),
-        ("search", 28, "search", "abc"),
-        ("search", 27, "search", "ac"),
+        (62, "JOBS a b c GOAL", "the-team-t...all-research", ""),
+        (51, "JOBS a b c GOAL", "the-tea...-research", ""),
+        (44, "a b c GOAL", "the-te...research", ""),
+        (39, "a c GOAL", "the-...search", "Not shown: 1 run."),
     ],
 )
-def test_a_narrow_table_shortens_its_names_and_then_keeps_the_first_and_the_last_run(name, width, shown_as, runs):
-    table = short_by_table(outcome(*[teams(**{name: 1})] * 3, by="team"), width)  # the figures take 22 columns
-    assert table.cells == [["TEAM", "JOBS", *runs], [shown_as, "1", *["1s"] * len(runs)]]
-    assert table.footnote == ("" if runs == "abc" else "not shown: 1 run")
+def test_a_narrow_table_shortens_its_titles_and_then_drops_columns(width, heading, name, hint):
+    own = outcome(
+        *[figures(by={"the-team-that-does-all-research": dict(wait_max=1)})] * 3, by="team", require="wait_max>=0"
+    )
+    text = as_text(shown(own), width, wide=False)
+    first, *_, row = text.split("\n\n")[0].splitlines()
+    assert (first.split(), row.split()[0]) == (heading.split(), name)
+    assert (max(map(len, text.splitlines())) <= width, text.split("\n\n")[1].partition("-o")[0].strip()) == (True, hint)
 
 
 @pytest.mark.parametrize("width, name", [(40, "0123456...defghij"), (38, "012345...efghij"), (20, "012...hij")])
@@ -232,63 +251,80 @@ def test_the_line_of_a_goal_counts_its_resamples_or_names_the_rows_that_miss_it(
 # --- the whole text ---------------------------------------------------------------------------------------------------
 
 
-def shown(own, **parts):
-    nothing = dict(finding=[], recorded=None, by_size=[], causes=[None], matches=[], difference=[], not_judged=[])
-    return Shown(outcome=own, **nothing | parts)
+def shown(own, causes=(), **parts):
+    return Shown(table=MainTable(outcome=own, causes=causes), **{"words": Words()} | parts)
 
 
 def with_every_part():
     return shown(
-        outcome(teams(x=5), teams(x=90), by="team", require=["jobs<=1", "queued_p90<=1m"]),
-        finding=["The first sentence is long, and keeps strict-fifo whole.", "Another."],
-        details=["A detail."],
+        outcome(teams(x=5), teams(x=90), by="team", seeds=2, require=["queued_p90<=1m", "jobs<=1"]),
+        words=Words(
+            ["The verdict is long, and it keeps the name of the policy strict-fifo whole."],
+            "Scope.",
+            ["Loser."],
+            ["Doubt."],
+        ),
         causes=[split(order=1), split(order=2)],
         matches=["a: it matches.", "b: it does not."],
         difference=["They differ."],
-        not_judged=["a-name-that-is-longer-than-a-line-of-this-narrow-terminal and more"],
+        not_judged=["a-name-that-is-longer-than-a-line-of-this-terminal-which-is-rather-narrow and more"],
     )
 
 
-def test_the_text_opens_with_the_finding_and_ends_with_the_details_and_what_was_not_judged():
-    assert as_text(with_every_part(), 46, wide=False).split("\n\n") == [
-        "The first sentence is long, and keeps\n  strict-fifo whole.\nAnother.",
-        "       a   b\njobs   1   1",
-        "job hours queued (idle GPU hours that those\n"
-        "  jobs wanted), by cause:\n"
-        "                a           b\n"
-        "order   1.0 (2.0)   2.0 (4.0)",
-        "jobs, by team:\n"
-        "TEAM   JOBS   a   b   jobs<=1   queued_p90<=1m\n"
-        "x         1   1   1       met           MISSED",
-        "Goal jobs<=1 is met under b for every team.\n"
-        "Goal queued_p90<=1m is MISSED under b in 1 of\n  1 rows: x (1m 30s).",
-        "A detail.\na: it matches.\nb: it does not.\nThey differ.",
-        "Not judged:\n  -\n    a-name-that-is-longer-than-a-line-of-this-narrow-terminal\n    and more",
+def test_the_text_has_the_verdict_then_one_table_and_then_what_the_table_does_not_say():
+    verdict, *blocks, notes, history, gaps = as_text(with_every_part(), 65, wide=False).split("\n\n")
+    assert verdict == "The verdict is long, and it keeps the name of the policy\n  strict-fifo whole.\nScope."
+    assert blocks[0].splitlines() == [
+        "                            JOBS            a            b",
+        "time queued, p90               1            -            -",
+        "time queued, p90, by team",
+        "  x                            1           5s       1m 30s*",
+        "jobs                                        1            1",
+        "main cause of time queued          order 100%   order 100%",
     ]
+    assert notes.splitlines() == [
+        "* Clearly differs from a, so other days would agree. -o wide",
+        "  shows every figure.",
+        "Goal queued_p90<=1m is MISSED under b in 1 of 1 rows: x (1m 30s).",
+        "Loser.",
+        "Doubt.",
+    ]
+    assert history == "a: it matches.\nThey differ."
+    assert "b: it does not." in as_text(with_every_part(), 65, wide=True)
+    assert gaps.endswith("-which-is-rather-narrow\n    and more")
 
 
 def test_a_comment_opens_with_the_verdict_in_bold_and_has_the_match_of_the_first_run_only():
-    assert as_markdown(with_every_part()).split("\n\n") == [
-        "**The first sentence is long, and keeps strict-fifo whole.**",
-        "- Another.",
-        "Jobs, by team:",
-        "| TEAM | JOBS | a | b | jobs<=1 | queued_p90<=1m |\n"
-        "| --- | --: | --: | --: | --: | --: |\n"
-        "| x | 1 | 1 | 1 | met | MISSED |",
-        "|  | a | b |\n| --- | --: | --: |\n| jobs | 1 | 1 |",
-        "Job hours queued (idle GPU hours that those jobs wanted), by cause:",
-        "|  | a | b |\n| --- | --: | --: |\n| order | 1.0 (2.0) | 2.0 (4.0) |",
-        "- Goal queued_p90<=1m is MISSED under b in 1 of 1 rows: x (1m 30s).\n"
-        "- Goal jobs<=1 is met under b for every team.\n- A detail.\n- a: it matches.",
-        "**Not judged**",
-        "- a-name-that-is-longer-than-a-line-of-this-narrow-terminal and more",
+    verdict, scope, table, marks, notes, causes, heading, _ = as_markdown(with_every_part()).split("\n\n")
+    assert (verdict[:13], verdict[-8:], scope, heading) == ("**The verdict", "whole.**", "Scope.", "**Not judged**")
+    assert "\n| x | 1 | 5s | 1m 30s\\* | MISSED queued_p90<=1m; met in 0 of 2 |\n" in table
+    assert marks.startswith("\\* Clearly differs from a")
+    assert notes.splitlines() == [
+        "- Goal queued_p90<=1m is MISSED under b in 1 of 1 rows: x (1m 30s).",
+        "- Goal jobs<=1 is met under b for every team.",
+        *("- Loser.", "- Doubt.", "- a: it matches."),
     ]
+    assert "| order | 1.0 | 2.0 |" in causes
 
 
 @pytest.mark.parametrize("own", [outcome(teams(x=1)), outcome(figures(), by="team")], ids=["not asked for", "no rows"])
-def test_the_table_of_rows_is_left_out(own):
-    assert as_text(shown(own), 80, wide=False) == "       a\njobs   1"
-    assert as_markdown(shown(own)) == "|  | a |\n| --- | --: |\n| jobs | 1 |"
+def test_the_rows_are_left_out(own):
+    assert cells_of(own) == [["", "a"], ["time queued, mean", "-"]]
+
+
+def test_a_study_of_three_runs_and_four_queues_fits_25_lines_of_100_columns():
+    def one(mean, longest):
+        queues = {f"philly-10395{at}": dict(queued_mean=mean + at, queued_max=longest) for at in range(4)}
+        times = dict(queued_mean=mean, wait_mean=mean, completion_mean=mean + 60, queued_p90=3 * mean)
+        return figures(**times, queued_max=longest, excess_gpu_seconds=mean, node_hours=9, by=queues)
+
+    own = evolve(
+        outcome(one(1300, 9000), one(900, 9000), one(1300, 9900), by="queue", seeds=4),
+        names=["fifo", "drf", "proportion"],
+    )
+    lines = as_text(shown(own, [split(capacity=1)] * 3, words=Words.of(own)), 120, wide=False).splitlines()
+    assert lines[0].startswith("drf clearly cuts the mean time queued against fifo. proportion makes no clear")
+    assert (len(lines) <= 25, max(map(len, lines)) <= 100) == (True, True)
 
 
 def test_the_terminal_shows_ten_rows_and_gaps_unless_it_is_wide_and_a_comment_25_rows():
@@ -296,9 +332,9 @@ def test_the_terminal_shows_ten_rows_and_gaps_unless_it_is_wide_and_a_comment_25
     short, wide, comment = as_text(own, 80, wide=False), as_text(own, 80, wide=True), as_markdown(own)
     assert [text.count("team-") for text in (short, wide, comment)] == [10, 26, 25]
     assert [text.count("- gap") for text in (short, wide, comment)] == [10, 11, 10]
-    assert "\nnot shown: 16 rows; -o wide shows all\n" in short
+    assert "\nNot shown: 16 rows. -o wide shows every figure.\n" in short
     assert "shown" not in wide
-    assert "\nNot shown: 1 row\n" in comment
+    assert "\nNot shown: 1 row.\n" in comment
     assert ["never placed" in text for text in (short, wide, comment)] == [False, True, False]
 
 

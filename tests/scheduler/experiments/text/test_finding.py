@@ -8,7 +8,7 @@ from gangsched.experiments.judging.goals import parse_goals
 from gangsched.experiments.judging.intervals import critical_t, parts_needed
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
-from gangsched.experiments.text.finding import finding
+from gangsched.experiments.text.finding import Words, finding
 from gangsched.replay.results.estimated import Estimated
 from tests.scheduler.experiments import given_results as given
 
@@ -59,41 +59,54 @@ def test_the_verdict_comes_first_then_the_change_then_the_loser_and_then_other_d
     verdict, change, loser, other_days = sentences(*runs, seeds=2, by="queue", require="queued_p90<=1m")
     assert verdict == "The check FAILS: b misses the goal queued_p90<=1m in queue x (1m 30s)."
     assert change == "In this history, the mean time queued goes from 1m 40s under a to 50s under b (50% less)."
-    assert loser.startswith("Queue x loses most under b")
-    assert other_days.startswith(
-        "For all jobs, other days would agree: the 95% confidence interval for the mean time queued is 50% less"
+    assert loser == "Under b, queue x loses most (mean: 10s to 1m 30s), and clearly so."
+    assert other_days == (
+        "On the mean time queued under b, other days would agree (95%: 50% less; less in 2 of 2 resamples)."
     )
+
+
+CUTS = "the mean time queued against a"
+MOST = "more than the others"
 
 
 @pytest.mark.parametrize(
     "means, seeds, verdict",
     [
-        ([100, 50], 0, "In this one run, jobs spend less time queued under b than under a."),
-        ([100, 102], 0, "In this one run, the mean time queued is about the same under b and a."),
-        ([100, None], 0, "The time queued cannot be compared between b and a."),
-        ([100, 200], 2, "Jobs clearly spend more time queued under b than under a."),
-        ([100, 50], 1, "There is no clear difference in time queued between b and a."),
-        ([100, 50, 51], 0, "In this one run, jobs spend the least time queued under b, c."),
-        ([100] * 3, 0, "In this one run, none of these 3 has less time queued than the others."),
-        ([100, 50, 100], 2, "Jobs clearly spend the least time queued under b."),
-        ([100, 50, 50], 2, "None of these 3 runs clearly has the least time queued."),
-        ([100, unserved(1, mean=50)], 2, "Under b, fewer jobs are served than under a."),
-        ([unserved(1, mean=50), 100], 2, "Under b, more jobs are served than under a."),
+        ([100, 50], 0, f"In this one replay, b cuts {CUTS}."),
+        ([100, 102], 0, "In this one replay, b leaves the mean time queued about the same as under a."),
+        ([100, None], 0, "In this one replay, b cannot be compared with a."),
+        ([100, 200], 2, f"b clearly raises {CUTS}."),
+        ([100, 50], 1, f"b makes no clear difference to {CUTS}."),
+        ([100, 50, 51], 0, f"In this one replay, b and c cut {CUTS}."),
+        (
+            [100, 50, 9, 101],
+            0,
+            f"In this one replay, c cuts {CUTS}, {MOST}. b also cuts it. d leaves it about the same.",
+        ),
+        ([100, 100, 50], 2, f"c clearly cuts {CUTS}. b makes no clear difference to it."),
+        ([100, 50, 50], 2, f"b and c clearly cut {CUTS}."),
+        ([100, 200, 50, 10], 2, f"d clearly cuts {CUTS}, {MOST}. c also clearly cuts it. b clearly raises it."),
+        ([100, unserved(1, mean=50)], 2, "b serves fewer jobs than a."),
+        ([unserved(1, mean=50), 100], 2, "b serves more jobs than a."),
+        ([100, unserved(1, mean=1), 50], 2, f"c clearly cuts {CUTS}. b serves fewer jobs than a."),
         ([None, None], 0, "No job arrived."),
     ],
 )
-def test_without_goals_the_verdict_ranks_the_runs(means, seeds, verdict):
+def test_without_goals_the_verdict_judges_each_run_against_the_first(means, seeds, verdict):
     assert sentences(*map(run, means), seeds=seeds)[0] == verdict
 
 
-def test_a_run_that_serves_fewer_jobs_is_not_the_best_of_three():
-    assert "under c, among the runs that serve most" in sentences(run(100), run(unserved(1, mean=1)), run(50))[0]
-
-
 def test_good_news_for_all_jobs_names_the_queue_that_pays_for_it():
-    assert sentences(run(100, x=10, y=90), run(50, x=20, y=10))[0].endswith(
-        "under a, but some jobs of queue x are queued longer."
+    assert sentences(run(100, x=10, y=90), run(50, x=20, y=10), run(50, x=10, y=10))[0].endswith(
+        "against a, but some jobs of queue x are queued longer. c also cuts it."
     )
+
+
+def test_the_words_on_many_runs_stay_short():
+    runs = [run(100, x=10, y=10), *(run(50, **{"x": 10, "y": 10, "xy"[at % 2]: 20}) for at in range(6))]
+    words = Words.of(outcome(*runs, names="abcdefg"))
+    assert words.verdict == [f"In this one replay, b, c, d and 3 more cut {CUTS}, but some jobs are worse off."]
+    assert words.losers[4:] == ["There are also such losers in 2 more runs."]
 
 
 @pytest.mark.parametrize(
@@ -156,18 +169,12 @@ def test_the_recorded_wait_is_a_detail_and_the_estimates_come_last():
     assert found["details"] == ["The trace recorded a mean wait of 1m, for the jobs that had started."]
 
 
-def test_good_news_moves_below_the_tables_when_the_finding_has_six_sentences():
-    before = run(times(100, lost_gpu_hours=0), x=10, y=times(90, lost_gpu_hours=0))
-    after = run(times(50, lost_gpu_hours=5), x=20, y=times(lost_gpu_hours=0))
-    found = finding(outcome(before, after, seeds=2), None)
-    assert (len(found["sentences"]), [each[:18] for each in found["details"]]) == (6, ["Queue y gains most"])
-
-
 def test_an_unclear_difference_says_what_happened_and_how_many_days_would_settle_it():
     uneven = Measured({"never_placed": 0, "queued_mean": 80}, 0, {"queued_mean": {0: 76, 1: 80, 2: 84}})
-    _, change, other_days, _ = sentences(run(100), run(uneven), seeds=2)
+    _, change, interval, remedy, _ = sentences(run(100), run(uneven), seeds=2)
     assert change.endswith("from 1m 40s under a to 1m 20s under b (20% less).")
-    assert other_days.endswith("about 4 days of history would settle it, and more seeds would not.")
+    assert "other days may differ (95%: " in interval
+    assert remedy == "Unclear for b: about 4 days of history would settle it, and more seeds would not."
 
 
 @pytest.mark.parametrize("days, after, warns", [(13, 50, True), (14, 50, False), (13, 100, False), (2, 50, False)])
@@ -176,7 +183,7 @@ def test_the_size_of_an_effect_on_less_than_two_weeks_causes_a_warning(days, aft
 
 
 def test_a_run_without_jobs_in_its_resamples_has_no_effect():
-    assert sentences(run(100), run(None), seeds=2)[-1] == "No resample has jobs under both b and a."
+    assert sentences(run(100), run(None), seeds=2)[-1].endswith("no resample has jobs to compare with a.")
 
 
 @pytest.mark.parametrize("longest, is_named", [(400, True), (202, False), (100, False), (None, False)])
@@ -212,7 +219,7 @@ def test_the_jobs_that_only_one_run_serves_are_counted(before, after, expected):
 def test_a_run_that_serves_fewer_jobs_only_in_a_resample_does_not_win():
     resamples = [[run(100)] * 2, [run(50), run(unserved(1, mean=50))]]
     found = finding(outcome(run(100), run(50), resamples=resamples), None)
-    assert (found["winner"], found["sentences"][0][:18]) == (None, "There is no winner")
+    assert (found["winner"], found["sentences"][0]) == (None, f"b cuts {CUTS}, but serves fewer jobs in the resamples.")
     assert "In the resamples, the runs differ in how many jobs never start, fail or get stuck." in found["sentences"]
 
 
@@ -232,12 +239,12 @@ def test_more_is_better_in_utilisation_and_one_run_is_never_the_best(values, bes
     assert outcome(*(run({"goodput": value}) for value in values), seeds=2).best("goodput") == best
 
 
-# --- the rows that lose and gain --------------------------------------------------------------------------------------
+# --- the rows that lose -----------------------------------------------------------------------------------------------
 
 
-def named(verb, *runs, **more):
-    """The rows that the finding names with ``loses`` or ``gains``."""
-    return [each.partition(f" {verb} most")[0].split()[-1] for each in containing(f" {verb} most", *runs, **more)]
+def losers(*runs, **more):
+    """The rows that the finding says lose most."""
+    return [each.partition(" loses ")[0].split()[-1] for each in containing(" loses ", *runs, **more)]
 
 
 @pytest.mark.parametrize(
@@ -255,40 +262,26 @@ def named(verb, *runs, **more):
     ids=["timers", "3 s", "by seconds", "one queue", "a row leaves", "a row is new", "beside it", "an empty cell"],
 )
 def test_the_row_whose_time_grows_most_is_named(before, after, expected):
-    assert named("loses", run(**before), run(**after)) == expected
+    assert losers(run(**before), run(**after)) == expected
 
 
 def test_a_single_row_is_named_if_its_column_was_asked_for():
-    assert named("loses", run(x=10), run(x=50), by="queue") == ["x"]
+    assert losers(run(x=10), run(x=50), by="queue") == ["x"]
 
 
 @pytest.mark.parametrize("statistic", ["mean", "p90", "longest"])
 def test_the_loser_is_hit_hardest_in_any_of_mean_p90_and_maximum(statistic):
-    assert named("loses", run(x=10, y=10), run(x=20, y=times(**{statistic: 999}))) == ["y"]
+    assert losers(run(x=10, y=10), run(x=20, y=times(**{statistic: 999}))) == ["y"]
 
 
-def test_a_row_that_loses_in_one_statistic_and_gains_in_another_is_named_only_as_the_loser():
+def test_a_row_that_gains_on_average_still_loses_by_its_maximum():
     runs = run(x=times(mean=900), y=100), run(x=times(mean=60, longest=50), y=90)
-    assert containing(" most under", *runs) == [
-        "Queue x loses most under b: its maximum time queued goes from 10s to 50s, "
-        "although its mean falls from 15m to 1m.",
-        "Among those that lose nothing, queue y gains most under b: its mean time queued goes from 1m 40s to 1m 30s.",
-    ]
-
-
-def test_a_row_that_loses_most_in_one_run_does_not_gain_most_in_another():
-    assert named("gains", run(x=100, y=100), run(x=200, y=100), run(x=10, y=100)) == []
-
-
-def test_a_row_that_loses_more_work_is_no_gainer():
-    before, after = times(mean=99, lost_gpu_hours=0), times(lost_gpu_hours=1)
-    assert named("gains", run(before, x=before), run(after, x=after), by="queue") == []
-    assert named("gains", run(before, x=99), run(after, x=10), by="queue") == []  # only the total is recorded
+    assert containing("loses", *runs) == ["Under b, queue x loses only at the tail (max: 10s to 50s)."]
 
 
 def test_with_goals_only_the_last_run_has_losers():
     runs = run(x=10, y=10), run(x=99, y=10), run(x=10, y=20)
-    assert (named("loses", *runs), named("loses", *runs, require="queued_max<=1h")) == (["x"], ["y"])
+    assert (losers(*runs), losers(*runs, require="queued_max<=1h")) == (["x", "y"], ["y"])
 
 
 def test_the_rows_with_most_further_unserved_jobs_come_first():
@@ -304,19 +297,26 @@ def test_only_the_clear_losers_of_the_same_run_are_named_beside_the_worst():
 
     first, third = each(100, 100, 100), each(100, 120, 100)
     resamples = [[first] * 2, [each(400, 200, 50), each(400, 200, 300)], [third] * 2]
-    assert containing("also", first, each(400, 200, 300), third, resamples=resamples) == [
-        "Time queued also clearly grows for queue clear, other."
+    assert containing("also clearly grows", first, each(400, 200, 300), third, resamples=resamples) == [
+        "Under b, queue worst loses most (p90: 1m 40s to 6m 40s), and clearly so. "
+        "Time queued also clearly grows for clear, other.",
+        "Under c, queue clear loses most (p90: 1m 40s to 2m), and clearly so. "
+        "Time queued also clearly grows for other.",
     ]
 
 
 @pytest.mark.parametrize(
     "in_a_resample, remark",
-    [(20, "would agree"), (times(p90=20), "would agree on the p90"), (10, "may differ")],
+    [
+        (times(longest=20), " (max: 10s to 20s), and clearly so."),
+        (times(mean=20), ", and clearly so."),  # the table has the mean
+        (10, " (p90: 10s to 20s), but not clearly."),
+    ],
 )
 def test_the_loser_s_sentence_says_on_what_other_days_would_agree(in_a_resample, remark):
     before, after = run(x=10, y=0), run(x=20, y=0)
     resamples = [[before] * 2, [after, run(x=in_a_resample, y=0)]]
-    assert containing("loses most", before, after, resamples=resamples)[0].endswith(f"(other days {remark}).")
+    assert containing("loses", before, after, resamples=resamples)[0] == f"Under b, queue x loses most{remark}"
 
 
 # --- the names of runs ------------------------------------------------------------------------------------------------

@@ -57,7 +57,7 @@ def test_a_column_of_the_trace_with_the_same_name_is_not_taken_for_the_loss():
         assert [row["lost_gpu_hours"] for row in compare(runs=[run], by="queue").by] == [304, 0]
 
 
-def test_the_finding_and_the_short_tables_show_lost_work_and_its_queue_is_no_gainer():
+def test_the_finding_and_the_short_table_show_lost_work_and_its_queue():
     result = compare(EVICTING, "2x8gpu", require="queued_p90<=1h", **CHANGE)
     verdict, _, loss = result.finding["sentences"][:3]
     assert verdict.endswith("but jobs lose 304 more GPU hours of work, which no goal limits.")
@@ -68,7 +68,7 @@ def test_the_finding_and_the_short_tables_show_lost_work_and_its_queue_is_no_gai
     lines = list(map(str.split, result.text(80).splitlines()))
     assert ["GPU", "hours", "lost", "0.00", "304.00"] in lines
     assert ["lab", "0.00", "304.00"] in lines
-    assert "| lab | 0.00 | 304.00 |" in result.markdown()
+    assert "| lab |  | 0.00 | 304.00 |" in result.markdown()
 
 
 def test_runs_that_lose_nothing_do_not_mention_it():
@@ -114,11 +114,9 @@ def test_the_figures_in_an_older_sweep_cache_open_without_lost_work():
 
 
 @pytest.mark.slow
-def test_the_report_has_the_same_finding_and_the_rows_of_lost_work():
+def test_the_report_opens_with_a_failed_check_and_has_the_rows_of_lost_work():
     result = compare(EVICTING, "2x8gpu", require="queued_max<=1s", **CHANGE)
     result.write_report("r.html")
     page = html.unescape(Path("r.html").read_text(encoding="utf-8"))
-    places = [page.index(sentence) for sentence in result.finding["sentences"]]
-    assert places == sorted(places)
-    assert places[0] < page.index("<h1>") < places[-1] < page.index("<table")
-    assert "<td>lab</td><td>0.00</td><td>304.00</td>" in page
+    assert page.index(result.finding["sentences"][0]) < page.index("<h1>")
+    assert "<td>  lab</td><td></td><td>0.00</td><td>304.00</td>" in page

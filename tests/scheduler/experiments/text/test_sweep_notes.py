@@ -200,6 +200,14 @@ def test_the_time_that_is_left_is_estimated_from_the_runs_so_far(clock):
     ]
 
 
+def test_a_failure_is_told_even_if_most_runs_are_not(clock):
+    lines = []
+    countdown = Countdown(9, lines.append, every_run=False)
+    countdown.ended("run")
+    countdown.ended("run", "no memory")
+    assert lines == ["[2/9] run FAILED: no memory"]
+
+
 def test_a_long_replay_reports_every_20_seconds(clock, capsys):
     heartbeat = Heartbeat("kube")
     for seconds in range(41):

@@ -1,0 +1,126 @@
+"""The chart of fair shares: what each queue held against what it deserved, over time."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+import numpy as np
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
+from matplotlib.ticker import MaxNLocator
+
+from gangsched.experiments.judging.sizes import size_unit
+from gangsched.experiments.report.charts import Chart, Floats, short, span_means, time_unit
+from gangsched.experiments.run import Run
+from gangsched.replay.results.tables import Row
+from gangsched_framework.errors import on_one_line
+
+POINTS = 120
+MOST_QUEUES = 24
+
+_HELD, _EXCESS, _DESERVED = "#a9cbe6", "#d55e00", "#1c2330"
+_WIDTH, _PANEL, _ABOVE, _BELOW, _LEFT = 3.6, 0.72, 0.72, 0.42, 0.42
+"""In inches."""
+
+
+class Share(NamedTuple):
+    """A queue's means in each interval. ``excess`` is the part of ``held`` that was beyond what it deserved."""
+
+    held: Floats
+    deserved: Floats
+    excess: Floats
+
+
+class Shares(NamedTuple):
+    """The series of the chart. ``of_runs`` has each run's ``Share`` by queue, in the intervals between ``edges``."""
+
+    resource: str
+    queues: Sequence[str]
+    edges: Floats
+    of_runs: Sequence[Mapping[str, Share]]
+
+    @classmethod
+    def of(cls, runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> Shares:
+        edges, names = np.linspace(start, end, POINTS + 1), list(map(on_one_line, queues))
+        return cls(resource, names, edges, [_shares_of(run, names, resource, edges) for run in runs])
+
+
+def sizes_of_queues(runs: Sequence[Run]) -> tuple[str, Counter[str]]:
+    """The resource whose shares are shown, or '', and how much of it each queue deserved."""
+    used = {row["resource"] for run in runs for row in run.shares}
+    resource = min(used, key=lambda name: (not name.endswith("/gpu"), "/" not in name, name), default="")
+    if "cpu" in used and size_unit([run.jobs for run in runs]) == "cpus":
+        resource = "cpu"
+    sizes: Counter[str] = Counter()
+    for queues in (run.summary.get("queues", {}) for run in runs):
+        sizes.update({name: queue["deserved"].get(resource, 0) for name, queue in queues.items()})
+    return resource, sizes
+
+
+def _shares_of(run: Run, queues: Sequence[str], resource: str, edges: Floats) -> dict[str, Share]:
+    times = sorted({row["time"] for row in run.shares})
+    following = dict(zip(times, [*times[1:], run.end], strict=False))
+    samples: dict[str, list[Row]] = {}
+    for row in run.shares:
+        if row["resource"] == resource:
+            samples.setdefault(on_one_line(str(row["queue"])), []).append(row)
+
+    def share(rows: Sequence[Row]) -> Share:
+        def means(amounts: Sequence[float]) -> Floats:
+            spans = [(row["time"], following[row["time"]], amount) for row, amount in zip(rows, amounts, strict=True)]
+            return span_means(spans, edges)
+
+        # The excess is taken before the mean, in which a shortfall at another time would cancel it.
+        excess = [max(0, row["allocated"] - row["deserved"]) for row in rows]
+        return Share(means([row["allocated"] for row in rows]), means([row["deserved"] for row in rows]), means(excess))
+
+    return {queue: share(samples[queue]) for queue in queues if queue in samples}
+
+
+def queue_shares(shares: Shares, titles: Mapping[int, str]) -> Figure:
+    """Draw a row for each queue, and a column for each run in ``titles``, which has them by their index.
+
+    A queue has the same scale under all runs, also under those that another figure shows.
+    """
+    width, height = _WIDTH * len(titles), _ABOVE + _PANEL * len(shares.queues) + _BELOW
+    figure, (unit, seconds) = Chart((width, height)), time_unit(shares.edges[-1])
+    figure.subplots_adjust(_LEFT / width, _BELOW / height, 1 - 0.1 / width, 1 - _ABOVE / height, 0.13, 0.45)
+    grid, times = figure.subplots(len(shares.queues), len(titles), squeeze=False), shares.edges / seconds
+    for queue, panels in zip(shares.queues, grid, strict=True):
+        tallest = max(
+            (max(each[queue].held.max(), each[queue].deserved.max()) for each in shares.of_runs if queue in each),
+            default=0,
+        )
+        for index, axes in zip(titles, panels, strict=True):
+            if (share := shares.of_runs[index].get(queue)) is not None:
+                axes.stairs(share.held, times, fill=True, color=_HELD, linewidth=0)
+                axes.stairs(share.deserved, times, baseline=None, color=_DESERVED, linewidth=0.6)
+                axes.stairs(
+                    share.held, times, baseline=share.held - share.excess, fill=True, color=_EXCESS, linewidth=0
+                )
+            axes.set(xlim=(times[0], times[-1]), ylim=(0, 1.05 * tallest or 1))
+            axes.set_title(short(queue, 40), loc="left", size=8.5, pad=2)
+            axes.tick_params(labelbottom=queue == shares.queues[-1], labelsize=8, length=2)
+            axes.xaxis.set_major_locator(MaxNLocator(6, steps=[1, 2, 5, 10]))
+            axes.yaxis.set_major_locator(MaxNLocator(2, steps=[1, 2, 4, 5, 10]))
+    for title, top, bottom in zip(titles.values(), grid[0], grid[-1], strict=True):
+        figure.text(top.get_position().x0, 1 - 0.05 / height, short(title, 36), va="top", size=10, weight="bold")
+        bottom.set_xlabel(unit, labelpad=1)
+    amount = "GPUs" if shares.resource.endswith("/gpu") else short(shares.resource, 10)
+    handles = Patch(color=_HELD), Patch(color=_EXCESS), Line2D([], [], color=_DESERVED, linewidth=0.8)
+    figure.legend(
+        handles,
+        [f"{amount} held", "beyond deserved", "deserved"],
+        loc="upper left",
+        bbox_to_anchor=((_LEFT - 0.1) / width, 1 - 0.2 / height),
+        ncols=len(handles),
+        frameon=False,
+        fontsize=8,
+        handlelength=1,
+        handletextpad=0.4,
+        columnspacing=1,
+    )
+    return figure

@@ -1,0 +1,189 @@
+"""The table of a comparison, which has a column for each run. The terminal, a comment and the report share it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from attrs import frozen
+
+from gangsched.experiments.judging.figures import Value, value_text
+from gangsched.experiments.judging.goals import Verdict
+from gangsched.experiments.judging.metrics import EXCESS, HEADLINE, LOST_WORK, METRICS, shown
+from gangsched.experiments.judging.outcome import Outcome
+from gangsched.experiments.judging.sizes import SIZE_UNITS
+from gangsched.experiments.text.effect_text import signed_change, signed_range
+from gangsched.experiments.text.lost_work import rows_that_differ
+from gangsched.experiments.text.tables import Best, Cells, Missed, Worse, main_cause
+from gangsched.replay.results.causes.text import SplitDocument
+from gangsched.replay.results.tables import Row
+
+CLEAR = "*"
+"""It follows a figure that clearly differs from the baseline's."""
+
+_MAIN = (HEADLINE, "queued_p90", "queued_max", *EXCESS, "never_placed", "failed", "evictions", "jobs_stopped")
+_UTILISATIONS = [f"{resource}_utilisation_until_last_arrival" for resource in ("cpu", "gpu", "memory")]
+_GPU_TIME = ("goodput", "gpu_idle", "gpu_held", "gpu_lost", LOST_WORK)
+_ABOUT_EQUAL = 0.01
+
+
+def title_of(metric: str) -> str:
+    return f"unfairness: {METRICS[metric].title}" if metric in EXCESS else METRICS[metric].title
+
+
+@frozen(kw_only=True)
+class MainTable:
+    """Opens with the metric of the verdict, its effects and its value for each queue. The other metrics follow.
+
+    ``recorded`` has the metrics of the trace's own start times. ``causes`` has an item for each run, which is None if
+    the run did not record them. Only a ``wide`` table has every metric. ``most_rows`` limits the queues.
+    """
+
+    outcome: Outcome
+    recorded: Row | None = None
+    by_size: Sequence[Row] = ()
+    causes: Sequence[SplitDocument | None] = ()
+    wide: bool = False
+    most_rows: int | None = 10
+
+    def cells(self) -> Cells:
+        outcome, lead = self.outcome, self.outcome.row_metric
+        lines = [["", "JOBS", *outcome.labels, "recorded", "GOAL"], self._line(lead), *self._effect_lines()]
+        if values := self.values():
+            lines += [[f"{title_of(lead)}, by {outcome.column}"], *(self._line(lead, value) for value in values)]
+        for metric in self.other_metrics():
+            lines.append(self._line(metric))
+            if metric == LOST_WORK:
+                lines += [self._line(metric, value) for value in rows_that_differ(outcome)[: self.most_rows]]
+        if self.wide:
+            lines += self._size_lines()
+        elif set(causes := [main_cause(split) for split in self.causes]) - {"-"}:
+            lines.append(["main cause of time queued", "", *causes])
+        return _without_empty_columns(lines)
+
+    def values(self) -> Sequence[Value]:
+        """Return all queues if they are few, and else those that miss a goal or change most."""
+        outcome = self.outcome
+        if self.most_rows is None or len(outcome.named_values) <= self.most_rows:
+            return outcome.named_values
+        missed = {each["value"] for each in outcome.verdicts if not each["met"]}
+
+        def rank(value: Value) -> tuple[bool, float, float]:
+            figures = [run.metric(outcome.row_metric, value) or 0 for run in outcome.runs]
+            return value not in missed, min(figures) - max(figures), -max(figures)
+
+        return sorted(outcome.values, key=rank)[: self.most_rows]
+
+    def other_metrics(self) -> list[str]:
+        """Return the metrics that follow that of the verdict."""
+        outcome = self.outcome
+        of_queueing = (name for name in METRICS if name.startswith("queued_"))
+        names = dict.fromkeys(["jobs", *of_queueing, *_MAIN, LOST_WORK, *METRICS])
+        del names[outcome.row_metric]
+        of_goals = {goal.metric for goal in outcome.goals}
+        is_wanted = self._says_something if self.wide else self._is_telling
+        return [name for name in names if name in of_goals or is_wanted(name)]
+
+    def _figures(self, metric: str) -> list[float | None]:
+        return [run.metric(metric) for run in self.outcome.runs]
+
+    def _says_something(self, metric: str) -> bool:
+        if metric in _GPU_TIME and not any(any(self._figures(name)) for name in ("gpu_held", "gpu_lost", LOST_WORK)):
+            return False  # without waste, these repeat the utilisation
+        if METRICS[metric].unit == "part":
+            return any(self._figures(metric))
+        return any(figure is not None for figure in self._figures(metric))
+
+    def _is_telling(self, metric: str) -> bool:
+        """Return whether the short table has this metric. It leaves out most rows that are equal or repeat another."""
+        figures, queued = self._figures(metric), self._figures(HEADLINE)
+        if not self._says_something(metric):
+            return False
+        if metric in EXCESS:
+            return any(figures) or (self.outcome.column == "queue" and len(self.outcome.values) > 1)
+        if metric in (LOST_WORK, "cost_per_day"):
+            return any(figures)
+        if metric == "wait_mean":  # only evictions and failures set it apart from the time queued
+            return self.recorded is not None or figures != queued
+        if metric == "completion_mean":  # it is news only if jobs run for another time
+            return _differ([figure and figure - (own or 0) for figure, own in zip(figures, queued, strict=True)])
+        if metric == "jobs":
+            return len(set(figures)) > 1
+        utilisation = [name for name in _UTILISATIONS if self._says_something(name)][:1]
+        return metric in (*_MAIN, "node_hours", "goodput", *utilisation) and _differ(figures)
+
+    def _line(self, metric: str, value: Value | None = None) -> list[str]:
+        """Return the line of one metric, for all jobs or for those with this value."""
+        outcome, is_lead = self.outcome, metric == self.outcome.row_metric
+        jobs = next(filter(None, (run.metric("jobs", value) for run in reversed(outcome.runs))), 0)
+        recorded = self.recorded.get(metric) if self.recorded and value is None else None
+        return [
+            title_of(metric) if value is None else f"  {value_text(value)}",
+            f"{jobs:,}" if is_lead and outcome.named_values else "",
+            *(self._figure(index, metric, value) for index in range(len(outcome.runs))),
+            "" if recorded is None else shown(recorded, METRICS[metric].unit),
+            self._goal_cell(metric, value),
+        ]
+
+    def _goal_cell(self, metric: str, value: Value | None) -> str:
+        """Return the worst verdict of a line. The first line of a queue stands for all goals, whatever their metric."""
+        outcome = self.outcome
+        if value is not None and metric != outcome.row_metric:
+            return ""
+        goals = [goal for goal in outcome.goals if value is not None or goal.metric == metric]
+        verdicts = filter(None, (outcome.verdict(goal, value) for goal in goals))
+        worst = min(verdicts, key=lambda each: (each["met"], each["met_in"]), default=None)
+        return "" if worst is None else _verdict_text(worst, is_named=len(goals) > 1)
+
+    def _figure(self, index: int, metric: str, value: Value | None) -> str:
+        text = shown(self.outcome.runs[index].metric(metric, value), METRICS[metric].unit)
+        change = self.outcome.clear_change(index, metric, value)
+        return text if change is None else {"better": Best, "worse": Worse, "other": str}[change](text + CLEAR)
+
+    def _effect_lines(self) -> Iterator[list[str]]:
+        outcome, lead = self.outcome, self.outcome.row_metric
+        later = range(1, len(outcome.runs))
+        effects = [outcome.effect(index, lead) for index in later]
+        resamples = "other orders" if outcome.reorders else "resamples"
+        lines = {
+            "  change": [signed_change(outcome, index, lead) for index in later],
+            "  95% interval": [signed_range(each, each["ci_low"], each["ci_high"]) if each else "" for each in effects],
+            f"  in {resamples}": [
+                signed_range(each, each["range_low"], each["range_high"]) if each else "" for each in effects
+            ],
+        }
+        return ([title, "", "", *cells] for title, cells in lines.items() if any(cells))
+
+    def _size_lines(self) -> Iterator[list[str]]:
+        for unit, size in dict.fromkeys((row["unit"], row["size"]) for row in self.by_size):
+            counts = {row["jobs"] for row in self.by_size if row["size"] == size}
+            title = f"mean wait, {size} {SIZE_UNITS[unit]}{'s' * (size != '1')}"
+            title += f" (n={min(counts):,})" if len(counts) == 1 else ""
+            wait, never = f"wait_mean_{size}_{unit}", f"never_placed_{size}_{unit}"
+            cells = [
+                shown(row.get(wait), "seconds") + (f" ({row[never]:,} never)" if row.get(never) else "")
+                for row in filter(None, [*(run.whole.metrics for run in self.outcome.runs), self.recorded])
+            ]
+            yield [title, "", *cells]
+
+
+def _differ(figures: Sequence[float | None]) -> bool:
+    """Return whether the figures of the runs differ noticeably. That of a single run is set against 0."""
+    known = [figure or 0 for figure in figures]
+    return not math.isclose(min(known) if len(known) > 1 else 0, max(known), rel_tol=_ABOUT_EQUAL, abs_tol=1e-6)
+
+
+def _verdict_text(verdict: Verdict, *, is_named: bool) -> str:
+    count = f"in {verdict['met_in']:,} of {verdict['resamples']:,}"
+    if verdict["met"]:
+        stuck = f" ({verdict['stuck_in_both']:,} stuck)" if verdict["stuck_in_both"] else ""
+        return f"met{stuck}; {count}" if verdict["resamples"] else f"met{stuck}"
+    missed = f"MISSED {verdict['goal']}" if is_named else "MISSED"
+    return Missed(f"{missed}; met {count}" if verdict["resamples"] else missed)
+
+
+def _without_empty_columns(lines: Cells) -> Cells:
+    """Fill the short lines with empty cells, and drop each column that has only its heading."""
+    full = [[*line, *[""] * (len(lines[0]) - len(line))] for line in lines]
+    used = [at for at in range(len(lines[0])) if any(line[at] for line in full[1:])]
+    return [[line[at] for at in used] for line in full]
