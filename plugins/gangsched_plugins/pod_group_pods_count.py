@@ -20,6 +20,8 @@ class PodGroupPodsCount:
 
     name = names.POD_GROUP_PODS_COUNT
     keeps_to_placement = True
+    counts_pods = True
+    """Tells the engine that the score is the number of pods, in per cent of the largest, so that it can bound it."""
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._handle = handle

@@ -14,6 +14,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.placement import Assignment, Placement
+from gangsched_framework.placement_spans import Counts, Spans
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_info import NodeInfo
@@ -23,6 +24,7 @@ from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.common.free_space import FreeSpace
 from gangsched_plugins.names import NODE_RESOURCES_FIT
 from gangsched_plugins.node_resources_fit.arguments import read_arguments
+from gangsched_plugins.node_resources_fit.ceilings import score_ceilings
 from gangsched_plugins.node_resources_fit.columnar import Room, filter_column
 from gangsched_plugins.node_resources_fit.columnar_score import (
     Capacities,
@@ -117,6 +119,10 @@ class NodeResourcesFit:
         if specs != self._asked[0]:  # cached, because groups with the same specs often come in a row
             self._asked = (specs, shares_of(pods, self._arguments.resources))
         return mean_use([(share, *self._use(share.name, placement, table, rows)) for share in self._asked[1]])
+
+    def score_ceilings(self, pods: Sequence[Pod], spans: Spans, fewest: int, most: Counts) -> Counts:
+        """For each placement, a score that it cannot exceed with ``fewest`` to ``most`` of the pods."""
+        return score_ceilings(pods, self._arguments.resources, self._handle.snapshot.table, spans, fewest, most)
 
     def _use(self, resource: str, placement: Placement, table: NodeTable, rows: Rows) -> tuple[int, int]:
         """Used amount and capacity of a placement; the capacity is summed once, until a node changes."""

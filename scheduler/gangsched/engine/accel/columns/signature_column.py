@@ -98,6 +98,17 @@ class SignatureColumn:
         """The filters of all slots, in profile order."""
         return [slot.filter for slot in self._slots if slot.filter is not None]
 
+    @property
+    def opened(self) -> Mask:
+        """By row: whether the filters that read only the Node object pass it."""
+        return self._fixed.opened
+
+    @property
+    def fitted_request(self) -> dict[str, int]:
+        """The amounts that a node must have free for such a pod; empty if no filter declares them."""
+        fits = (column.resources for column in self.filters if column.resources is not None)
+        return {name: amount for fit in fits for name, amount in zip(fit.names, fit.amounts, strict=True)}
+
     @cached_property
     def _plannable(self) -> bool:
         return self.local and can_plan(self._parts.filters, self._parts.scores)

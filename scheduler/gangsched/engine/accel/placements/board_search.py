@@ -33,14 +33,18 @@ class BoardSearch:
         if may_fail and not group.is_leaf:
             return None
         start = algorithm.next_start
-        board.refresh(framework, group, self._snapshot.table, self._simulate)
+        if board.ranking is None:
+            board.refresh(framework, group, self._snapshot.table, self._simulate)
+            ranked_best = None
+        else:
+            ranked_best = board.best_first(framework, group, self._pods, self._snapshot.table, self._simulate)
         algorithm.next_start = start
         if may_fail and not all(map(self._reserve_succeeds, board.searched())):
             return None
         if self._search.rotates:  # a search of a whole placement leaves next_start modulo its size
             for number in filter(board.tried, board.searched()):
                 algorithm.next_start %= len(board.placements[number].array)
-        best = self._choose()
+        best = self._choose() if ranked_best is None else self._take(ranked_best)
         if reserves:
             _add_states(best.result, candidates.state)
         return best
@@ -73,7 +77,7 @@ class BoardSearch:
 
     def _choose(self) -> Simulation:
         """The first Error, else the best success, else the first failure."""
-        board, candidates, table = self._board, self._candidates, self._snapshot.table
+        board, candidates = self._board, self._candidates
         framework, group, leaves = candidates.framework, candidates.group, candidates.leaves
         feasible, wanted = board.feasible, board.wanted
         if board.broken and (len(feasible) < wanted or board.broken[0] < feasible[wanted - 1]):
@@ -83,6 +87,12 @@ class BoardSearch:
         best = board.best(framework, candidates.state)
         if isinstance(best, Status):
             return Simulation(GroupResult(group, best))
+        return self._take(best)
+
+    def _take(self, best: int) -> Simulation:
+        """Return the cached simulation of one placement, for this group's pods."""
+        board, table = self._board, self._snapshot.table
+        group, leaves = self._candidates.group, self._candidates.leaves
         steps = [(self._pods[position], node) for position, node in board.steps[best]]
         identical = board.column is not None
         if identical and steps:

@@ -3,19 +3,23 @@
 It applies if every plugin declares that a simulation depends only on the group and on the placement's nodes. Then only
 the placements whose nodes changed are simulated again. The cache is exact: a group's *kind* covers everything that a
 simulation reads of it, and a cached result refers to no object of the original group.
+
+A board with a ``Ranking`` simulates only the placements that may win. That needs no cached result, so a group that has
+no kind may still get such a board, for one search.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections import OrderedDict
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence, Set
 from operator import add
 
 from attrs import define, field
 
 from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.placements.ranking import Ranking
 from gangsched.engine.accel.plans.run import Run
 from gangsched.engine.model.results import GroupResult, Leaves, PodOutcome
 from gangsched.engine.placing.seam import Candidates
@@ -24,6 +28,7 @@ from gangsched_framework.framework import Framework
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.placement_spans import Spans
 from gangsched_framework.runtime.capabilities import alike
 from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_classes import NodeClasses
@@ -33,6 +38,8 @@ from gangsched_framework.status import SUCCESS, Code, FitError, Status
 from gangsched_framework.values import value
 
 MAX_BOARDS = 256
+_FEW_PLACEMENTS = 1
+"""Up to this many changed placements are simulated at once, which costs less than new ceilings for all."""
 
 Kind = tuple[object, ...]
 Steps = Sequence[tuple[int, str]]
@@ -67,6 +74,12 @@ class Recipe:
         ]
         children = [child.result(below, leaves) for child, below in zip(self.children, info.children, strict=False)]
         return GroupResult(info, status, self.any_scheduled, pods, children)
+
+    def has_pod_refused_by(self, plugins: Set[str]) -> bool:
+        errors = (fit_error for _, _, fit_error, _ in self.pods if fit_error is not None)
+        if any(not plugins.isdisjoint(each.unschedulable_plugins) for each in errors):
+            return True
+        return any(child.has_pod_refused_by(plugins) for child in self.children)
 
 
 @value(eq=False)
@@ -105,6 +118,8 @@ class Board:
     """True if the group tries all its pods and then meets its minimum, so a plan may place them. None if unknown."""
     weighed: list[tuple[list[int], list[int]]] = field(factory=list)
     """For each scorer, its last raw scores and their weighted form."""
+    ranking: Ranking | None = None
+    """If set, it holds the scores in place of ``feasible`` and ``raw``, and says which cached results are valid."""
     _runs: dict[int, Run] = field(factory=dict)
 
     def result(self, number: int, group: PodGroupInfo, leaves: Leaves) -> GroupResult:
@@ -120,15 +135,55 @@ class Board:
             self._runs = {number: Run(table, each.array) for number, each in enumerate(self.placements)}
             self._simulate(framework, group, range(len(self.placements)), simulate)
         elif changed:
-            touched: dict[int, int] = {}
-            for row in changed:
-                number = self.index_of.get(row, -1)
-                if number >= 0:
-                    touched[number] = touched.get(number, 0) + 1
-            for number, changes in touched.items():
-                self._runs[number].follow(changes)
-            self._simulate(framework, group, sorted(touched), simulate)
+            self._simulate(framework, group, self._follow(changed), simulate)
         self.cursor.skip()
+
+    def _follow(self, changed_rows: Sequence[int]) -> list[int]:
+        """Tell the runs of the changes, and return the numbers of the placements that have changed, ascending."""
+        touched: dict[int, int] = {}
+        for row in changed_rows:
+            number = self.index_of.get(row, -1)
+            if number >= 0:
+                touched[number] = touched.get(number, 0) + 1
+        for number, changes in touched.items():
+            if number in self._runs:
+                self._runs[number].follow(changes)
+        return sorted(touched)
+
+    def best_first(
+        self, framework: Framework, group: PodGroupInfo, pods: Sequence[Pod], table: NodeTable, simulate: Simulate
+    ) -> int:
+        """Simulate placements until the best is known. Return its number, or 0 if the group fits nowhere."""
+        ranking, changed = self.ranking, self.cursor.read()
+        assert ranking is not None
+
+        def visit(number: int) -> None:
+            placement = self.placements[number]
+            if number not in self._runs:
+                self._runs[number] = Run(table, placement.array)
+            simulated = simulate(placement, self._runs[number])
+            recipe = self.recipes[number] = simulated.recipe
+            self.steps[number] = simulated.steps
+            ranking.record(number, group, placement, simulated.placed)
+            quotas = framework.capabilities.pod_judges
+            met_quota = bool(quotas) and recipe.has_pod_refused_by({each.name for each in quotas})
+            if met_quota and ranking.learn_quota(len(simulated.placed)):
+                ranking.estimate(pods, table)
+
+        if changed is None:
+            self._runs = {}
+            ranking.is_simulated[:] = False
+            ranking.estimate(pods, table)
+        elif len(stale := self._follow(changed)) > _FEW_PLACEMENTS:
+            ranking.is_simulated[stale] = False
+            ranking.estimate(pods, table)
+        else:
+            for number in stale:
+                visit(number)
+        while not ranking.is_simulated[best := ranking.next()]:
+            visit(best)
+        self.cursor.skip()
+        return best
 
     def searched(self) -> range:
         """The placements that the plain search would simulate: it stops at an Error or with enough feasible ones."""
@@ -173,6 +228,8 @@ class Board:
 
     def _check(self) -> None:
         """Assert that the lists of placement numbers match the cached results (tests only)."""
+        if self.ranking is not None:
+            return
         codes = [recipe.status.code if recipe is not None else None for recipe in self.recipes]
         for numbers, code in ((self.feasible, Code.SUCCESS), (self.broken, Code.ERROR)):
             assert numbers == [number for number, each in enumerate(codes) if each is code]
@@ -194,6 +251,14 @@ def _sort_in(number: int, belongs: bool, numbers: list[int], scores: Sequence[li
             del each[at]
 
 
+@value(eq=False)
+class _Index:
+    """Placements that do not overlap: the number of each row's placement, and the rows of all of them."""
+
+    number_of: Mapping[int, int]
+    spans: Spans
+
+
 @define(eq=False)
 class PlacementBoards:
     """An LRU cache of boards, by kind of group."""
@@ -201,11 +266,11 @@ class PlacementBoards:
     snapshot: Snapshot
     search: ColumnSearch
     _boards: OrderedDict[tuple[Kind, int], Board] = field(factory=OrderedDict)
-    _indices: dict[int, tuple[tuple[Placement, ...], Mapping[int, int] | None]] = field(factory=dict)
+    _indices: dict[int, tuple[tuple[Placement, ...], _Index | None]] = field(factory=dict)
     _classes: NodeClasses | None = None
 
     def get(self, candidates: Candidates) -> Board | None:
-        """The board for the group's kind and these placements; None if the results cannot be cached."""
+        """The board for the group's kind and these placements; None if the plain search must run."""
         framework, group, leaves = candidates.framework, candidates.group, candidates.leaves
         placements = candidates.placements
         if not framework.capabilities.keeps_to_placements:
@@ -216,28 +281,40 @@ class PlacementBoards:
             self._classes = self.snapshot.table.classes
             self._boards.clear()
             self._indices.clear()
-        index_of, kind = self._index(placements), self._kind(framework, group, leaves, True)
-        if index_of is None or kind is None:
+        index = self._index(placements)
+        if index is None:
             return None
+        kind = self._kind(framework, group, leaves, True)
+        if kind is None:
+            ranking = Ranking.of(self.search, candidates, index.spans)
+            return None if ranking is None else self._new_board(candidates, index, None, ranking)
         key = (kind, id(placements))
         board = self._boards.get(key)
         if board is None:
-            count, scorers = len(placements), range(len(framework.placement_scorers))
-            board = self._boards[key] = Board(
-                placements,
-                index_of,
-                candidates.wanted(),
-                self._only_column(framework, group, leaves),
-                [None] * count,
-                [()] * count,
-                [[] for _ in scorers],
-                self.snapshot.table.row_cursor(),
-                weighed=[([], []) for _ in scorers],
-            )
+            column = self._only_column(framework, group, leaves)
+            ranking = Ranking.of(self.search, candidates, index.spans)
+            board = self._boards[key] = self._new_board(candidates, index, column, ranking)
             if len(self._boards) > MAX_BOARDS:
                 self._boards.popitem(last=False)
         self._boards.move_to_end(key)
         return board
+
+    def _new_board(
+        self, candidates: Candidates, index: _Index, column: SignatureColumn | None, ranking: Ranking | None
+    ) -> Board:
+        count, scorers = len(candidates.placements), candidates.framework.placement_scorers
+        return Board(
+            candidates.placements,
+            index.number_of,
+            candidates.wanted(),
+            column,
+            [None] * count,
+            [()] * count,
+            [[] for _ in scorers],
+            self.snapshot.table.row_cursor(),
+            weighed=[([], []) for _ in scorers],
+            ranking=ranking,
+        )
 
     def _check(self) -> None:
         for board in self._boards.values():
@@ -248,8 +325,8 @@ class PlacementBoards:
         largest = max([len(each.rows or ()) for each in placements])
         return self.search.algorithm.wanted(framework, largest) >= largest
 
-    def _index(self, placements: tuple[Placement, ...]) -> Mapping[int, int] | None:
-        """The number of each row's placement; None if placements overlap, or one lists no rows."""
+    def _index(self, placements: tuple[Placement, ...]) -> _Index | None:
+        """The index of these placements; None if they overlap, or one lists no rows."""
         known = self._indices.get(id(placements))
         if known is None or known[0] is not placements:
             rows = [(row, number) for number, each in enumerate(placements) for row in each.rows or ()]
@@ -258,7 +335,7 @@ class PlacementBoards:
             if len(self._indices) >= MAX_BOARDS:
                 self._boards.clear()
                 self._indices.clear()
-            known = self._indices[id(placements)] = (placements, index if apart else None)
+            known = self._indices[id(placements)] = (placements, _Index(index, Spans.of(placements)) if apart else None)
         return known[1]
 
     def _kind(self, framework: Framework, info: PodGroupInfo, leaves: Leaves, top: bool) -> Kind | None:
