@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
 from attrs import frozen
@@ -13,6 +13,7 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.units import Unit
 from gangsched_framework.runtime.capabilities import Capabilities
+from gangsched_framework.runtime.in_tree import is_in_tree
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error, unschedulable
 
@@ -46,11 +47,11 @@ class Refused:
 
 def is_local(framework: PluginRunner, state: CycleState) -> bool:
     """Whether every Filter that runs for the pod reads only the node that it checks."""
-    return all(
-        getattr(plugin, "locality", "global") == "node"
-        for plugin in framework.filter_plugins
-        if plugin.name not in state.skip_filter
-    )
+    return all(_reads_one_node(plugin) for plugin in framework.filter_plugins if plugin.name not in state.skip_filter)
+
+
+def _reads_one_node(plugin: object) -> bool:
+    return getattr(plugin, "locality", "global") == "node"
 
 
 class ReservingProfile(Protocol):
@@ -115,10 +116,10 @@ class Trial:
 
         ``anywhere`` is True if some units may be on nodes that the preemptor does not use.
         """
-        local = anywhere and self.is_local(preemptors)
+        concerned_by = self._concerned(preemptors) if anywhere else None
         victims: list[Unit] = []
         for unit in units:
-            concerned = _on_nodes_of(unit, preemptors) if local else preemptors
+            concerned = preemptors if concerned_by is None else concerned_by(unit)
             failure = self.add_back(unit, concerned)
             refused = self.refusal(concerned) if failure is None else None
             if self._handle.tracing and failure is None:
@@ -129,6 +130,41 @@ class Trial:
             if failure is not None:
                 return failure
         return victims
+
+    def _concerned(self, preemptors: Sequence[PreemptorPod]) -> Callable[[Unit], Sequence[PreemptorPod]] | None:
+        """Return a function that lists the pods that a unit may keep from fitting; None if it may be any of them."""
+        reach_tests = [] if self.is_local(preemptors) else self._reach_tests(preemptors)
+        if reach_tests is None:
+            return None
+        positions_on: dict[int, list[int]] = {}
+        for position, preemptor in enumerate(preemptors):
+            positions_on.setdefault(preemptor.node.row, []).append(position)
+
+        def concerned_by(unit: Unit) -> Sequence[PreemptorPod]:
+            if any(reaches_far(pod) for reaches_far in reach_tests for pod, _ in unit.pods):
+                return preemptors
+            beside = {position for _, node in unit.pods for position in positions_on.get(node.row, ())}
+            return [preemptors[position] for position in sorted(beside)]
+
+        return concerned_by
+
+    def _reach_tests(self, preemptors: Sequence[PreemptorPod]) -> list[Callable[[Pod], bool]] | None:
+        """An accelerator: for each Filter that reads other nodes, a test of whether a pod matters beyond its own node.
+
+        None if some Filter has no such test. The tests hold only if all the preemptor's pods fit to begin with.
+        """
+        if self._handle.oracle or self.checks_queue or self.reserving is not None or len(preemptors) < 2:
+            return None
+        tests = []
+        for plugin in self._framework.filter_plugins:
+            states = [each.state for each in preemptors if plugin.name not in each.state.skip_filter]
+            if not states or _reads_one_node(plugin):
+                continue
+            far_reaching = getattr(plugin, "far_reaching", None)
+            if far_reaching is None or not is_in_tree(plugin):
+                return None
+            tests.append(far_reaching(states))
+        return tests if self.refusal(preemptors) is None else None
 
     def is_local(self, preemptors: Sequence[PreemptorPod]) -> bool:
         """Whether only the units on a pod's own node can keep it from fitting."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from gangsched_framework.columns import Columns
@@ -15,9 +15,12 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import SKIP, Status, error, unresolvable, unschedulable
 from gangsched_plugins import names
+from gangsched_plugins.common.by_nodes import ByNodes
+from gangsched_plugins.common.pod_sums import Domains, domains_of
 from gangsched_plugins.inter_pod_affinity import hints, scoring
 from gangsched_plugins.inter_pod_affinity.columnar import AffinitySums, Rules, filter_column, score_column
 from gangsched_plugins.inter_pod_affinity.filtering import HOSTNAME, FilterState
+from gangsched_plugins.inter_pod_affinity.reach import Reach
 from gangsched_plugins.inter_pod_affinity.scoring import Opinions, Weigher
 from gangsched_plugins.inter_pod_affinity.templates import Templates, meaning_of
 from gangsched_plugins.inter_pod_affinity.terms import NO_LABELS, MatchCounts, TermCache, compile_terms, matches_all
@@ -45,6 +48,7 @@ class InterPodAffinity:
         self._counts = MatchCounts()
         self._templates = Templates(self._cache, self._hard_weight)
         self._sums = AffinitySums(self._templates)
+        self._domains: ByNodes[str, Domains] = ByNodes(lambda key, table: domains_of(table.classes, key))
 
     def _namespace_labels(self, pod: Pod) -> Labels:
         namespace = self._handle.namespaces.get(pod.namespace)
@@ -110,6 +114,12 @@ class InterPodAffinity:
         if not data.satisfies_anti(labels):
             return _ANTI
         return None if data.satisfies_existing_anti(labels) else _EXISTING
+
+    def far_reaching(self, states: Sequence[CycleState]) -> Callable[[Pod], bool]:
+        """Return a test of whether a pod that is added to a node may make Filter refuse one of these pods elsewhere."""
+        table = self._handle.snapshot.table
+        waiting = [self._read(state) for state in states]
+        return Reach(waiting, lambda key: not self._domains.of(key, table).single, self._cache).reaches_other_nodes
 
     def _read(self, state: CycleState) -> FilterState:
         data = state.read(_FILTER)
