@@ -22,7 +22,7 @@ from benchmarks.ablation_cases import Case, Cycles, replay
 from benchmarks.job_tables import HIERARCHICAL_DRF, PREEMPT, backlog, with_priorities
 from benchmarks.replay_retries import NO_GROUPS, NotFirstNode
 from benchmarks.switches import OFF
-from gangsched.bench import workloads
+from gangsched.bench import racks, workloads
 from gangsched.bench.sizes import Sizes
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Pod
@@ -57,36 +57,35 @@ def gains() -> Iterator[Gain]:
     stateless_filter = evolve(SINGLE_PODS, plugins=(StatelessFilter,))
     yield Gain("watched reads", "single pods on 5,000 nodes, a Filter with `stateless`", stateless_filter)
     yield Gain("boards", "gangs in racks on 5,000 nodes", RACK_GANGS)
+    yield Gain("best first", "unlike gangs in racks on 5,000 nodes", Cycles(racks.unlike_gangs, Sizes(5000, 500, 0, 4)))
     yield Gain("memo", "failing trees on 5,000 nodes", Cycles(workloads.rolled_back_trees, Sizes(5000, 300, 2, 4)))
 
     jobs = backlog(300, SMALL_JOBS, 3200)
-    different = backlog(300, SMALL_JOBS, 3200, cpus=True)
+    different = backlog(900, SMALL_JOBS, 3200, cpus=True)
     few = backlog(40, SMALL_JOBS, 400)
     filtered = replay(jobs[:150], 8, plugins=[NotFirstNode])
     yield Gain("column watch", "`kube`, 150 jobs, a Filter with `sign_pod`", filtered)
     yield Gain("skipped retries", "`kube`, 40 jobs", replay(few, 4))
-    yield Gain("slot counts", "`kube`, 300 jobs with different CPU requests", replay(different, 8))
+    yield Gain("slot counts", "`kube`, 600 jobs with different CPU requests", replay(different[:600], 8))
     wide = backlog(25, range(400, 1600, 8), 13_000)
     yield Gain("gangs below their minimum", "`kube`, 25 gangs of 50 to 200 pods", replay(wide, 256))
     yield Gain("trees without space", "`kube`, 60 trees of two or three gangs", cases.waiting_trees)
     scored = replay(backlog(100, WIDE_JOBS, 400), 16, plugins=[job_tables.StatelessPack])
     yield Gain("ignored scores", "`kube`, 100 jobs of up to 8 nodes, a Score with `stateless`", scored)
-    for_hours = [{**job, "duration": 30 * job["duration"]} for job in few[:30]]
-    plain_pods = replay(for_hours, 4, feature_gates=NO_GROUPS)
-    yield Gain("repeated failures", "`kube`, 30 jobs of plain pods that run for hours", plain_pods)
+    yield Gain("repeated failures", "`kube`, the README's trace of training and inference", cases.example_trace)
     equal_pods = replay(jobs, 8, feature_gates=NO_GROUPS)
     yield Gain("equal pods", "`kube`, 300 jobs of plain pods", equal_pods)
     yield Gain("jobs without space", "`fifo`, 100 jobs", replay(jobs[:100], 8, policy="fifo", full_engine=True))
     lanes = replay(different, 8, policy="fifo", full_engine=True)
-    yield Gain("lane tree", "`fifo`, 300 jobs with different CPU requests", lanes)
+    yield Gain("lane tree", "`fifo`, 900 jobs with different CPU requests", lanes)
     yield Gain("PreEnqueue cache", "adding the pods of a gang of 500", cases.gated_gang)
     yield Gain("job-level path", "`fifo`, 1,000 Philly jobs", replay(job_tables.philly(1000), 32, policy="fifo"))
 
     sessions = replay(jobs[:200], 8, policy="volcano")
     yield Gain("rankings", "40 gangs on 200 nodes", cases.volcano_gangs)
     yield Gain("backlog", "`volcano`, 200 jobs", sessions)
-    one_queue = backlog(400, (1,), 3200, queues=1)
-    yield Gain("sorted jobs", "`volcano`, 400 equal jobs in one queue", replay(one_queue, 4, policy="volcano"))
+    one_queue = backlog(1600, (1,), 3200, queues=1)
+    yield Gain("sorted jobs", "`volcano`, 1,600 equal jobs in one queue", replay(one_queue, 4, policy="volcano"))
     yield Gain("known failures", "200 gangs whose node selector leaves too few nodes", cases.volcano_misfits)
     yield Gain("HyperNode bounds", "40 gangs in 40 racks", cases.volcano_racks)
     reclaim = replay(backlog(800, (1, 2, 8, 16), 6400), 256, config=job_tables.RECLAIM)
@@ -104,6 +103,7 @@ def gains() -> Iterator[Gain]:
 
     yield Gain("label indexes", "200 services on 1,000 nodes", Cycles(workloads.many_services, Sizes(1000, 2000)))
     yield Gain("vacancies", "preempting gangs on 500 nodes", Cycles(workloads.gang_preemption, Sizes(500, 30, 0, 10)))
+    yield Gain("affinity reach", "a gang with one pod a node preempts on 100 nodes", cases.spread_gang_preempts)
     yield Gain("no victims", "300 different pods that wait on 1,000 full nodes", cases.pods_without_victims)
     yield Gain("cached dry runs", "preempting pods on 500 nodes", Cycles(workloads.preemption, Sizes(500, 300)))
 

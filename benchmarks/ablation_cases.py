@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import gc
+import gzip
+import json
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
+from pathlib import Path
 from time import process_time
 from typing import Any
 
@@ -14,17 +17,19 @@ from benchmarks.job_tables import Job
 from benchmarks.trace_shapes import tree_trace
 from benchmarks.volcano_sessions import gang, node, template
 from gangsched import Engine, Host, Scheduler, replay_trace
+from gangsched.bench.nodes import HOSTNAME
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.workload import Workload
 from gangsched.gc_tuning import calm_collector
 from gangsched_framework.durations import SECOND
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology
-from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO
 
 Measured = tuple[float, object]
 Case = Callable[[float], Measured]
 
+_EXAMPLE_TRACE = Path(__file__).resolve().parents[1] / "examples/training-and-inference.jsonl.gz"
 _LONGEST_ROUND = 0.5
 """CPU seconds after which ``Cycles`` stops."""
 
@@ -100,6 +105,26 @@ def waiting_trees(scale: float) -> Measured:
     """A replay of a backlog of trees of many shapes."""
     events = list(tree_trace(max(2, int(60 * scale)), 16, widths=(2, 3)))
     return _timed(lambda: replay_trace(events, quiet=True).summary["decisions_hash"])
+
+
+def example_trace(scale: float) -> Measured:
+    """A replay of the README's trace under ``kube``. A smaller scale takes its first part."""
+    with gzip.open(_EXAMPLE_TRACE, "rt", encoding="utf-8") as lines:
+        header, *events = map(json.loads, lines)
+    trace = [header, *(event for event in events if event["t"] <= events[-1]["t"] * scale)]
+    return _timed(lambda: replay_trace(trace, policy="kube", quiet=True).summary["decisions_hash"])
+
+
+def spread_gang_preempts(scale: float) -> Measured:
+    """A gang with anti-affinity by host name evicts eight small pods from each node."""
+    engine, names = Engine(), [f"n{number}" for number in range(max(2, int(100 * scale)))]
+    for name in names:
+        engine.apply(make_node(name).label(HOSTNAME, name).capacity(gpu=8, pods=110).obj())
+        engine.apply(make_pods(8, f"on-{name}").requests(gpu=1).node(name).obj())
+    members = make_pods(len(names), "train").label("job", "train").anti_affinity(HOSTNAME, {"job": "train"})
+    engine.apply(make_pod_group("train").min_count(len(names)).priority(9).obj())
+    engine.apply(members.requests(gpu=8).priority(9).in_group("train").obj())
+    return _timed(lambda: [report.decisions for report in engine.run_ready()])
 
 
 def gated_gang(scale: float) -> Measured:

@@ -13,6 +13,7 @@ from unittest.mock import patch
 from attrs import evolve
 
 from gangsched.config import SchedulerConfig
+from gangsched.engine.accel.placements.ranking import Ranking
 from gangsched.engine.accel.retries import plugin_key
 from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.gang_failure import GangFailure
@@ -35,6 +36,7 @@ from gangsched_framework.matching.label_index import Bucket, PodIndex, Requireme
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits
 from gangsched_framework.preemption.row_memo import RowMemo
+from gangsched_framework.preemption.trial import Trial
 from gangsched_framework.volcano import Session
 from gangsched_plugins.volcano import drf
 
@@ -83,6 +85,7 @@ OFF: dict[str, Switch] = {
     "plans": _setting(plans=False),
     "scan": _setting(scan=False),
     "boards": _setting(boards=False),
+    "best first": _replacing((Ranking, "of", _always(None))),
     "memo": _setting(memo=False),
     "column watch": _replacing((Memo, "_watched", _always(None))),
     "ignored scores": _replacing((plugin_key, "are_interchangeable", _always(False))),
@@ -120,6 +123,7 @@ OFF: dict[str, Switch] = {
         (SelectorIndex, "candidates", lambda index, _pod: index._items), (PodIndex, "candidates", _pods_of_namespace)
     ),
     "vacancies": _replacing((LowerPriorityUnits, "_units_are_disjoint", _always(False))),
+    "affinity reach": _replacing((Trial, "_reach_tests", _always(None))),
     "no victims": _replacing((PodPreemption, "_has_no_victims", _always(False))),
     "cached dry runs": _replacing((RowMemo, "of", lambda _memo, _kind: {})),
 }

@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 
 from attrs import evolve
 
-from gangsched.bench import tenants, workloads
+from gangsched.bench import racks, tenants, workloads
 from gangsched.bench.case import Case
 from gangsched.bench.queue_case import QueueCase
 from gangsched.bench.queue_operations import OPERATIONS
@@ -71,6 +71,13 @@ SCHEDULING: tuple[Case, ...] = (
         Sizes(5000, 500, 2, 4),
         workloads.trees_in_zones,
     ),
+    Case(
+        "UnlikeGangsInRacks", "unlike gangs, each in one rack of 16 nodes", Sizes(5000, 500, 0, 4), racks.unlike_gangs
+    ),
+    Case(
+        "UnlikeTreesInRacks", "unlike trees, each in one rack of 16 nodes", Sizes(5000, 300, 2, 4), racks.unlike_trees
+    ),
+    Case("TreeBacklog", "unlike trees wait for racks under DRF", Sizes(512, 200, 2, 4), racks.tree_backlog),
     Case(
         "PreemptionBasic",
         "pods that need the capacity of three others",

@@ -34,7 +34,9 @@ class SchedulingTrial:
     ) -> None:
         registry = plugin_registry(plugins) if timer is None else timer.registry(plugin_registry(plugins))
         config = enable_supplied(profile_of(workload.tiers, registry), registry)
-        settings = Settings(initial_backoff=config.initial_backoff, max_backoff=config.max_backoff, oracle=oracle)
+        settings = Settings(
+            initial_backoff=config.initial_backoff, max_backoff=config.max_backoff, oracle=oracle, retry=workload.retry
+        )
         self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=config.gates)
         self.host = Host(self.core)
         self._workload = workload

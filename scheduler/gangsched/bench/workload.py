@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
+from gangsched.engine.model.settings import Retry
 from gangsched_framework.objects import Group, Node, Pod, Queue, SelectorOwner
 
 
@@ -30,6 +31,7 @@ class Workload:
     owners: tuple[SelectorOwner, ...] = ()
     queues: tuple[Queue, ...] = ()
     tiers: tuple[str, ...] = ()
+    retry: Retry = "backoff"
 
     @property
     def pods(self) -> int:

@@ -1,0 +1,200 @@
+"""Simulating the most promising placements first gives the reports of the plain search, which simulates them all."""
+
+from random import Random
+
+import pytest
+
+from benchmarks.switches import OFF
+from gangsched import Engine
+from gangsched.engine.accel.placements.board_search import BoardSearch
+from gangsched.engine.kube.placement_algorithm import PlacementSearch
+from gangsched_framework.api import GPU, error
+from gangsched_framework.objects import QUEUE_NAME, Queue
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from gangsched_plugins.node_resources_fit.plugin import NodeResourcesFit
+from tests.budget import seeds
+from tests.properties.same import spelled
+
+SECOND, HOST = 10**9, "kubernetes.io/hostname"
+
+
+class Emptiest:
+    keeps_to_placement = True
+
+    def __init__(self, args, handle):
+        self.handle = handle
+
+    def score_pods(self, group, placement, pods):
+        return min(100, sum(max(0, self.handle.snapshot.all_nodes[row].free(GPU)) for row in placement.rows))
+
+    def score_placement(self, state, group, placement, assignments):
+        return self.score_pods(group, placement, ())
+
+
+class InvertedFit(NodeResourcesFit):
+    """It inherits ceilings that do not hold for its scores."""
+
+    name = "InvertedFit"
+
+    def score_pods(self, group, placement, pods):
+        return 100 - super().score_pods(group, placement, pods)
+
+    def score_placement(self, state, group, placement, assignments):
+        return 100 - super().score_placement(state, group, placement, assignments)
+
+
+class BrokenNode:
+    stateless = True
+
+    def filter(self, state, pod, node):
+        return error("broken") if node.name == "n07" else None
+
+
+def configuration(draw, plugins=None):
+    """A profile with random resources in the placement score, and random weights for the two scorers."""
+    resources = [{"name": name, "weight": draw.choice((1, 5))} for name in ("cpu", "memory", GPU)]
+    strategy = {"type": draw.choice(("LeastAllocated", "MostAllocated")), "resources": resources[draw.randrange(3) :]}
+    scorers = [{"name": name, "weight": draw.choice((1, 1, 7))} for name in ("NodeResourcesFit", "PodGroupPodsCount")]
+    at_score = {"disabled": [{"name": "*"}], "enabled": draw.sample(scorers, draw.choice((2, 2, 2, 1, 0)))}
+    profile = {
+        "plugins": {"placementScore": at_score, **(plugins or {})},
+        "pluginConfig": [{"name": "NodeResourcesFit", "args": {"scoringStrategy": strategy}}],
+    }
+    return {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "profiles": [profile]}
+
+
+def node(draw, number):
+    name, gpus = f"n{number:02}", draw.choice((0, 4, 8, 8, 8))
+    built = make_node(name).capacity(cpu=draw.choice((8, 16, 32)), memory="64Gi", gpu=gpus, pods=draw.choice((3, 110)))
+    built = built.label(HOST, name).label("block", f"b{number // 6}").label("pool", draw.choice("aab"))
+    return (built.label("rack", f"r{number * 2 // 5}") if number != 3 else built).obj()
+
+
+def job(draw, name, keys=("block", "rack", HOST), parent="", priority=0):
+    """A gang or a tree, with optional members and nested topology."""
+    is_leaf = name.count("-") == 2 or draw.random() < 0.55
+    size = draw.choice((1, 2, 3, 5)) if is_leaf else draw.choice((2, 3))
+    has_launcher = is_leaf and draw.random() < 0.3
+    minimum = size + has_launcher if draw.random() < 0.55 else draw.randint(1, size)
+    if is_leaf:
+        group = make_pod_group(name).min_count(minimum) if draw.random() < 0.95 else make_pod_group(name)
+    else:
+        group = make_composite_pod_group(name).min_group_count(minimum)
+    if keys and draw.random() < 0.75:
+        level = draw.randrange(min(2, len(keys)))
+        group, keys = group.topology(keys[level]), keys[level + 1 :]
+    group = group.parent(parent) if parent else group.annotation(QUEUE_NAME, draw.choice("ab"))
+    yield group.priority(priority).obj()
+    if not is_leaf:
+        for child in range(size):
+            yield from job(draw, f"{name}-{child}", keys, name, priority)
+        return
+    workers = make_pods(size, name).requests(gpu=draw.choice((1, 2, 4)), cpu=draw.choice((1, 2, 5))).label("job", name)
+    rules = (workers.node_selector("pool", "a"), workers.anti_affinity(HOST, {"job": name}), workers.host_port(80))
+    workers = draw.choice(rules) if draw.random() < 0.2 else workers
+    members = [workers, make_pods(1, f"{name}-launcher").requests(cpu=3)] if has_launcher else [workers]
+    duration = f"{draw.choice((4, 9, 60))}s"
+    for pods in members:
+        yield from pods.in_group(name).priority(priority).annotation("gangsched.dev/duration", duration).obj()
+
+
+def history(seed, **options):
+    """Every report, while jobs arrive and end and nodes change. Some jobs repeat, so that cached results are used."""
+    draw, reports = Random(seed), []
+    engine = Engine(finish_by_duration=True, on_warning=lambda _: None, **options)
+    engine.on_report.append(lambda report: reports.append(spelled(report)))
+    engine.apply(node(draw, number) for number in range(18))
+    engine.apply(Queue("a", weight=1), Queue("b", weight=4))
+    for number in draw.sample(range(18), 8):
+        engine.apply(make_pod(f"old{number}").requests(cpu=draw.randint(1, 6), gpu=2).node(f"n{number:02}").obj())
+    for step in range(10):
+        engine.apply(job(Random(f"{seed} {draw.randrange(5)}"), f"job{step}", priority=draw.choice((0, 0, 0, 0, 5))))
+        if draw.random() < 0.1:
+            engine.apply(node(draw, draw.randrange(18)))
+        engine.run_until(engine.now + draw.choice((0, 0, 1, 3)) * SECOND)
+    assert engine.bindings or any(report["decisions"] for report in reports)
+    return reports
+
+
+def assert_same_without_best_first(seed, **options):
+    found = history(seed, **options)
+    with OFF["boards"]():
+        assert found == history(seed, **options)
+
+
+@pytest.mark.parametrize("seed", seeds(8, 300))
+def test_any_weights_and_resources(seed):
+    assert_same_without_best_first(seed, config=configuration(Random(f"options {seed}")))
+
+
+@pytest.mark.parametrize("seed", seeds(2, 100))
+@pytest.mark.parametrize("policy", ["drf", "proportion", "easy"])
+def test_turns_queue_limits_and_backfill(policy, seed):
+    assert_same_without_best_first(seed, policy=policy)
+
+
+@pytest.mark.parametrize("seed", seeds(1, 20))
+@pytest.mark.parametrize("plugin", [Emptiest, InvertedFit, BrokenNode])
+def test_users_plugins(plugin, seed):
+    assert_same_without_best_first(seed, plugins=[plugin])
+
+
+@pytest.mark.parametrize("seed", seeds(1, 40))
+def test_the_engine_without_any_accelerator_agrees(seed):
+    assert history(seed) == history(seed, accelerators=False)
+
+
+def workers(name, count, group):
+    return make_pods(count, name).requests(gpu=4, cpu=1).label("job", group).in_group(group)
+
+
+def in_rack(name, minimum):
+    return make_pod_group(name).min_count(minimum).topology("rack").annotation(QUEUE_NAME, "small")
+
+
+def replicas(root):
+    leaves = [[in_rack(name, 2).parent("job").obj(), *workers(name, 2, name).obj()] for name in "ab"]
+    return [root.obj(), *leaves]
+
+
+JOBS = {
+    "a gang": ([in_rack("job", 3).obj(), workers("w", 3, "job").obj()], 3),
+    "optional pods": ([in_rack("job", 1).obj(), workers("w", 9, "job").obj()], 4),
+    "anti-affinity": ([in_rack("job", 2).obj(), workers("w", 2, "job").anti_affinity(HOST, {"job": "job"}).obj()], 2),
+    "racks in a block": (replicas(make_composite_pod_group("job").min_group_count(2).topology("block")), 4),
+    "an optional child": (replicas(make_composite_pod_group("job").min_group_count(1).topology("block")), 4),
+    "no rack is large enough": ([in_rack("job", 5).obj(), workers("w", 5, "job").obj()], 0),
+}
+
+
+def first_cycle(monkeypatch, objects, **options):
+    """Count the simulations in a job's first cycle on 30 racks in 6 blocks, and the pods that it binds."""
+    engine, calls = Engine(**options), []
+    for at in range(60):
+        labelled = (
+            make_node(f"n{at:02}").label(HOST, f"n{at}").label("rack", f"r{at // 2}").label("block", f"b{at // 10}")
+        )
+        engine.apply(labelled.capacity(cpu=8, gpu=8, pods=110).obj())
+    engine.apply(*objects)
+    simulate, plan = PlacementSearch.simulate, BoardSearch._plan
+    monkeypatch.setattr(PlacementSearch, "simulate", lambda *given: calls.append(True) or simulate(*given))
+    monkeypatch.setattr(BoardSearch, "_plan", lambda *given: calls.append(found := plan(*given)) or found)
+    engine.step()
+    return sum(map(bool, calls)), len(engine.bindings)
+
+
+@pytest.mark.parametrize(("objects", "bound"), JOBS.values(), ids=JOBS)
+def test_a_new_kind_of_group_is_simulated_in_few_placements(monkeypatch, objects, bound):
+    simulations, bindings = first_cycle(monkeypatch, objects)
+    assert (bindings, simulations <= 3) == (bound, True)
+    with OFF["best first"]():
+        assert first_cycle(monkeypatch, objects)[0] >= 30
+
+
+@pytest.mark.parametrize(("minimum", "bound"), [(1, 2), (3, 0), (4, 0)])
+def test_a_quota_that_stops_a_gang_in_one_rack_rules_out_the_others(monkeypatch, minimum, bound):
+    quota = {"apiVersion": "scheduling.x-k8s.io/v1alpha1", "kind": "ElasticQuota", "metadata": {"name": "quota"}}
+    quota["spec"] = {"min": {GPU: 8, "cpu": 99}, "max": {GPU: 8, "cpu": 99}}
+    objects = [quota, in_rack("job", minimum).obj(), workers("w", 4, "job").obj()]
+    simulations, bindings = first_cycle(monkeypatch, objects, plugins=["CapacityScheduling"])
+    assert (bindings, simulations <= 2) == (bound, True)
