@@ -39,9 +39,10 @@ class Shares:
         return self._entitlements[tenant]
 
     @cached_property
-    def holders(self) -> list[str]:
-        """The tenants that have placed pods."""
-        return [name for name, account in self._accounts.tenants.items() if any(account.allocated)]
+    def holders(self) -> list[tuple[str, float]]:
+        """The tenants that have placed pods and a Queue, each with its share."""
+        names = (name for name, account in self._accounts.tenants.items() if any(account.allocated))
+        return [(name, _share_after(path[0], ())) for name in names if (path := self.entitlements(name))]
 
     def claim(self, tenant: str, wanted: Vector, promised: Vector = (), *, is_least: bool = False) -> Claim | None:
         """Return the tenant's claim to ``wanted``, or None if it would exceed its share or no queue can give.
@@ -71,7 +72,9 @@ class Claim(ABC):
         """Each giver, with its entitlement and those of the parents that it does not share with the reclaimer."""
         shared = {each.queue.name for each in self._path}
         givers = {}
-        for tenant in self._shares.holders:
+        for tenant, share in self._shares.holders:
+            if share <= self._bar:
+                continue
             losing = [each for each in self._shares.entitlements(tenant) if each.queue.name not in shared]
             if losing and all(each.queue.reclaimable and self._is_above_share(each) for each in losing):
                 givers[tenant] = losing
@@ -90,8 +93,7 @@ class Claim(ABC):
 
     def share_left(self, giver: str, losses: Losses) -> float:
         """Return the giver's share after these losses."""
-        rows = _rows(self.givers[giver][0], losses.get(giver, ()))
-        return max(((held - lost) / amount for _, held, amount, lost in rows if amount), default=inf)
+        return _share_after(self.givers[giver][0], losses.get(giver, ()))
 
     def most_to_lose(self, giver: str) -> dict[str, float]:
         """Return an upper bound of the giver's loss, by resource.
@@ -106,6 +108,11 @@ class Claim(ABC):
             return True
         guarantee, names = written_amounts(giver.queue.guarantee), self._shares.resources
         return all(held - loss >= guarantee.get(names[at], 0) for at, held, _, loss in _rows(giver, lost) if loss)
+
+    @property
+    @abstractmethod
+    def _bar(self) -> float:
+        """The share that a giver must be above."""
 
     @abstractmethod
     def is_within_share(self) -> bool:
@@ -128,6 +135,10 @@ class _DeservedClaim(Claim):
     Only a resource that the giver loses and the reclaimer wants counts. Two queues that are above their shares in
     different resources could otherwise evict each other for ever. As it is, each reclaim lowers the total excess.
     """
+
+    @property
+    def _bar(self) -> float:
+        return 1
 
     @cached_property
     def _requested(self) -> Collection[int]:
@@ -165,8 +176,12 @@ class _DominantClaim(Claim):
     A giver must be above the bar before the eviction, and at or above it afterwards. So it can never reclaim in return.
     """
 
-    @cached_property
+    @property
     def _bar(self) -> float:
+        return self._share_afterwards
+
+    @cached_property
+    def _share_afterwards(self) -> float:
         return _dominant_share(self._afterwards, self._path[0].amounts)
 
     def is_within_share(self) -> bool:
@@ -189,6 +204,12 @@ def _rows(entitlement: Entitlement, lost: Vector) -> Iterator[tuple[int, float, 
     """Yield each resource's position, with what the queue holds of it, is entitled to and loses."""
     for at, (held, amount, loss) in enumerate(zip_longest(entitlement.held, entitlement.amounts, lost, fillvalue=0)):
         yield at, held, amount, loss
+
+
+def _share_after(entitlement: Entitlement, lost: Vector) -> float:
+    """The largest ratio of held to entitled. It is infinite for a resource that the queue is not entitled to."""
+    rows = zip_longest(entitlement.held, entitlement.amounts, lost, fillvalue=0)
+    return max([(held - loss) / amount if amount else inf for held, amount, loss in rows if held > loss], default=0)
 
 
 def _dominant_share(held: Sequence[float], amounts: Sequence[float]) -> float:

@@ -119,14 +119,14 @@ class Search:
         tree, candidates = self.reclaimer.tree, self.candidates
         alone = candidates.alone
         cheapest = [each for each in alone if may_break or not alone[each].broken]
-        cheapest.sort(key=lambda each: self._least_harm(NO_VICTIMS, alone[each]))
+        if not (cheapest or may_break):
+            return
 
         # Small victims can use up what a queue may lose, so that the large one that would make room must stay.
         for plan, claim in self._plans:
             for cost in (self._least_harm, self._largest_first):
                 yield from RoomMaker(self._nodes, candidates, claim, cost, may_break).proposals(tree, plan)
-        if not cheapest:
-            return
+        cheapest.sort(key=lambda each: self._least_harm(NO_VICTIMS, alone[each]))
 
         # Counting does not see all that keeps a pod off a node: its ports, its affinities or a parent queue's limit.
         # Nor need the algorithm choose the nodes that were counted. So try more victims too, and reprieve them later.
@@ -141,14 +141,25 @@ class Search:
             for victims in distinct.values():
                 yield victims
                 yield with_all_others(victims, claim)
-            if frozenset() in distinct:  # the nodes have room already
-                for pods in islice(self._blocking(plan), _FEW):
-                    yield with_all_others(NO_VICTIMS, claim, pods)
+        plan, claim = self._plans[0]
+        on_all_nodes = NO_VICTIMS
+        for pods in filter(None, self._blocking(plan)):
+            on_all_nodes = candidates.add_all(on_all_nodes, pods, claim, may_break=may_break)
+            yield with_all_others(on_all_nodes, claim)
+            yield with_all_others(NO_VICTIMS, claim, (*pods, *candidates.on_node[pods[0].node]))
 
-    def _blocking(self, plan: Plan) -> Iterator[Sequence[Running]]:
-        """Yield the candidates of each node that the plan could use without them."""
-        usable = {name for pod in plan for name in self._nodes.allowed[pod.spec]}
-        return (pods for name, pods in self.candidates.on_node.items() if name in usable)
+    def _blocking(self, plan: Plan) -> Iterator[list[Running]]:
+        """For each node, yield the candidates that keep a pod of the plan off it even if all the others go."""
+
+        def blocks(running: Running, pod: Pod) -> bool:
+            others = [each for each in self.candidates.on_node[running.node] if each is not running]
+            with without(self.handle, ((each.pod, each.node) for each in others)):
+                return not any(nodes_for(self.handle, pod, only=running.node))
+
+        for pod in {pod.spec: pod for pod in plan}.values():
+            usable = (name for name in self._nodes.allowed[pod.spec] if name in self.candidates.on_node)
+            for name in islice(usable, _FEW):
+                yield [running for running in self.candidates.on_node[name] if blocks(running, pod)]
 
     def _least_harm(self, before: Victims, after: Victims) -> tuple[float, ...]:
         """A ``Cost``: no broken job, a low priority, little lost work, a queue far above its share, and small pods."""
@@ -215,15 +226,15 @@ class Search:
         return total_of(map(self.handle.accounts.vector, pods))
 
 
-def nodes_for(handle: Handle, pod: Pod) -> Iterator[str]:
-    """Yield the names of the nodes that pass PreFilter and Filter for the pod."""
+def nodes_for(handle: Handle, pod: Pod, only: str = "") -> Iterator[str]:
+    """Yield the names of the nodes that pass PreFilter and Filter for the pod. ``only`` names the one to test."""
     framework, state, nodes = handle.framework_for(pod.scheduler_name), CycleState(), handle.snapshot.all_nodes
     assert isinstance(framework, Framework)
     outcome = framework.run_pre_filter(state, pod, nodes)
     if outcome.status is not None:
         return
     for node in nodes:
-        is_named = outcome.names is None or node.name in outcome.names
+        is_named = only in ("", node.name) and (outcome.names is None or node.name in outcome.names)
         if is_named and framework.run_filter_with_nominated_pods(state, pod, node) is None:
             yield node.name
 

@@ -25,6 +25,7 @@ _SYSTEM_PRIORITY = 2_000_000_000
 """The value of the class system-cluster-critical."""
 _BOUND_TO_NODE = ("DaemonSet", "Node")
 """The owners whose pods would return to the same node at once."""
+_MOST_PODS_TO_CACHE = 16
 
 
 @frozen(eq=False)
@@ -77,6 +78,8 @@ class Candidates:
         self._disruptions_left = allowances.left()
         self._by_leaf: dict[EntityKey, dict[Running, None]] = {}
         self._known: dict[str, Running] = {}
+        self._added: dict[tuple[Victims, Running, Claim], Victims | None] = {}
+        """The results of ``add``. A search passes over the same nodes several times."""
         self.alone: dict[Running, Victims] = {}
         """Each pod that may be the first victim, with the pods that would go with it."""
         self.on_node: dict[str, list[Running]] = {}
@@ -106,6 +109,14 @@ class Candidates:
         """Add a pod and those that must go with it. Returns None if a rule forbids that."""
         if running in victims.gone:
             return victims
+        if len(victims.pods) > _MOST_PODS_TO_CACHE:
+            return self._add(victims, running, claim)
+        key = victims, running, claim
+        if key not in self._added:
+            self._added[key] = self._add(*key)
+        return self._added[key]
+
+    def _add(self, victims: Victims, running: Running, claim: Claim) -> Victims | None:
         going, breaks_job = self._going_with(running, victims.gone)
         tenant = running.job.tenant.name
         losses = claim.with_loss(victims.losses, tenant, total_of(each.request for each in going))

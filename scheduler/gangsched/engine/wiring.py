@@ -13,6 +13,7 @@ from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.accel.retries.no_reclaim import NoReclaim
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
@@ -190,6 +191,8 @@ def _queue(handle: EngineHandle, registry: Registry, settings: Settings) -> Sche
         backlog.no_space = no_space = NoSpace(handle, registry)
         if not backlog.backfill:  # a Backfill plugin learns from failed attempts
             backlog.steps = no_space
+        if handle.forest.has_reclaim:
+            backlog.no_reclaim = NoReclaim(handle)
     return queue
 
 

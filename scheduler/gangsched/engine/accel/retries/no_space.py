@@ -20,7 +20,10 @@ class NoSpace:
     It also implements the backlog's ``StepTest``, for the profiles in ``profiles_with_steps``.
     """
 
-    def __init__(self, handle: EngineHandle, registry: Registry | None = None) -> None:
+    def __init__(
+        self, handle: EngineHandle, registry: Registry | None = None, *, but_for_reclaim: bool = False
+    ) -> None:
+        """With ``but_for_reclaim``, the answers leave out what the plugin Reclaim may evict."""
         self._handle, self._world = handle, handle.world
         self.profiles_with_steps = frozenset(
             name for name, each in handle.frameworks.items() if registry is not None and _takes_steps(each, registry)
@@ -38,6 +41,7 @@ class NoSpace:
                 getattr(framework.plugins[ref.name], "powerless", None)
                 for point in ("postFilter", "podGroupPostFilter")
                 for ref in framework.profile.points.get(point, ())
+                if not (but_for_reclaim and framework.plugins[ref.name] is framework.reclaim)
             ]
             for name, framework in handle.frameworks.items()
         }

@@ -1,0 +1,155 @@
+"""The rules of the queues: who may reclaim, and from whom."""
+
+import pytest
+from attrs import evolve
+
+from gangsched_framework.objects import Queue
+from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue, sorted_by, victims
+from tests.plugins.reclaim.borrowers import IN_HIERARCHY, POLICIES, TWO_QUEUES, owned, reclaim, running, stop_slowly
+
+BORROWER = owned(gang("old", "a", 8, 1))
+
+
+def test_no_preset_reclaims():
+    for policy in POLICIES:
+        engine, reports = play([*TWO_QUEUES, *BORROWER], gang("new", "b", 4, 4), policy=policy)
+        assert (victims(reports), by_job(engine.bindings)) == ({}, {"old": 8})
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+@pytest.mark.parametrize(("wanted", "evictions"), [(4, 4), (5, 0)])
+def test_a_queue_takes_back_its_share_and_no_more(policy, wanted, evictions):
+    engine, reports = reclaim([*TWO_QUEUES, *BORROWER], gang("new", "b", wanted, wanted), policy=policy)
+    assert victims(reports)["old"] == by_job(engine.bindings)["new"] == evictions
+
+
+@pytest.mark.parametrize(("wanted", "evictions"), [(2, 2), (3, 0)])
+def test_the_reclaimer_stays_within_what_it_deserves_although_the_victim_could_give_more(wanted, evictions):
+    first = [node("n0", 8), queue("a", deserved=2), queue("b", deserved=2), *BORROWER]
+    _, reports = reclaim(first, gang("new", "b", wanted, wanted), config=sorted_by("Capacity"))
+    assert victims(reports)["old"] == evictions
+
+
+def test_nominated_pods_count_towards_the_reclaimers_share():
+    engine, _ = reclaim(
+        [node("n0", 8), queue("a", deserved=2), queue("b", deserved=2), *BORROWER], config=sorted_by("Capacity")
+    )
+    stop_slowly(engine)
+    engine.apply(gang("one", "b", 2, 2), gang("two", "b", 2, 2))
+    assert victims(engine.run_ready()) == {"old": 2}
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_the_last_victim_may_not_take_its_queue_below_its_share(policy):
+    first = [*TWO_QUEUES, *gang("large", "a", 6, 6), *gang("small", "a", 2, 2)]
+    assert victims(reclaim(first, gang("new", "b", 3, 3), policy=policy)[1]) == {}
+    assert victims(reclaim(first, gang("new", "b", 2, 2), policy=policy)[1]) == {"small": 2}
+
+
+def test_a_queue_that_is_not_reclaimable_gives_nothing():
+    first = [node("n0", 8), Queue("a", reclaimable=False), queue("b"), *BORROWER]
+    assert victims(reclaim(first, gang("new", "b", 4, 4))[1]) == {}
+
+
+@pytest.mark.parametrize(("wanted", "evictions"), [(2, 2), (3, 0)])
+def test_a_queue_keeps_its_guarantee(wanted, evictions):
+    first = [node("n0", 8), queue("a", guarantee=6), queue("b"), *BORROWER]
+    assert victims(reclaim(first, gang("new", "b", wanted, wanted), policy="drf")[1])["old"] == evictions
+
+
+def test_a_queue_above_its_share_of_one_resource_keeps_its_guarantee_of_another():
+    quota = {"cpu": 16 * 10**9}
+    lender = evolve(queue("a", guarantee=7), deserved=quota)
+    first = [node("n0", 8), lender, Queue("b", deserved=quota), *gang("old", "a", 8, 1, gpu=1, cpu=8)]
+    for pods, evictions in ((1, 1), (2, 0)):
+        _, reports = reclaim(first, gang("new", "b", pods, pods, cpu=8), config=sorted_by("Capacity"))
+        assert victims(reports)["old"] == evictions
+
+
+def test_an_excess_of_a_resource_that_the_reclaimer_does_not_want_is_no_reason_to_evict():
+    quota = {"cpu": 64 * 10**9, "nvidia.com/gpu": 4 * 10**9}
+    first = [
+        node("n0", 8),
+        Queue("a", deserved=quota),
+        Queue("b", deserved=quota),
+        *gang("old", "a", 8, 1, gpu=1, cpu=8),
+    ]
+    assert victims(reclaim(first, gang("new", "b", 1, 1, cpu=8), config=sorted_by("Capacity"))[1]) == {}
+
+
+def test_a_launcher_without_gpus_does_not_keep_its_gang_from_reclaiming():
+    launcher = [evolve(gang("new", "b", 1, 1, cpu=1)[1], name="new-launcher", uid="launcher")]
+    engine, _ = reclaim([*TWO_QUEUES, *BORROWER], [*gang("new", "b", 4, 5), *launcher])
+    assert by_job(engine.bindings) == {"old": 4, "new": 5}
+
+
+def test_under_drf_equal_shares_do_not_swap():
+    first = [node("n0", 3), queue("a"), queue("b"), *owned(gang("old", "a", 3, 1))]
+    engine, reports = reclaim(first, owned(gang("new", "b", 3, 1)), policy="drf")
+    assert (victims(reports), by_job(engine.bindings)) == ({"old": 1}, {"old": 2, "new": 1})
+
+
+def test_under_drf_a_queue_at_the_reclaimers_share_gives_nothing_of_another_resource():
+    first = [
+        *TWO_QUEUES,
+        *gang("gpus", "a", 4, 4),
+        *gang("cpus", "a", 1, 1, cpu=8),
+        *gang("rest", "default", 1, 1, cpu=32),
+    ]
+    assert victims(reclaim(first, gang("new", "b", 1, 1, cpu=32), policy="drf")[1]) == {}
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_shares_follow_the_weights(policy):
+    first = [node("n0", 8), queue("a"), queue("b", 3), *BORROWER]
+    engine, _ = reclaim(first, owned(gang("new", "b", 8, 1)), policy=policy)
+    assert by_job(engine.bindings) == {"old": 2, "new": 6}
+
+
+def test_under_hdrf_the_weights_multiply_along_the_path():
+    def in_department(name, department):
+        notes = {"volcano.sh/hierarchy": f"root/{department}/{name}", "volcano.sh/hierarchy-weights": "1/1/1"}
+        return Queue(name, annotations=notes)
+
+    queues = [in_department("a", "east"), in_department("b", "east"), in_department("c", "west")]
+    first = [node("n0", 12), *queues, *owned(gang("x", "a", 12, 1)), *owned(gang("y", "b", 12, 1))]
+    engine, _ = reclaim(first, owned(gang("z", "c", 12, 1)), policy="hdrf")
+    assert by_job(engine.bindings) == {"x": 3, "y": 3, "z": 6}
+
+
+# --- Capacity's hierarchy ---------------------------------------------------------------------------------------------
+
+
+def departments(east, west=None):
+    leaves = [queue(name, parent=parent, deserved=4) for name, parent in (("a", "east"), ("b", "east"), ("c", "west"))]
+    return [queue("root"), queue("east", **east), queue("west", **west or {}), *leaves]
+
+
+def test_a_queue_takes_its_share_from_a_sibling_if_their_parent_is_full():
+    first = [node("n0", 8), node("n1", 8), *departments({"capability": 8, "deserved": 8}), *BORROWER]
+    for retry in ("backoff", "on-release"):
+        engine, reports = reclaim(first, gang("new", "b", 4, 4), config=IN_HIERARCHY, retry=retry)
+        assert (victims(reports), by_job(engine.bindings)) == ({"old": 4}, {"old": 4, "new": 4})
+
+
+def test_a_sibling_does_not_take_the_room_that_was_freed_in_the_parent():
+    first = [node("n0", 8), node("n1", 8), *departments({"capability": 8, "deserved": 8}), *BORROWER]
+    engine, _ = reclaim(first, config=IN_HIERARCHY)
+    stop_slowly(engine)
+    engine.apply(gang("new", "b", 4, 4))
+    report = engine.step()
+    engine.apply(gang("more", "a", 1, 1))
+    engine.run_ready()
+    assert victims([report]) == {"old": 4}
+    assert "more" not in by_job(engine.bindings)
+
+
+@pytest.mark.parametrize(
+    ("east", "evictions"),
+    [({"deserved": 4}, 4), ({"deserved": 6}, 0), ({"guarantee": 6}, 0)],
+    ids=["above its share", "at its share", "at its guarantee"],
+)
+def test_a_department_keeps_its_share_and_guarantee_against_other_departments(east, evictions):
+    first = [node("n0", 8), *departments(east, {"deserved": 4}), *running(BORROWER, *["n0"] * 8)]
+    assert victims(reclaim(first, gang("new", "c", 4, 4), config=IN_HIERARCHY)[1])["old"] == evictions
+    assert victims(reclaim(first, gang("new", "b", 4, 4), config=IN_HIERARCHY)[1])["old"] == 4

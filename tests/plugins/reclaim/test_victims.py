@@ -1,0 +1,153 @@
+"""The rules of the victims: who goes first, who goes together, and who is spared."""
+
+import pytest
+from attrs import evolve
+
+from gangsched_framework.objects import PodDisruptionBudget
+from gangsched_framework.testing import selector
+from tests.plugins.queue_sort.elastic import by_job, composite, gang, node, replicas, victims
+from tests.plugins.reclaim.borrowers import (
+    TWO_QUEUES,
+    evicted,
+    owned,
+    reclaim,
+    running,
+    single,
+    stop_slowly,
+    with_groups,
+    with_pods,
+)
+
+SECOND = 10**9
+QUEUES = TWO_QUEUES[1:]
+
+
+def test_optional_pods_go_before_a_job_of_lower_priority_is_broken():
+    first = [*TWO_QUEUES, *gang("rigid", "a", 2, 2), *gang("elastic", "a", 6, 2, priority=9)]
+    assert victims(reclaim(first, gang("new", "b", 2, 2))[1]) == {"elastic": 2}
+
+
+def test_optional_pods_on_a_node_go_although_breaking_a_job_would_take_fewer_victims():
+    first = [
+        node("n0", 4),
+        node("n1", 4),
+        *QUEUES,
+        single("lone", "a", 3, "n0").obj(),
+        single("rest", "a", 1, "n0").obj(),
+    ]
+    first += running(gang("elastic", "a", 4, 1, priority=9), *["n1"] * 4)
+    assert victims(reclaim(first, [single("new", "b", 3).obj()])[1]) == {"elastic": 3}
+
+
+def test_a_tree_gives_up_whole_replicas():
+    engine, reports = reclaim([*TWO_QUEUES, *replicas("serve", "a", 4)], gang("new", "b", 3, 3), policy="drf")
+    assert sorted(by_job(evicted(reports), depth=2).values()) == [2, 2]
+    assert by_job(engine.bindings) == {"serve": 4, "new": 3}
+
+
+def test_a_tree_goes_whole_if_it_loses_a_child_that_it_needs():
+    needs_both = [*composite("tree", "a", 2), *gang("tree-x", "a", 1, 1), *gang("tree-y", "a", 2, 2)]
+    first = [*TWO_QUEUES, *needs_both, *gang("large", "a", 5, 5)]
+    assert victims(reclaim(first, gang("new", "b", 1, 1), policy="drf")[1]) == {"tree": 3}
+
+
+@pytest.mark.parametrize(("minimum", "mode", "evictions"), [(4, "", 4), (1, "all", 4), (1, "", 1)])
+def test_a_gang_keeps_its_minimum_or_goes_whole(minimum, mode, evictions):
+    gangs = with_groups([*gang("x", "a", 4, minimum), *gang("y", "a", 4, minimum)], disruption_mode=mode)
+    assert list(victims(reclaim([*TWO_QUEUES, *gangs], gang("new", "b", 1, 1), policy="drf")[1]).values()) == [
+        evictions
+    ]
+
+
+def test_the_mode_all_of_a_parent_covers_its_optional_children():
+    tree = replicas("serve", "a", 2)
+    first = [*TWO_QUEUES, evolve(tree[0], disruption_mode="all"), *tree[1:], *gang("other", "a", 4, 4, priority=9)]
+    assert victims(reclaim(first, gang("new", "b", 1, 1), policy="drf")[1]) == {"serve": 4}
+
+
+def test_a_broken_gang_loses_its_pod_on_a_deleted_node_too():
+    first = [*TWO_QUEUES, *running(gang("split", "a", 2, 2), "n0", "gone"), *gang("large", "a", 7, 7)]
+    assert evicted(reclaim(first, gang("new", "b", 1, 1), policy="drf")[1]) == ["split-0", "split-1"]
+
+
+def test_a_broken_gang_binds_no_pod_while_its_victims_terminate():
+    engine, _ = reclaim(
+        [node("n0", 9), *QUEUES, *gang("large", "a", 5, 5), *running(gang("old", "a", 3, 2, gpu=2), "n0", "n0")],
+        policy="drf",
+    )
+    stop_slowly(engine)
+    engine.apply(gang("new", "b", 1, 1, gpu=4))
+    assert victims(engine.run_ready()) == {"old": 2}
+    engine.apply(node("n1", 2))
+    engine.run_ready()
+    assert "default/old-2" not in engine.bindings
+
+
+def test_a_low_priority_goes_first():
+    first = [
+        *TWO_QUEUES,
+        *(single(f"p{n}", "a", 2).priority(priority).obj() for n, priority in enumerate((5, 3, 1, 4))),
+    ]
+    assert evicted(reclaim(first, gang("new", "b", 2, 2))[1]) == ["p2"]
+
+
+def test_the_victim_that_loses_the_least_work_goes_first():
+    pods = [single(f"p{n}", "a", 2, "n0").started(start * SECOND).obj() for n, start in enumerate((0, 10, 50, 20))]
+    engine, _ = reclaim([*TWO_QUEUES, *pods])
+    engine.advance(100 * SECOND)
+    engine.apply(gang("new", "b", 2, 2))
+    assert evicted(engine.run()) == ["p2"]
+
+
+@pytest.mark.parametrize(
+    "spared",
+    [
+        {"namespace": "kube-system"},
+        {"priority": 2_000_000_000},
+        {"scheduler_name": "other"},
+        {"owner": ("DaemonSet", "d")},
+    ],
+    ids=str,
+)
+def test_system_pods_and_those_of_other_schedulers_are_spared(spared):
+    pods = [single(f"p{n}", "a", 4, "n0").obj() for n in range(2)]
+    assert len(evicted(reclaim([*TWO_QUEUES, *pods], gang("new", "b", 4, 4))[1])) == 1
+    assert evicted(reclaim([*TWO_QUEUES, *with_pods(pods, **spared)], gang("new", "b", 4, 4))[1]) == []
+
+
+def test_preemption_policy_never_holds():
+    first = [*TWO_QUEUES, *gang("old", "a", 8, 1)]
+    polite = with_groups(with_pods(gang("new", "b", 2, 2), preemption_policy="Never"), preemption_policy="Never")
+    assert evicted(reclaim(first, polite)[1]) == []
+    assert evicted(reclaim(first, [single("new", "b").preemption_policy("Never").obj()])[1]) == []
+
+
+# --- disruption budgets -----------------------------------------------------------------------------------------------
+
+
+def covered(objects, allowed):
+    budget = PodDisruptionBudget("default", "budget", selector({"app": "web"}), allowed)
+    return [budget, *with_pods(objects, labels={"app": "web"})]
+
+
+@pytest.mark.parametrize(("allowed", "evictions"), [(3, 3), (2, 0)])
+def test_a_budget_is_never_broken(allowed, evictions):
+    first = [*TWO_QUEUES, *covered(gang("web", "a", 8, 1), allowed)]
+    assert victims(reclaim(first, gang("new", "b", 3, 3))[1])["web"] == evictions
+
+
+def test_a_budget_holds_over_several_turns_and_in_a_fork():
+    engine, reports = reclaim([*TWO_QUEUES, *covered(owned(gang("web", "a", 8, 1)), 2)], gang("new", "b", 4, 1))
+    assert victims(reports) == {"web": 2}
+    fork = engine.fork()
+    fork.apply(gang("later", "b", 1, 1))
+    assert victims(fork.run()) == {}
+
+
+def test_a_budget_allows_more_once_the_victims_run_again():
+    engine, _ = reclaim([*TWO_QUEUES, *covered(owned(gang("web", "a", 8, 1)), 2)], gang("new", "b", 2, 2))
+    for pod in ("new-0", "new-1"):
+        engine.delete(f"pod/default/{pod}")
+    engine.run()
+    engine.apply(gang("later", "b", 2, 2))
+    assert victims(engine.run()) == {"web": 2}
