@@ -16,15 +16,6 @@ from gangsched.replay.results.trees import numbered
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.objects import COMPOSITE_POD_GROUP
 
-RECOUNTED_TREES = (
-    "a run folder of gangsched 0.6.0 or earlier does not record its trees, so the figures of a tree with optional "
-    "children may be wrong; replay the trace again"
-)
-NO_EXCESS = (
-    "a run folder of gangsched 0.7.0 or earlier does not record the time that queues held beyond what they deserved; "
-    "replay the trace again"
-)
-
 
 class Part(NamedTuple):
     """A row of ``Replay.jobs``, the runs of its pods, and the time of its deletion."""

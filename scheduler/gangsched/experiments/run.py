@@ -21,7 +21,8 @@ from attrs import Factory, define, field
 
 from gangsched.experiments.judging.measuring import of_run, whole_job
 from gangsched.experiments.judging.metrics import WholeJob
-from gangsched.experiments.old_folders import NO_EXCESS, RECOUNTED_TREES, Part, is_tree, recount
+from gangsched.experiments.old_definitions import Folder, warnings_of
+from gangsched.experiments.old_folders import Part, is_tree, recount
 from gangsched.experiments.running.policies import Options
 from gangsched.replay.playing.excess import Stretches
 from gangsched.replay.results.causes.result import BIN_COLUMNS, SHARE_KEYS
@@ -216,11 +217,9 @@ def read_run(path: File) -> Run:
         run.evictions = _table(files["evictions"], "time", "pod", "id")
     if "capacity" in files:
         run.capacity = _table(files["capacity"], *CAPACITY_COLUMNS, numbers=frozenset(CAPACITY_COLUMNS))
-    # The tree of a table's job has no optional child.
-    if "whole_jobs" not in files and any(is_tree(row.get(run.own.root)) and row.get("row") is None for row in groups):
-        run.warnings = [*run.warnings, RECOUNTED_TREES]
-    if len(summary.get("queues", ())) > 1 and "excess_seconds" not in summary:
-        run.warnings = [*run.warnings, NO_EXCESS]
+    written = Folder(str(record.get("gangsched")), options, summary, parts, whole, records_trees="whole_jobs" in files)
+    with _reading(folder / "summary.json"):
+        run.warnings = [*run.warnings, *warnings_of(written)]
     return run
 
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from gangsched import Engine, InputError, compare, replay_trace, sweep
-from gangsched.experiments.old_folders import RECOUNTED_TREES
+from gangsched.experiments.old_definitions import RECOUNTED_TREES
 from gangsched.experiments.report import charts
 from gangsched.host.observer import Observer
 from gangsched.replay.results import folder

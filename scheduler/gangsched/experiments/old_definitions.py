@@ -1,0 +1,143 @@
+"""Warns of the figures in an old run folder that its release defined differently.
+
+A release that redefines a figure adds a row to ``_CHANGES``. A corrected decision needs none, as ``compare`` is there
+to show different decisions.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from attrs import frozen
+
+from gangsched.experiments.old_folders import Part, is_tree
+from gangsched.replay.results.summary import DEFINITIONS
+from gangsched.replay.results.tables import OwnColumns, Row
+
+RECOUNTED_TREES = (
+    "a run folder of gangsched 0.6.0 or earlier does not record its trees, so the figures of a tree with optional "
+    "children may be wrong; replay the trace again"
+)
+NO_EXCESS = (
+    "a run folder of gangsched 0.7.0 or earlier does not record the time that queues held beyond what they deserved; "
+    "replay the trace again"
+)
+_LISTS = ("kubectl", "workloads")
+_RELEASE = re.compile(r"(\d{1,9})\.(\d{1,9})\.\d{1,9}")
+
+
+@frozen
+class Folder:
+    """What a run folder holds. ``release`` is the version that wrote it, and ``options`` are those of its replay."""
+
+    release: str
+    options: Row
+    summary: Row
+    parts: Sequence[Part]
+    whole_jobs: Sequence[Row]
+    records_trees: bool
+
+    @property
+    def is_of_table(self) -> bool:
+        """Whether the trace was a job table, whose jobs end as a whole and have no optional children."""
+        return self._format not in ("native", *_LISTS)
+
+    @property
+    def is_history(self) -> bool:
+        is_recorded = self.summary.get("trace", {}).get("recorded") or "recorded" in self.summary
+        return self._format in _LISTS or (bool(is_recorded) and not self.is_of_table)
+
+    @property
+    def _format(self) -> object:
+        return self.summary.get("trace", {}).get("format")
+
+    @property
+    def has_trees(self) -> bool:
+        root = OwnColumns.among(self.parts[0].row if self.parts else ()).root
+        return any(is_tree(part.row.get(root)) for part in self.parts)
+
+    @property
+    def was_interrupted(self) -> bool:
+        """Whether an eviction or an outage stopped a pod."""
+        return "preemption" in self.summary or "failures" in self.summary
+
+    @property
+    def has_uneven_gangs(self) -> bool:
+        """Whether the pods of some job, other than a table's, did not all start and end together."""
+        if self.is_of_table:
+            return False
+        lives = ({(pod["bound"], pod["finished"], pod["deleted"]) for pod in part.pods} for part in self.parts)
+        return any(len(own) > 1 for own in lives)
+
+    @property
+    def reuses_names(self) -> bool:
+        return len({part.row["job"] for part in self.parts}) < len(self.parts)
+
+    def has_policy(self, name: str) -> bool:
+        return str(self.options.get("policy")).startswith(name)
+
+
+def _charges_services_or_spares_trees(folder: Folder) -> bool:
+    """An evicted pod without a duration lost all its time, and a tree that restarted within an instant lost none."""
+    if folder.summary["definitions"].get("gpu_seconds") in (None, DEFINITIONS["gpu_seconds"]):
+        return False
+    return folder.was_interrupted and (folder.has_trees or any(job["duration"] is None for job in folder.whole_jobs))
+
+
+def _loses_victims(folder: Folder) -> bool:
+    """Under ``--evicted lost``, a job that could not finish without its lost pod did not always count as failed."""
+    return folder.was_interrupted and folder.options.get("evicted") == "lost"
+
+
+def _has_idle_start(folder: Folder) -> bool:
+    """A table's time did not begin with its first arrival."""
+    return folder.is_of_table and min((job["created"] for job in folder.whole_jobs), default=0) > 0
+
+
+class _Change(NamedTuple):
+    """Up to the release ``until``, ``figure`` had another definition. That matters only to a folder it ``affects``."""
+
+    until: tuple[int, int]
+    figure: str
+    affects: Callable[[Folder], bool]
+
+
+_QUEUED, _LOST = "the time queued", "the lost GPU time"
+_CHANGES = (
+    _Change((0, 7), _LOST, _charges_services_or_spares_trees),
+    # Succeeded pods and roles did not count towards a minimum, and a job whose pods were all replaced lost nothing.
+    _Change((0, 6), _QUEUED, lambda folder: folder.has_uneven_gangs),
+    _Change((0, 6), _LOST, lambda folder: folder.has_uneven_gangs and "gpu_seconds" in folder.summary),
+    _Change((0, 6), "the jobs that reuse a name", lambda folder: folder.reuses_names),
+    _Change((0, 6), "the causes", lambda folder: "causes" in folder.summary and folder.has_trees),
+    _Change((0, 5), "the causes", lambda folder: "causes" in folder.summary and folder.has_policy("volcano")),
+    _Change((0, 5), "the cost per day", lambda folder: "cost_per_day" in folder.summary),
+    _Change((0, 5), "the failed jobs", _loses_victims),
+    _Change((0, 4), "a history's jobs and recorded waits", lambda folder: folder.is_history),
+    # A requeued job began a new wait, and only the victims themselves lost work.
+    _Change((0, 3), _QUEUED, lambda folder: folder.was_interrupted),
+    _Change((0, 3), _LOST, lambda folder: folder.was_interrupted and "gpu_seconds" in folder.summary),
+    _Change((0, 3), "the jobs of each queue", lambda folder: folder.has_policy("kueue")),
+    _Change((0, 2), "the utilisation", _has_idle_start),
+    # The shares went on after the replay's end.
+    _Change((0, 1), "the fairness of shares", lambda folder: "queues" in folder.summary),
+)
+
+
+def warnings_of(folder: Folder) -> Iterator[str]:
+    """Yield a sentence for the figures that follow another definition, and one for each that the folder lacks."""
+    if release := _RELEASE.match(folder.release):
+        number = int(release[1]), int(release[2])
+        changes = (change for change in _CHANGES if number <= change.until and change.affects(folder))
+        if figures := list(dict.fromkeys(change.figure for change in changes)):
+            named = " and ".join(filter(None, [", ".join(figures[:-1]), figures[-1]]))
+            yield (
+                f"the run folder is from gangsched {release[0]}, which counted {named} differently, so equal decisions "
+                "may give other figures; replay the trace again"
+            )
+    if not folder.records_trees and folder.has_trees and not folder.is_of_table:
+        yield RECOUNTED_TREES
+    if len(folder.summary.get("queues", ())) > 1 and "excess_seconds" not in folder.summary:
+        yield NO_EXCESS

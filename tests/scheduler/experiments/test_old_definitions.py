@@ -1,0 +1,81 @@
+"""``compare`` says which figures of an old run folder follow another definition, and is quiet about the others."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from gangsched import compare, replay_trace
+from gangsched.experiments.run import read_run
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
+
+RELEASED = Path(__file__).resolve().parents[2] / "released"
+
+
+def named(warnings):
+    """The release and the figures that a warning names, or None."""
+    matches = (re.search(r"from gangsched (\S+), which counted (.*) differently", text) for text in warnings)
+    return next((match.groups() for match in matches if match), None)
+
+
+@pytest.mark.parametrize(
+    ("folder", "figures"),
+    [
+        ("0.1.0/stored-run-folders/stored/easy", "the fairness of shares"),
+        ("0.2.0/presets-and-tables/stored/easy", "the utilisation"),  # its first job arrives after 200 s
+        ("0.2.0/presets-and-tables/stored/srtf", "the time queued and the utilisation"),
+        ("0.3.0/studies/stored/flat", None),
+        ("0.3.0/studies/stored/outages", "the lost GPU time and the time queued"),
+        ("0.4.0/decisions/stored/causes", None),
+        ("0.5.0/fleet-and-maintenance/stored/priced", "the cost per day"),
+        ("0.6.0/lost-work/stored/served", None),
+    ],
+)
+def test_the_folders_of_each_release(folder, figures):
+    assert named(read_run(RELEASED / folder).warnings) == (figures and (folder[:5], figures))
+
+
+def pod(name, duration=None, **requests):
+    built = make_pod(name).requests(**requests)
+    return built.annotation("gangsched.dev/duration", duration) if duration else built
+
+
+def gang(*durations):
+    members = (pod(f"g-{number}", each, gpu=1).in_group("g").obj() for number, each in enumerate(durations))
+    return [{"t": 0, "add": [make_pod_group("g").min_count(2).obj(), *members]}]
+
+
+def evicted(duration):
+    urgent = pod("urgent", "10s", gpu=3).priority(9)
+    return [{"t": 0, "add": pod("victim", duration, gpu=3).obj()}, {"t": 20, "add": urgent.obj()}]
+
+
+def edit(file, change):
+    document = json.loads(file.read_bytes())
+    change(document)
+    file.write_text(json.dumps(document))
+
+
+@pytest.mark.parametrize(
+    ("events", "release", "figures"),
+    [
+        (gang("10s", "500s", "500s"), "0.6.0", "the time queued and the lost GPU time"),
+        (gang("10s", "500s", "500s"), "0.7.0", None),
+        (gang("500s", "500s"), "0.6.0", None),
+        (evicted(None), "0.7.0", "the lost GPU time"),
+        (evicted("100s"), "0.7.0", None),
+        (evicted(None), "unknown", None),
+    ],
+)
+def test_only_a_folder_that_a_change_affects_gets_the_warning(tmp_path, events, release, figures):
+    folder = tmp_path / "run"
+    node = {"t": 0, "add": make_node("n").capacity(gpu=3, pods=110).obj()}
+    replay_trace([{"gangsched_trace": 1}, node, *events], out=folder, quiet=True)
+    assert named(read_run(folder).warnings) is None
+    edit(folder / "run.json", lambda run: run.update(gangsched=release))
+    edit(folder / "summary.json", lambda summary: summary["definitions"].update(gpu_seconds="Another one."))
+    result = compare(runs=[folder], quiet=True)
+    assert named(result.not_judged) == named([result.text(999)]) == (figures and (release, figures))
