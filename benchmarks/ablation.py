@@ -76,6 +76,7 @@ def gains() -> Iterator[Gain]:
     equal_pods = replay(jobs, 8, feature_gates=NO_GROUPS)
     yield Gain("equal pods", "`kube`, 300 jobs of plain pods", equal_pods)
     yield Gain("jobs without space", "`fifo`, 100 jobs", replay(jobs[:100], 8, policy="fifo", full_engine=True))
+    yield Gain("next step", "`drf`, 200 trees that wait for 4 racks", cases.trees_waiting_for_racks)
     lanes = replay(different, 8, policy="fifo", full_engine=True)
     yield Gain("lane tree", "`fifo`, 900 jobs with different CPU requests", lanes)
     yield Gain("PreEnqueue cache", "adding the pods of a gang of 500", cases.gated_gang)

@@ -107,6 +107,19 @@ def waiting_trees(scale: float) -> Measured:
     return _timed(lambda: replay_trace(events, quiet=True).summary["decisions_hash"])
 
 
+def trees_waiting_for_racks(scale: float) -> Measured:
+    """A replay of a backlog of trees. Each needs one of its gangs, and each gang needs one rack of 8 nodes."""
+    header, *events = tree_trace(max(2, int(200 * scale)), 32, widths=(2, 3), gap=60)
+    for number, manifest in enumerate(event["add"] for event in events):
+        if manifest["kind"] == "Node":
+            manifest["metadata"]["labels"] = {"rack": f"r{number // 8}"}
+        elif manifest["kind"] == "PodGroup":
+            manifest["spec"]["schedulingConstraints"] = {"topology": [{"key": "rack"}]}
+        elif manifest["kind"] == "CompositePodGroup":
+            manifest["spec"]["schedulingPolicy"] = {"gang": {"minGroupCount": 1}}
+    return _timed(lambda: replay_trace([header, *events], policy="drf", quiet=True).summary["decisions_hash"])
+
+
 def example_trace(scale: float) -> Measured:
     """A replay of the README's trace under ``kube``. A smaller scale takes its first part."""
     with gzip.open(_EXAMPLE_TRACE, "rt", encoding="utf-8") as lines:

@@ -33,6 +33,7 @@ from gangsched.host.kueue import fair_sharing
 from gangsched.host.kueue.flavors import Assigner
 from gangsched.replay import run
 from gangsched_framework.matching.label_index import Bucket, PodIndex, Requirements, SelectorIndex
+from gangsched_framework.next_step import NextStep
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits
 from gangsched_framework.preemption.row_memo import RowMemo
@@ -97,6 +98,7 @@ OFF: dict[str, Switch] = {
     "repeated failures": _replacing((RepeatedFailures, "_all_repeat", _always(False))),
     "equal pods": _replacing((EqualPods, "attempted", _always(None))),
     "jobs without space": _replacing((NoSpace, "__call__", _always(False))),
+    "next step": _replacing((NextStep, "of", _always(None))),
     "lane tree": _setting(lane_tree=False),
     "PreEnqueue cache": _setting(oracle=True),
     "job-level path": _replacing((run, "_takes_job_level", _always(False))),

@@ -2,12 +2,13 @@
 
 import pytest
 
+from benchmarks import fair_sorts
 from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, rewritten
 from gangsched.bench.cases import find
 
 
 def test_the_page_has_a_place_for_every_table():
-    parts = {name: f"new {name}" for name in ("host", *(table.__name__ for table in TABLES))}
+    parts = {name: f"new {name}" for name in ("host", fair_sorts.MARKER, *(table.__name__ for table in TABLES))}
 
     page = rewritten(PAGE.read_text(encoding="utf-8"), parts)
 
