@@ -317,7 +317,10 @@ class Clock:
             self._tell(work, progress_lost)
 
     def end_instant(self) -> None:
-        """Settle, and interrupt the broken work. Call it when no minimum will be lowered at its time any more."""
+        """Settle, and interrupt the broken work, so that the listeners hear of its loss before time moves.
+
+        Without this call, the work is interrupted when it next changes.
+        """
         self.settle()
         for work in list(self._broken):
             work.progress_to(self._core.now)
@@ -422,8 +425,6 @@ class Clock:
 
         A victim whose work ends at the same time as its grace period counts as succeeded.
         """
-        if self._broken:  # their instant may be over
-            self._changed.update(self._broken)
         departures = []
         while (time := self.next_due()) is not None and time <= self._core.now:
             _, key, victim_uid = heappop(self._due)

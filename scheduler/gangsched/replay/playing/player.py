@@ -225,6 +225,8 @@ class Player(Observer):
         return bool(self.engine.api_server.admission.held) or any(not (pod.node_name or pod.terminal) for pod in pods)
 
     def _instant(self, time: int) -> None:
+        if time > self.engine.now:
+            self.engine.api_server.progress.end_instant()
         if self.before_instant is not None:
             self.before_instant(time)
         self._playback.pass_time(time)
@@ -359,6 +361,7 @@ class Player(Observer):
             if self.engine.now < end:
                 self._instant(end)  # counts the skipped retries and the shares up to the cut
         self._listener.note_end()
+        self.engine.api_server.progress.end_instant()
         if self._run_times is not None:
             self._run_times.close()
         waiting = self.engine.queue_state()
