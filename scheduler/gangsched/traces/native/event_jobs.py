@@ -6,12 +6,15 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import accumulate
 
+from gangsched.documents.errors import invalid
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
 from gangsched.manifests.workloads.deployment import Deployment
 from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.traces.annotations import at
+from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.history.owners import is_service, is_service_owner
 from gangsched.traces.lists.varied_list import NAMES_A_GROUP, texts_in
@@ -21,12 +24,21 @@ from gangsched_framework.objects import Pod
 _GROUPS = ("PodGroup", "CompositePodGroup")
 
 
-def jobs_in(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> list[list[int]]:
+def jobs_in(events: Sequence[TraceEvent], kinds: WorkloadKinds, complaints: Complaints) -> list[list[int]]:
     """Return the positions of each job's events, with the jobs in order of arrival.
 
     A job is a workload, a tree, a gang or a single pod, with every event about one of its objects. Left out is what
     belongs to the cluster: DaemonSets, jobs with a pod that is added on a node, and the services of time 0.
+
+    Raises InputError if a pod or group may belong to either of two groups of one name.
     """
+    if (unclear := _unclear_member(events)) is not None:
+        member, group = unclear
+        problem = invalid(
+            f"this job cannot move, because it may belong to either of two jobs with the name {group}; add each group "
+            "before its members, delete the earlier group first, or give each job its own names"
+        )
+        raise complaints.at(member.line, at(member.identity, problem))
     links = _Links(events, kinds)
     return [job for job in links.jobs() if not any(_is_of_cluster(events[position], kinds) for position in job)]
 
@@ -43,6 +55,52 @@ def _is_of_cluster(event: TraceEvent, kinds: WorkloadKinds) -> bool:
         return bool(pod.node_name) or belongs_to_node(pod) or (event.time == 0 and is_service(pod))
     kind = event.identity.kind
     return kind in NODE_OWNERS or (event.time == 0 and (kind == Deployment.kind or is_service_owner(kinds, kind)))
+
+
+def _unclear_member(events: Sequence[TraceEvent]) -> tuple[TraceEvent, Identity] | None:
+    """Find a member that comes shortly before its group is added again, and return it with the group's name.
+
+    The earlier group has ended by itself, at a time that only a replay shows, so either group may be meant.
+    """
+    added_at: dict[Identity, int] = {}  # of the objects that the trace has not deleted
+    members: defaultdict[Identity, list[tuple[TraceEvent, bool]]] = defaultdict(list)  # and whether each is added again
+    for event in events:
+        identity, now = event.identity, event.time
+        if event.verb == "delete":
+            for name in (identity, *(event.dependents or ())):
+                added_at.pop(name, None)
+                members.pop(name, None)
+        if event.verb != "add":
+            continue
+        before = added_at.get(identity, now)
+        added_at[identity] = now
+        if before < now and identity in members:
+            earlier = [each for each in members[identity] if each[0].time < now]
+            members[identity] = members[identity][len(earlier) :]  # those of this instant mean the new group
+            if (member := _first_of_next_job(earlier, before, now)) is not None:
+                return member, identity
+        for group in _references(event):
+            if group.kind in _GROUPS:
+                members[group].append((event, before < now))
+    return None
+
+
+def _first_of_next_job(members: Sequence[tuple[TraceEvent, bool]], added: int, added_again: int) -> TraceEvent | None:
+    """Return a member that reuses the name of another, or that comes just before the next group while another does not.
+
+    A late member may as well scale the earlier job. So it must be in the last tenth of the time between the groups, or
+    in the second half if the earlier job too began with a member.
+    """
+    if not members:
+        return None
+    first = members[0][0].time
+    near = added_again - (added_again - added) // (2 if first < added else 10)
+    names: set[Identity] = set()
+    for member, is_added_again in members:
+        if first <= near < member.time or (is_added_again and member.identity in names):
+            return member
+        names.add(member.identity)
+    return None
 
 
 class _Links:

@@ -62,7 +62,7 @@ class MovableJobs:
         if len(self.events) > MOST_EVENTS:
             allowed = f"at most {MOST_EVENTS:,} with --load or --resample; cut the trace"
             raise complaints.at(0, found("too many events", allowed))
-        self._jobs = jobs_in(self.events, kinds)
+        self._jobs = jobs_in(self.events, kinds, complaints)
         self.arrivals = [self.events[job[0]].time for job in self._jobs]
         of_jobs = {position for job in self._jobs for position in job}
         self._of_cluster: defaultdict[Identity, list[TraceEvent]] = defaultdict(list)
