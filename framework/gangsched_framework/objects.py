@@ -327,6 +327,10 @@ class _Group:
     """Volcano's ``subGroupPolicy``."""
     before_1_37: bool = False
     """Whether it is a group of Kubernetes 1.35 or 1.36."""
+    since_1_38: bool = False
+    """Whether only Kubernetes 1.38 and later serve its kind in its manifest's version."""
+    workload_name: str = ""
+    """In a tree: ``spec.workloadRef.workloadName``."""
     key: EntityKey = field(
         init=False,
         repr=False,
@@ -402,6 +406,8 @@ class _Group:
         copy.network_topology = self.network_topology
         copy.sub_groups = self.sub_groups
         copy.before_1_37 = self.before_1_37
+        copy.since_1_38 = self.since_1_38
+        copy.workload_name = self.workload_name
         copy.workload = self.workload
         copy.key = self.key
         copy.required = self.required

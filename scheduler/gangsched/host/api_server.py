@@ -32,12 +32,13 @@ from gangsched.host.outages import Outages, without_maintenance
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.server.batches import Batch, planning
 from gangsched.host.server.leftovers import Leftovers
+from gangsched.host.server.refused_trees import warn_of_refused_tree
 from gangsched.host.server.server_objects import is_another, leaves_orphans, uid_on_server, watched
 from gangsched.host.server.sources import Source as Source
 from gangsched.host.server.sources import deleted_by_watch, flat, form_of, read_sources
 from gangsched.host.server.stand_ins import prefer_real_pods
 from gangsched.host.server.targets import AlreadyRemoved, Deletion, Target, Targets
-from gangsched.host.server.unread_durations import warn_of_unread_durations
+from gangsched.host.server.unread_durations import warn_of_duration_below_root, warn_of_unread_durations
 from gangsched.host.server.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.host.time.clock import Progress
 from gangsched.host.time.expiring_refusals import ExpiringRefusals
@@ -50,7 +51,17 @@ from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.workloads.idle_fields import idle_at_creation, idle_at_deletion
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, Pool, PriorityClass, ResourceQuota
+from gangsched_framework.objects import (
+    ClusterObject,
+    CompositePodGroup,
+    EntityKey,
+    Group,
+    Node,
+    Pod,
+    Pool,
+    PriorityClass,
+    ResourceQuota,
+)
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.saved_state import State
 
@@ -287,7 +298,7 @@ class ApiServer:
 
     def replacement_for(self, pod: Pod) -> Pod:
         """The pending pod that its controller would create if ``pod`` were evicted. Changes nothing."""
-        return self.lifecycle.victims.replacement(pod)
+        return self.lifecycle.replacement(pod)
 
     def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
         """Evict a job's running pods and replace all its pods. That uses none of its retries."""
@@ -403,6 +414,8 @@ class ApiServer:
         self._remove(plan.deleted)
         for key in read.latest if batch.is_resubmission else ():
             self._forget_workload(key)
+        for record in plan.records.values():
+            self.job_ends.note_scaling(record)
         workloads.applied.update(plan.records)
         self._announce_kueue_objects(list(read.of_kueue))
         for key in (*plan.records, *read.dumped):
@@ -508,11 +521,19 @@ class ApiServer:
             self.lifecycle.put(obj)
 
     def _note_pod_or_group(self, obj: Pod | Group, *, is_in_core: bool) -> None:
-        """Warn of the object's durations. If it is new, drop the GPU time of an earlier job with its name."""
+        """Warn of the object's durations and its tree. If it is new, drop the GPU time of a job that had its name."""
         if obj.annotations:
             warn_of_unread_durations(self._decoder.context, obj)
+        if not isinstance(obj, Pod) and (obj.parent_name or isinstance(obj, CompositePodGroup)):
+            self._warn_of_tree(obj)
         if not is_in_core and not (isinstance(obj, Pod) and obj.key in self.admission.held):
             self._core.world.gpu_times.forget_job(obj)
+
+    def _warn_of_tree(self, group: Group) -> None:
+        context, forest = self._decoder.context, self._core.world.forest
+        if context.gates.get("CompositePodGroup", True):  # else each PodGroup is a root
+            warn_of_duration_below_root(context, forest, group)
+            warn_of_refused_tree(context, forest, group)
 
     def _put_failed_pod(self, pod: Pod, *, is_own_object: bool) -> None:
         """Let the pod's workload react, unless the pod's real controller does so, or the pod was deleted before."""

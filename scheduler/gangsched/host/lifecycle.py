@@ -438,7 +438,9 @@ class Lifecycle:
             self._core.update(evolve(group, phase=PENDING, conditions=(), creation_timestamp=created))
         for old in outcome.replaced:
             self._end_pod(old, PodEnd.REPLACED)
-            new = self.victims.replacement(old)
+            new = self.replacement(old)
+            if self.workloads.successor_of(old) is not None:
+                self._renew(new)
             self.loops.replaced(new.key)
             for observer in self.observers:
                 observer.replaced(old, new)
@@ -452,6 +454,21 @@ class Lifecycle:
                 observer.failed(outcome.lost)
         for root in (*outcome.ended_roots, *(failed_trees if outcome.ended_roots else ())):
             self._remove_groups(root)
+
+    def replacement(self, old: Pod) -> Pod:
+        """The pending pod that replaces ``old``. It has its workload's current template. Changes nothing."""
+        if (successor := self.workloads.successor_of(old)) is not None:
+            successor = successor if self._routing is None else self._routing.routed(successor)
+            old = evolve(successor, uid=old.uid, creation_timestamp=old.creation_timestamp)
+        return self.victims.replacement(old)
+
+    def _renew(self, replacement: Pod) -> None:
+        """Follow a replacement that has another template, and so perhaps another duration or priority."""
+        self.workloads.note_renewed(replacement)
+        if replacement.group_key is not None:
+            self._raise_group_priority(replacement.group_key, replacement)
+        if self.clock.enabled:
+            self.clock.add(replacement)
 
     def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
         """Suspend a job that has lost its admission.

@@ -12,6 +12,7 @@ from gangsched.host.server.targets import Deletion
 from gangsched.host.time.timers import Timers
 from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.dumps.server import failure_of, final_status
+from gangsched.manifests.reading.expansion import Expansion
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.workloads.deadlines import ttl_of
 from gangsched.manifests.workloads.job import Job
@@ -22,7 +23,6 @@ from gangsched.manifests.workloads.job.status import (
     FAILED_INDEXES,
     Ending,
     JobStatus,
-    count_within,
     intervals_in,
     judge_job,
     reported_status,
@@ -111,8 +111,6 @@ class JobEnds(Controller):
         ended = len(done) if is_applied else self._ended_here(key)
         succeeded = reported.succeeded + ended - max(len(done.abandoned), failed_indexes)
         completions = number_at(spec, 1, "completions")
-        if is_applied and succeeded >= completions and dig(spec, "completionMode") == "Indexed":
-            succeeded -= count_within([range(completions, 2**31)], done.indexes())  # it was scaled down since
         return JobStatus(
             failed=reported.failed + used.get(RETRIES, 0),
             failed_indexes=reported.failed_indexes + failed_indexes,
@@ -131,6 +129,20 @@ class JobEnds(Controller):
         return indexes.union(*(each[:_MOST_INDEXES] for each in reported))
 
     # --- judging ------------------------------------------------------------------------------------------------------
+
+    def note_scaling(self, new: Expansion) -> None:
+        """Call this before ``new`` replaces the record of its workload."""
+        old = self._workloads.applied.get(new.key)
+        before, after = (dig(each and each.manifest, "spec", "completions") for each in (old, new))
+        if before != after:
+            self._forget_high_indexes(new)
+
+    def _forget_high_indexes(self, job: Expansion) -> None:
+        """The indexes that a shrunk Indexed Job has lost count no more, and run again if it grows."""
+        spec, key = dig(job.manifest, "spec"), job.key
+        if self._is_job(key) and dig(spec, "completionMode") == "Indexed" and key not in self._workloads.ends:
+            failed = self._workloads.forget_indexes_from(key, number_at(spec, 1, "completions"))
+            self._victims.give_back(key, INDEXES_FAILED, failed)
 
     def workload_applied(self, key: str) -> None:
         workloads = self._workloads
@@ -238,6 +250,8 @@ class JobEnds(Controller):
         return {"ttls": self._ttls.times.copy(), "keeps_run_times": self.keeps_run_times}
 
     def restore_state(self, state: State | None) -> None:
+        for workload in self._workloads.applied.values():  # a checkpoint of 0.7.0 or earlier may still have some
+            self._forget_high_indexes(workload)
         if state is not None:
             self._ttls, self.keeps_run_times = Timers(state["ttls"]), state["keeps_run_times"]
             return

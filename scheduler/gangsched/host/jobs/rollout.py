@@ -8,7 +8,9 @@ from attrs import Factory, astuple, define, evolve
 
 from gangsched.documents.errors import invalid
 from gangsched.host.server.updates import merged
+from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.expansion import Expansion, Identity, identity_of
+from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE, rolls_out_in_steps
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
@@ -61,6 +63,7 @@ class Rollout:
         self._has_succeeded = bool(done)
         self._done = self._not_to_create(done)
         self._deleted: list[ClusterObject] = []
+        self._successors: dict[str, Pod] = {}
         # Compare the manifests to see whether only the counts changed. The pods may differ even then, if a default
         # PriorityClass or a LimitRange was added in between.
         self._only_scaled = _without_counts(old.manifest) == _without_counts(new.manifest)
@@ -85,7 +88,7 @@ class Rollout:
             self._leave_out_finished()
         self._warn_of_replaced_dump()
         self._plan.deleted += self._deleted
-        record = evolve(new, objects=tuple(self._wanted.values()))
+        record = evolve(new, objects=tuple(self._wanted.values()), successors=self._successors)
         # A stuck rollout keeps the old manifest, so that applying the new one again retries it.
         self._plan.records[new.key] = evolve(record, manifest=old.manifest) if self._is_stuck else record
 
@@ -135,8 +138,18 @@ class Rollout:
             self._plan.kept[identity] = wanted
             return
         self._plan.kept[identity] = None
+        if not (self._is_immutable or self._rolls_out) and self._is_outdated(was, wanted):
+            self._successors[wanted.name] = wanted
         if has_manifest:
             self._wanted[identity] = was  # the record says which template the pod was made from
+
+    def _is_outdated(self, was: Pod, wanted: Pod) -> bool:
+        """Whether a pod that stays has an earlier template, from this update or from one before it."""
+        if wanted.name in self._old.successors:
+            return True
+        if self._old.manifest is None:
+            return was.incoming != wanted.incoming or _placement(was) != _placement(wanted)
+        return not self._only_scaled and self._template_differs(was, wanted)
 
     def _note_stuck(self, pod: Pod) -> None:
         if not self._is_stuck:
@@ -194,6 +207,23 @@ class Rollout:
         if old.manifest is None and stopped > max(len(old.pods) - len(new.pods), 0):
             text = "its running pods differ in name, group or template, and are replaced"
             self._plan.warnings.append(f"{new.key}: {text}")
+            if rolls_out_in_steps(new.manifest):  # the reader has no earlier template to compare
+                self._plan.warnings.append(f"{new.key}: {ROLLOUT_AT_ONCE}")
+
+
+def warnings_of_resubmission(old: Expansion, new: Expansion, existing: Iterable[ClusterObject]) -> list[str]:
+    """Warn if a workload is submitted again with a new template, which a cluster would roll out in steps."""
+    pods = [obj for obj in existing if isinstance(obj, Pod)]  # those of a manifest have yet to be scheduled
+    if not pods or not new.pods or not rolls_out_in_steps(new.manifest):
+        return []
+    if old.manifest is None:  # admission has changed the pods of a dump
+        samples = {pod.spec: pod for pod in new.pods}.values()
+        wanted = [(pod.incoming, _placement(pod)) for pod in samples]
+        is_new = any((pod.incoming, _placement(pod)) not in wanted for pod in pods if pod.node_name)
+    else:
+        fields = ("template", "leaderWorkerTemplate")
+        is_new = any(dig(old.manifest, "spec", name) != dig(new.manifest, "spec", name) for name in fields)
+    return [f"{new.key}: {ROLLOUT_AT_ONCE}"] if is_new else []
 
 
 def _without_counts(value: object) -> object:

@@ -110,6 +110,19 @@ class Workloads:
         dumped = {pod.name: pod for pod in pods if pod.group_key and has_server_uid(group(pod.group_key) or pod)}
         return Earlier(workload, [pod.name for pod in pods], self.done(workload.key), dumped, running=running)
 
+    def successor_of(self, pod: Pod) -> Pod | None:
+        """The pod of the workload's current template that would replace ``pod``, if that has an earlier template."""
+        workload = self.applied.get(workload_key(pod)) if pod.workload else None
+        return None if workload is None else workload.successors.get(pod.name)
+
+    def note_renewed(self, pod: Pod) -> None:
+        """Remember that the pod's successor has replaced it."""
+        workload = self.applied[workload_key(pod)]
+        successors = dict(workload.successors)
+        successor = successors.pop(pod.name)
+        objects = (successor if isinstance(obj, Pod) and obj.name == pod.name else obj for obj in workload.objects)
+        self.applied[workload.key] = evolve(workload, objects=tuple(objects), successors=successors)
+
     @property
     def with_progress(self) -> Collection[str]:
         """The keys of the workloads whose ended pods are counted."""
@@ -154,6 +167,13 @@ class Workloads:
             done = self._succeeded[key]
             names, abandoned = ([name for name in each if name != pod.name] for each in (done, done.abandoned))
             self._succeeded[key] = Succeeded(names, abandoned)
+
+    def forget_indexes_from(self, key: str, first: int) -> int:
+        """Forget how an Indexed Job's indexes from ``first`` on have ended. Returns how many of them had failed."""
+        done = self.done(key)
+        if done:
+            self._succeeded[key] = done.below_index(first)
+        return len(done.abandoned) - len(self.done(key).abandoned)
 
     def note_dump(self, workloads: Mapping[str, bool], pods: Iterable[Pod]) -> None:
         """Record the finished workloads and succeeded pods of a dump. ``workloads`` says whether each has finished."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -120,6 +121,11 @@ class Victims:
     def used_by(self, key: str) -> Mapping[str, int]:
         """The workload's counters, as ``LostPod.used``."""
         return self._reactions.used.get(key, {})
+
+    def give_back(self, key: str, counter: str, count: int) -> None:
+        """Lower one of the workload's counters."""
+        if count and counter in (used := self.used_by(key)):
+            self._reactions.used[key] = dict(Counter(used) - Counter({counter: count}))
 
     def note_stopped(self, pod: Pod) -> None:
         """Note that the pod's own controller has stopped it."""

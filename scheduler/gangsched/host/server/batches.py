@@ -12,7 +12,7 @@ from attrs import Factory, define
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.jobs.owners import owner_keys
-from gangsched.host.jobs.rollout import Plan
+from gangsched.host.jobs.rollout import Plan, warnings_of_resubmission
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.server.server_objects import as_reported, displaces, uid_on_server
 from gangsched.host.server.sources import collecting
@@ -74,7 +74,9 @@ def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmi
         for key, new in read.latest.items():
             plan.records[key] = new
             if (old := known(key)) and resubmit:
-                plan.deleted += workloads.existing(old.objects)
+                existing = workloads.existing(old.objects)
+                plan.deleted += existing
+                plan.warnings += warnings_of_resubmission(old, new, existing)
             elif old:
                 with read.locating(new.objects):
                     workloads.plan(old, new, plan)

@@ -1,4 +1,4 @@
-"""Warns of a duration that cannot be read. The engine treats it as absent, so the pod would silently never end."""
+"""Warns of a duration that the clock does not read, without which the work would silently never end."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from gangsched.documents.errors import describe
 from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.context import Context
 from gangsched_framework.durations import DURATION, TIME_LIMIT, parse_duration
+from gangsched_framework.job_columns import ROW
 from gangsched_framework.objects import Group, Pod
+from gangsched_framework.state.hierarchy import Forest
 
 
 def warn_of_unread_durations(context: Context, obj: Pod | Group) -> None:
@@ -17,9 +19,29 @@ def warn_of_unread_durations(context: Context, obj: Pod | Group) -> None:
         try:
             parse_duration(text)
         except ValueError as reason:
-            context.where, context.label = "", workload_key(obj) or f"{type(obj).__name__}/{obj.namespace}/{obj.name}"
+            _name(context, obj)
             context.warn_once(
                 f"annotation {key} {text}",
                 f"the annotation {key} is ignored: found {describe(text)}, "
                 f"but expected a duration such as 48h or 300s ({reason})",
             )
+
+
+def warn_of_duration_below_root(context: Context, forest: Forest, group: Group) -> None:
+    """Warn if a child group has a duration, its own or its Job's. A table's job repeats its root's on each child."""
+    if DURATION not in group.annotations or group.parent_key is None or ROW in group.annotations:
+        return
+    root_key = forest.root(group.parent_key)
+    root = None if root_key is None else forest.group(root_key)
+    if root is not None and root.annotations.get(DURATION) == group.annotations[DURATION]:
+        return
+    where = "the tree's root" if root is None else f"the root, CompositePodGroup/{root.name}"
+    _name(context, group)
+    context.warn_once(
+        f"annotation {DURATION} below a root",
+        f"the annotation {DURATION} has no effect inside a tree; set it on {where}, or on the pods",
+    )
+
+
+def _name(context: Context, obj: Pod | Group) -> None:
+    context.where, context.label = "", workload_key(obj) or f"{type(obj).__name__}/{obj.namespace}/{obj.name}"

@@ -9,7 +9,7 @@ from typing import Any, Literal
 from attrs import evolve
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.dumps.facts import has_server_uid, text_at
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.pod_status import read_condition
 from gangsched.manifests.reading.amounts import amounts_of
@@ -76,7 +76,8 @@ def read_coscheduling_pod_group(context: Context, manifest: Raw, meta: Metadata)
 def read_composite_pod_group(context: Context, manifest: Raw, meta: Metadata) -> CompositePodGroup:
     """An inner group; ``gang.minGroupCount`` is its minimum."""
     context.warn_off("CompositePodGroup" if context.groups else GROUPS)
-    return CompositePodGroup(**_fields(context, manifest, meta, "minGroupCount"))
+    is_beta = manifest.get("apiVersion") == V1BETA1.api_version
+    return CompositePodGroup(**_fields(context, manifest, meta, "minGroupCount"), since_1_38=is_beta)
 
 
 def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> dict[str, Any]:
@@ -105,6 +106,7 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
         priority = known.value
     status: Raw = manifest.get("status") or {}
     mode: Literal["single", "all"] = "all" if (spec.get("disruptionMode") or {}).get("all") is not None else "single"
+    is_in_tree = minimum == "minGroupCount" or spec.get("parentCompositePodGroupName")
     return {
         "namespace": meta.namespace,
         "name": meta.name,
@@ -121,6 +123,7 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
         "creation_timestamp": meta.creation_timestamp,
         "generation": meta.generation,
         "workload": meta.owner,
+        "workload_name": text_at(spec, "workloadRef", "workloadName") if is_in_tree else "",
         "conditions": each(status, "conditions", lambda condition: read_condition(context, condition)),
     }
 

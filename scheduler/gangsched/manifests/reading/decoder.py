@@ -32,7 +32,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import ANY_FIELDS, CLASS_KINDS, GROUP_WORKLOAD, Kind, kind_names, kind_of
 from gangsched.manifests.reading.lists import flattened, is_list
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
-from gangsched.manifests.reading.own_annotations import not_handed_on, warn_of_unread
+from gangsched.manifests.reading.own_annotations import DURATION, not_handed_on, warn_of_duration_label, warn_of_unread
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.kind import WorkloadKind
@@ -311,6 +311,8 @@ class Decoder:
         context.label = f"Pod/{meta.name}"
         if meta.annotations:
             warn_of_unread(context, "Pod", meta.annotations)
+        if DURATION in meta.labels:
+            warn_of_duration_label(context)
         pod = self._pods.read(manifest, meta, now, current)
         if not pod.node_name:
             warn_of_marks(context, "Pod", meta.labels, meta.annotations)
@@ -334,6 +336,8 @@ class Decoder:
         self._context.label = f"{kind.scope.kind}/{meta.name}"
         if meta.annotations and kind.expand is None:
             warn_of_unread(self._context, kind.scope.kind, meta.annotations)
+        if DURATION in meta.labels:
+            warn_of_duration_label(self._context)
         objects: list[ClusterObject] = []
         if kind.read is not None:
             read = kind.read(self._context, manifest, meta)

@@ -40,6 +40,8 @@ class Expansion:
     """The names of its Jobs that have more completions than they run at once. None if that is not known."""
     skips_indexes: bool = False
     """Whether one of its Jobs runs an index while a lower one has yet to start, as after a lower ``parallelism``."""
+    successors: Mapping[str, Pod] = {}
+    """For each pod that a new template has left as it is, by name: the pod that its controller would create now."""
 
     @property
     def kind(self) -> str:

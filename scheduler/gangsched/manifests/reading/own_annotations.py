@@ -90,6 +90,13 @@ def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object
         context.warn_once(f"annotation {kind} {key}", f"{where}: the annotation has no effect{why}")
 
 
+def warn_of_duration_label(context: Context, *path: Step) -> None:
+    """Warn that the metadata at ``path`` has the duration among its labels."""
+    where = path_text((*path, "metadata", "labels", DURATION))
+    fix = "move it to metadata.annotations, and in a tree to those of the root"
+    context.warn_once(f"annotation {DURATION} as a label", f"{where}: the duration has no effect as a label; {fix}")
+
+
 def not_handed_on(annotations: Mapping[str, str], made: Iterable[ClusterObject]) -> Mapping[str, str]:
     """The workload's annotations, without the duration if one of the groups in ``made`` already carries it."""
     if any(isinstance(obj, Group) and DURATION in obj.annotations for obj in made):

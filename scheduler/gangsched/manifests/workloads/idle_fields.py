@@ -16,10 +16,9 @@ from gangsched_framework.objects import Pod
 
 _INDEXES = re.compile(r"([0-9]+(-[0-9]+)?(,|$))*")
 _RETENTION = "persistentVolumeClaimRetentionPolicy"
-_PACE_OF_ROLLOUT = (
-    "strategy.rollingUpdate.maxSurge",
-    "strategy.rollingUpdate.maxUnavailable",
-    "updateStrategy.rollingUpdate.maxUnavailable",
+ROLLOUT_AT_ONCE = (
+    "the steps of a rollout are not modelled (maxSurge, maxUnavailable, minReadySeconds), so the pods are replaced at "
+    "once; a real rollout keeps old pods meanwhile, and may stall if a new pod does not fit"
 )
 
 
@@ -35,22 +34,20 @@ def warn_of_job_fields(workload: Workload, spec: Raw, path: tuple[Step, ...]) ->
             workload.context.warn_once("succeededIndexes", text)
 
 
-def warn_of_rollout(workload: Workload) -> None:
-    """If a new template replaces running pods, name the fields that would make a real controller do so in steps."""
-    spec, earlier = workload.spec, workload.earlier
+def rolls_out_in_steps(manifest: Raw | None) -> bool:
+    """Whether a real controller replaces the workload's pods a few at a time, which is the default of these kinds."""
+    strategies = {text_at(manifest, "spec", name, "type") for name in ("strategy", "updateStrategy")}
+    is_rolling = strategies.isdisjoint(("Recreate", "OnDelete"))
+    return is_rolling and dig(manifest, "kind") in ("Deployment", "StatefulSet", "LeaderWorkerSet")
+
+
+def warn_of_rollout(workload: Workload, template: str = "template") -> None:
+    """Warn if a new ``template`` replaces running pods, which a real controller would do in steps."""
+    earlier = workload.earlier
     old = dig(earlier.workload and earlier.workload.manifest, "spec")
-    if old is None or not earlier.running or old.get("template") == spec.get("template"):
-        return
-    strategy = "strategy" if "strategy" in spec else "updateStrategy"
-    if dig(spec, strategy, "type") in ("Recreate", "OnDelete"):
-        return
-    fields = [name for name in _PACE_OF_ROLLOUT if dig(spec, *name.split(".")) is not None]
-    if not fields and dig(spec, strategy, "type"):
-        fields.append(f"{strategy}.type RollingUpdate")
-    if spec.get("minReadySeconds"):
-        fields.append("minReadySeconds")
-    for name in fields:
-        workload.context.warn_once(f"rollout {name}", f"spec.{name} is not modelled, so the pods are replaced at once")
+    is_new = old is not None and old.get(template) != workload.spec.get(template)
+    if is_new and earlier.running and rolls_out_in_steps(workload.manifest):
+        workload.context.warn_once("rollout", ROLLOUT_AT_ONCE)
 
 
 def warn_of_scaling(workload: Workload, replicas: int, *, is_ordered: bool) -> None:

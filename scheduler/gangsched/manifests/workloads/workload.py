@@ -18,7 +18,7 @@ from gangsched.manifests.reading.expansion import Earlier
 from gangsched.manifests.reading.fields import Raw, texts
 from gangsched.manifests.reading.holds import Suspension
 from gangsched.manifests.reading.marks import is_queued_in_kueue, warn_of_marks
-from gangsched.manifests.reading.own_annotations import warn_of_unread
+from gangsched.manifests.reading.own_annotations import DURATION, warn_of_duration_label, warn_of_unread
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
 from gangsched.manifests.workloads.keys import kind_name
 from gangsched_framework.errors import InputError, path_text
@@ -139,6 +139,8 @@ class Workload:
         labels, annotations = texts(meta, "labels"), texts(meta, "annotations")
         if annotations:
             warn_of_unread(self.context, "Pod", annotations, *path)
+        if DURATION in labels:
+            warn_of_duration_label(self.context, *path)
         warn_of_marks(self.context, "Pod", labels, annotations)
         reference = {"apiVersion": owner.api_version, "kind": owner.kind, "name": owner.name, "uid": self.meta.uid}
         shared = {"namespace": self.meta.namespace, "ownerReferences": [{**reference, "controller": True}]}

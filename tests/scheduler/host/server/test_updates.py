@@ -5,6 +5,7 @@ from attrs import asdict, evolve
 
 from gangsched import Engine, InputError
 from gangsched.host.server.updates import merged, sharing_equal_parts
+from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE
 from gangsched_framework.durations import SECOND
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from tests.scheduler.host.running import HIGH, app, at, created, evict, kept, places, ran, started, then, uids
@@ -196,7 +197,8 @@ def test_a_rollout_replaces_the_pods_whose_template_differs(spec, stay):
     engine = ran(node("a"), HIGH, gang(), web())
     before = uids(engine)
     then(engine, web(replicas=3, **spec))
-    assert (len(kept(engine, before)), len(engine.bindings), engine.warnings) == (stay, 3, [])
+    warnings = [] if stay else [f"StatefulSet/web: {ROLLOUT_AT_ONCE}"]
+    assert (len(kept(engine, before)), len(engine.bindings), engine.warnings) == (stay, 3, warnings)
 
 
 def test_new_labels_of_a_jobs_template_reach_its_running_pods():
@@ -216,8 +218,9 @@ def test_a_stuck_rollout_warns_once_and_still_renews_the_pods_that_are_not_creat
     then(engine, app("StatefulSet", "db", template(4), replicas=3))
     assert [each.incoming.requested.get("nvidia.com/gpu") for each in engine.cluster.pods.values()] == [8, 8, 4]
     assert engine.warnings == [
+        f"StatefulSet/db: {ROLLOUT_AT_ONCE}",
         "StatefulSet/default/db: OrderedReady replaces no pod while db-1 is Pending; "
-        "delete that pod and apply the manifest again"
+        "delete that pod and apply the manifest again",
     ]
 
 
@@ -249,7 +252,8 @@ def test_a_manifest_replaces_a_dumps_running_pod_only_for_its_requests_or_placem
     before = uids(engine)
     engine.apply(web(replicas=replicas))
     said = "StatefulSet/default/web: its running pods differ in name, group or template, and are replaced"
-    assert (kept(engine, before), engine.warnings) == (stay, [said] * warns)
+    warnings = [said, f"StatefulSet/default/web: {ROLLOUT_AT_ONCE}"] if warns else []
+    assert (kept(engine, before), engine.warnings) == (stay, warnings)
 
 
 def test_a_manifest_beside_the_dump_of_its_pods_draws_a_warning():

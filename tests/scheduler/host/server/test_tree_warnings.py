@@ -1,0 +1,93 @@
+"""Warnings of a duration that has no effect, and of a tree that Kubernetes 1.38 refuses."""
+
+import pytest
+
+from gangsched import Engine
+from tests.scheduler.host.running import lasting, ran
+from tests.scheduler.replay.noted import DURATION, marked, noted, replayed, row
+from tests.scheduler.replay.results.test_spare_children import child_job, workload
+from tests.scheduler.replay.traces import add, composite, group, node, pod
+from tests.scheduler.why.manifests import job, template
+
+AS_LABEL = {"labels": {DURATION: "5s"}}
+ALL = {"disruptionMode": {"all": {}}}
+
+
+@pytest.mark.parametrize(
+    ("child", "name"),
+    [
+        (group("g", 1, "r"), "PodGroup/default/g"),
+        (composite("mid", 1, "r"), "CompositePodGroup/default/mid"),
+        (child_job("j", "r"), "Job/default/j"),
+    ],
+)
+@pytest.mark.parametrize(("of_root", "warns"), [(None, True), (9, True), (5, False)])
+def test_a_duration_below_the_root(child, name, of_root, warns):
+    root = marked(composite("r", 1), **lasting(of_root)) if of_root else composite("r", 1)
+    engine = Engine()
+    engine.apply(workload(1), root, marked(child, **lasting(5)))
+    text = f"{name}: the annotation {DURATION} has no effect inside a tree; set it on the root, CompositePodGroup/r"
+    assert [line.startswith(text) for line in engine.warnings] == [True] * warns
+
+
+def test_the_tree_of_a_table_is_quiet():
+    rows = [row("a", role=role, gpus=1, job="a") for role in ("ps", "worker")]
+    run = noted(rows, nodes="1x8gpu")
+    assert (len(run.jobs), len(run.whole_jobs), run.warnings) == (2, 1, [])
+
+
+@pytest.mark.parametrize(
+    "manifest",
+    [
+        marked(pod("p"), **AS_LABEL),
+        marked(group("g", 1), **AS_LABEL),
+        marked(composite("r", 1), **AS_LABEL),
+        marked(job("j"), **AS_LABEL),
+        job("j", 2, template(meta=AS_LABEL)),
+    ],
+)
+def test_a_duration_as_a_label(manifest, tmp_path):
+    for lines in (ran(manifest).warnings, replayed(tmp_path, [add(0, node("n")), add(0, manifest)]).warnings):
+        (line,) = (each for each in lines if DURATION in each)
+        assert line.endswith("as a label; move it to metadata.annotations, and in a tree to those of the root")
+
+
+def with_spec(manifest, **spec):
+    return manifest | {"spec": manifest["spec"] | spec}
+
+
+BASIC = {"schedulingPolicy": {"basic": {}}}
+TREES = {
+    "": ({}, {}),
+    "its schedulingPolicy is basic, but its parent r is a gang": ({}, BASIC),
+    "its disruptionMode is single, but that of its parent r is all": (ALL, {}),
+    "its disruptionMode is all, but its schedulingPolicy is basic": (ALL | BASIC, ALL),
+    "it names the Workload v, but its parent r names w": (
+        {},
+        {"workloadRef": {"workloadName": "v", "templateName": "t"}},
+    ),
+}
+
+
+@pytest.mark.parametrize("problem", TREES)
+@pytest.mark.parametrize("shown_by", ["version", "node", "nothing"])
+@pytest.mark.parametrize("order", [1, -1], ids=["parent first", "child first"])
+def test_a_tree_that_1_38_refuses_binds_with_a_warning(problem, shown_by, order):
+    root, child = with_spec(composite("r", 1), **TREES[problem][0]), with_spec(group("g", 1, "r"), **TREES[problem][1])
+    machine, engine = node("n"), Engine()
+    if shown_by == "version":
+        root["apiVersion"] = "scheduling.k8s.io/v1beta1"
+    elif shown_by == "node":
+        machine["status"]["nodeInfo"] = {"kubeletVersion": "v1.38.0"}
+    for manifest in (machine, *[root, child][::order], pod("p", "1", "g")):
+        engine.apply(manifest)
+        engine = engine.fork()
+    engine.run()
+    refusals = [line.split(": ")[1].partition(";")[0] for line in engine.warnings if "1.38 refuses" in line]
+    assert (refusals, list(engine.bindings)) == ([problem] if problem and shown_by != "nothing" else [], ["default/p"])
+
+
+def test_a_replay_warns_of_a_refused_tree_that_has_ended(tmp_path):
+    root = marked(composite("r", 1), **lasting(5)) | {"apiVersion": "scheduling.k8s.io/v1beta1"}
+    run = replayed(tmp_path, [add(0, each) for each in (node("n"), root, group("g", None, "r"), pod("p", "1", "g"))])
+    assert ["1.38 refuses" in line for line in run.warnings] == [True]
