@@ -110,16 +110,16 @@ def what_would_settle(effects: Sequence[Effect]) -> str:
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
         days = min(short) or "at most 1"  # without its only day, a run has no value, so that day is not counted
         need = f"a confidence interval needs jobs on {LEAST_DAYS} whole days"
-        return f"{need}, and this history has {days}; more seeds would not help"
+        return f"{need}, and this trace has {days}; more seeds would not help"
     if any(effect["n"] < 2 for effect in unclear):
         return "a confidence interval needs at least 2 seeds"
     if needed := [effect["days_needed"] or math.inf for effect in unclear if effect["needs"] == "days"]:
         which = "it" if len(needed) == 1 else "one of the unclear effects"
         if min(needed) > _YEAR:
-            return f"even a year of history might not settle {which}"
+            return f"even a trace of a year might not settle {which}"
         rounded = float(f"{min(needed):.2g}")
-        return f"about {rounded:.0f} days of history would settle {which}, and more seeds would not"
-    return "the days of this history agree, so more seeds may settle it" if unclear else ""
+        return f"a trace of about {rounded:.0f} days would settle {which}, and more seeds would not"
+    return "the days of this trace agree, so more seeds may settle it" if unclear else ""
 
 
 def _is_always_equal(effect: Effect) -> bool:
@@ -132,7 +132,7 @@ def _every_resample(effect: Effect) -> str:
 
 def _range_of_resamples(effect: Effect) -> str:
     resamples = f"{effect['n']:,} resample{'s' * (effect['n'] > 1)}"
-    return f"{_range(effect, effect['range_low'], effect['range_high'])} in {resamples} of this history alone"
+    return f"{_range(effect, effect['range_low'], effect['range_high'])} in {resamples} of this trace alone"
 
 
 def _count_of_resamples(effect: Effect) -> str:

@@ -1,4 +1,4 @@
-"""A comparison in words: the verdict, what changed in this history, who loses, and whether other days would agree."""
+"""A comparison in words: the verdict, what changed in this trace, who loses, and whether other days would agree."""
 
 from __future__ import annotations
 
@@ -59,9 +59,7 @@ def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None 
     words, best = Words.of(outcome), outcome.best(HEADLINE)
     of_estimates = "" if estimated is None else estimated.sentence()
     changes = (
-        [f"In this history, the mean time queued {_means(outcome)}.", lost_work_sentence(outcome)]
-        if words.scope
-        else []
+        [f"In this trace, the mean time queued {_means(outcome)}.", lost_work_sentence(outcome)] if words.scope else []
     )
     sentences = [*words.verdict, *changes, *words.losers, *_intervals(outcome), *words.doubts, of_estimates]
     details = [_opposite_maximum(outcome, index) for index in outcome.changed_runs]

@@ -204,7 +204,7 @@ ZERO = values(0, [0] * 3, [0] * 3)
         (
             values(100, [100] * 2, [100] * 2),
             values(50, [50] * 2, [40, 110]),
-            "no clear difference (60% less to 10% more in 2 resamples of this history alone)",
+            "no clear difference (60% less to 10% more in 2 resamples of this trace alone)",
             "days",
         ),
     ],

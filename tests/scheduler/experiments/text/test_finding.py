@@ -58,7 +58,7 @@ def test_the_verdict_comes_first_then_the_change_then_the_loser_and_then_other_d
     runs = run(100, days=14, x=10, y=10), run(50, days=14, x=90, y=10)
     verdict, change, loser, other_days = sentences(*runs, seeds=2, by="queue", require="queued_p90<=1m")
     assert verdict == "The check FAILS: b misses the goal queued_p90<=1m in queue x (1m 30s)."
-    assert change == "In this history, the mean time queued goes from 1m 40s under a to 50s under b (50% less)."
+    assert change == "In this trace, the mean time queued goes from 1m 40s under a to 50s under b (50% less)."
     assert loser == "Under b, queue x loses most (mean: 10s to 1m 30s), and clearly so."
     assert other_days == (
         "On the mean time queued under b, other days would agree (95%: 50% less; less in 2 of 2 resamples)."
@@ -160,7 +160,7 @@ def test_a_steady_miss_is_named_before_a_noisy_one_and_is_not_called_noise():
     ],
 )
 def test_up_to_four_runs_are_named_with_their_means(means, text):
-    assert containing("In this history", *map(run, means)) == [f"In this history, the mean time queued {text}."]
+    assert containing("In this trace", *map(run, means)) == [f"In this trace, the mean time queued {text}."]
 
 
 def test_the_recorded_wait_is_a_detail_and_the_estimates_come_last():
@@ -174,7 +174,7 @@ def test_an_unclear_difference_says_what_happened_and_how_many_days_would_settle
     _, change, interval, remedy, _ = sentences(run(100), run(uneven), seeds=2)
     assert change.endswith("from 1m 40s under a to 1m 20s under b (20% less).")
     assert "other days may differ (95%: " in interval
-    assert remedy == "Unclear for b: about 4 days of history would settle it, and more seeds would not."
+    assert remedy == "Unclear for b: a trace of about 4 days would settle it, and more seeds would not."
 
 
 @pytest.mark.parametrize("days, after, warns", [(13, 50, True), (14, 50, False), (13, 100, False), (2, 50, False)])
@@ -385,7 +385,7 @@ def test_only_a_time_must_differ_by_more_than_two_seconds(metric, before, after,
     "before, after, evidence",
     [
         (steady(5, seeds=1), steady(5, seeds=1), "equal in the one resample"),
-        (steady(5, seeds=1), steady(10, seeds=1), "100% more in 1 resample of this history alone"),
+        (steady(5, seeds=1), steady(10, seeds=1), "100% more in 1 resample of this trace alone"),
         (steady(0), Values(0, {0: 0, 1: 0, 2: 6}, 3, [0, 0]), "95%: 17s less to 17s more; more in 0 of 2 resamples"),
         (steady(0), steady(1)._replace(resamples=[0, 1]), "95%: 5s less to 6s more; more in 1 of 2 resamples"),
         (steady(100), steady(50)._replace(resamples=[150, 150]), "95%: 50% less to 50% more; more in 2 of 2 resamples"),
@@ -403,8 +403,8 @@ def test_the_evidence_for_an_effect(before, after, evidence):
     "after, needs, sentence",
     [
         (steady(50)._replace(resamples=[50, 150]), "seeds", "so more seeds may settle it."),
-        (steady(50)._replace(resamples=[150, 150]), "days", "days of history would settle it"),
-        (steady(50)._replace(resamples=[100, 110], on_trace=100), "days", "Even a year of history"),
+        (steady(50)._replace(resamples=[150, 150]), "days", "days would settle it"),
+        (steady(50)._replace(resamples=[100, 110], on_trace=100), "days", "Even a trace of a year"),
         (steady(50)._replace(resamples=[50, None]), "seeds", "interval needs at least 2 seeds."),
         (steady(50, days=3)._replace(without_day={0: 50, 1: 50, 2: None}), "days", "has at most 1; more seeds"),
     ],
@@ -428,7 +428,7 @@ def test_the_advice_counts_the_days_of_the_shortest_trace(hours, days):
         return outcome(figures(length, 100), figures(length, 50), seeds=2).effect(1, "queued_mean")
 
     assert list(advice(map(effect, hours))) == [
-        f"A confidence interval needs jobs on 3 whole days, and this history has {days}; more seeds would not help."
+        f"A confidence interval needs jobs on 3 whole days, and this trace has {days}; more seeds would not help."
     ]
 
 
