@@ -12,7 +12,6 @@ from gangsched_framework.accounting.account import JobAccount
 from gangsched_framework.accounting.vectors import Vector, times
 from gangsched_framework.backfill import JobShape, missing_pods, shape_of_job
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
-from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import Plugin, PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
@@ -27,9 +26,8 @@ from gangsched_plugins.reclaim.bound import Bound
 from gangsched_plugins.reclaim.budgets import Allowances
 from gangsched_plugins.reclaim.claims import Claim, Shares
 from gangsched_plugins.reclaim.search import Nominations, Reclaimer, Search, nodes_for, without
+from gangsched_plugins.reclaim.sorts import sorts_with_shares
 from gangsched_plugins.reclaim.victims import Candidates, total_of
-
-_JOB_SORTS = (names.PRIORITY, names.GANG, names.DRF)
 
 _WAITS = Status(Code.SUCCESS, ("reclaim: waiting for the victims to end.",))
 _NEVER = "not eligible due to preemptionPolicy=Never"
@@ -72,16 +70,7 @@ class Reclaim:
 
     def use_sort(self, plugins: Sequence[Plugin]) -> None:
         """Take the shares from the profile's queueSort. Deserved amounts go before dominant shares."""
-        sorts = [plugin for plugin in plugins if isinstance(plugin, EntitlingSortPlugin)]
-        others = [plugin.name for plugin in plugins if plugin not in sorts and plugin.name not in _JOB_SORTS]
-        if others or not sorts:
-            found = " and ".join(others or [plugin.name for plugin in plugins])
-            raise ConfigurationError(
-                f"plugin Reclaim cannot tell a queue's share under the queueSort {found}; use --policy proportion, drf "
-                "or hdrf, or enable Proportion, Capacity, QueueDRF or HDRF under queueSort, with nothing beside it but "
-                "Priority, Gang and DRF"
-            )
-        self._sort = max(sorts, key=lambda sort: sort.has_deserved_amounts)
+        self._sort = max(sorts_with_shares(plugins), key=lambda sort: sort.has_deserved_amounts)
 
     def export_state(self) -> State:
         return {"budgets": self._allowances.export_state(), "has_moved": self._seen != self._version()}

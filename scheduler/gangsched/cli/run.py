@@ -92,7 +92,7 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     else:
         from gangsched.cli.views.run_summary import run_summary  # the other formats start faster without the diagnosis
 
-        summary = run_summary(engine, had_pods, width, namespace)
+        summary = run_summary(engine, had_pods, width, namespace, reports)
         print_text(with_caveats(wrapped(summary, narrow_width()), unsaid, width))
     context.exit(0 if _is_all_placed(engine, namespace, has_skipped=bool(skipped)) else 1)
 

@@ -17,6 +17,7 @@ from gangsched.config.turns import doubts_about_turns, with_default_evaluation
 from gangsched.config.user_plugins import enable_supplied
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.registry import Registry
+from gangsched_plugins import names
 
 GivenConfig = ConfigSource | Sequence[ConfigSource] | SchedulerConfig | None
 
@@ -44,6 +45,7 @@ def effective_config(
     as_written, config = config, with_policy(config, policy, retry, registry)
     config = enable_supplied(evolve(config, gates=gates), registry)
     config = with_arguments(config, registry, plugin_args)
+    _check_reclaim(config, registry)
     given = Overrides(policy, retry, check_choices(group_scheduling or {}), argument_texts(plugin_args))
     config = with_default_evaluation(override(config, given.group_scheduling), registry)
     idle = [*replaced_by_preset(as_written, config, registry), *doubts_about_turns(config, registry)]
@@ -51,3 +53,12 @@ def effective_config(
     if idle:
         config = evolve(config, warnings=tuple(dict.fromkeys((*config.warnings, *idle))))
     return evolve(config, overrides=(config.overrides or Overrides()).then(given))
+
+
+def _check_reclaim(config: SchedulerConfig, registry: Registry) -> None:
+    """Refuse the plugin Reclaim under a sort without shares. Only now is the sort known, as a preset may replace it."""
+    for profile in config.profiles:
+        if names.RECLAIM in profile.plugin_names() and not registry.is_third_party(names.RECLAIM):
+            from gangsched_plugins.reclaim.sorts import sorts_with_shares  # most commands start faster without it
+
+            sorts_with_shares([registry.class_of(ref.name) for ref in profile.points.get("queueSort", ())])

@@ -5,7 +5,6 @@ import pytest
 from gangsched import Engine, Evict, GangschedError, RecordEvent, SetCondition, replay_trace
 from tests.plugins.queue_sort.elastic import by_job, decisions, gang, node, queue, sorted_by, victims
 from tests.plugins.reclaim.borrowers import RETRIES, TWO_QUEUES, evicted, owned, reclaim, single, stop_slowly
-from tests.scheduler.cli.command import gangsched
 
 SECOND = 10**9
 BORROWER = owned(gang("old", "a", 8, 1, priority=100))
@@ -36,12 +35,6 @@ def nominated(engine):
 def test_a_sort_without_shares_is_refused_with_the_fix(options, found):
     with pytest.raises(GangschedError, match=f"under the queueSort {found}; use --policy proportion"):
         Engine(plugins=["Reclaim"], **options)
-
-
-def test_schedule_refuses_the_plugin_before_it_reads_a_kubeconfig(tmp_path):
-    result = gangsched("schedule", "--policy", "drf", "--plugin", "Reclaim", "--kubeconfig", str(tmp_path / "none"))
-    assert result.exit_code == 2
-    assert "does not run the plugin Reclaim" in result.stderr
 
 
 @pytest.mark.parametrize("new", [gang("new", "b", 1, 1), [single("new", "b").obj()]], ids=["gang", "pod"])

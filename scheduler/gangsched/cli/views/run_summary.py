@@ -7,9 +7,10 @@ from collections import Counter
 from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 
 from gangsched.api import Engine
-from gangsched.cli.views.run_view import evictions, is_shown
+from gangsched.cli.views.run_view import evictions, is_shown, reclaims, with_purposes
 from gangsched.documents.columns import fitted_columns
 from gangsched.documents.errors import printable
+from gangsched.engine.model.report import CycleReport
 from gangsched.host.jobs.index import PARTLY_RUNNING, RUNNING, WAITING, state_of
 from gangsched.why.answers.waiting_jobs import waiting_jobs
 from gangsched.why.ask import waiting_without_pods
@@ -25,8 +26,14 @@ _DIGITS = re.compile(r"[0-9]+")
 _VICTIMS = ("FOR", "EVICTED")
 
 
-def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: int, namespace: str | None = None) -> str:
-    """The summary as text. ``had_pods`` holds the keys of the groups that had pods before the run."""
+def run_summary(
+    engine: Engine,
+    had_pods: Container[EntityKey | None],
+    width: int,
+    namespace: str | None = None,
+    reports: Iterable[CycleReport] = (),
+) -> str:
+    """The summary of the cycles ``reports``. ``had_pods`` holds the groups that had pods before them."""
     cluster = Cluster(engine)
     jobs, answers = cluster.jobs, waiting_jobs(cluster, had_pods)
     shown = (job for job in jobs.by_name.values() if namespace in (None, (job.pods or job.groups)[0].namespace))
@@ -38,7 +45,7 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
         **_job_tables(jobs, ordered, answers),
         ("JOB", "STATE", "CAUSE"): [(each.titled(each.job), each.state, each.brief) for each in podless],
         ("POOL", "ADDED", "REMOVED", "EVICTED"): [tuple(map(str, each.values())) for each in pools],
-        _VICTIMS: _victim_rows(evicted),
+        _VICTIMS: _victim_rows(with_purposes(evicted, reclaims(reports)) if evicted else {}),
     }
     present = [job for job in ordered if job.pods or job in answers]
     parts = [_head(cluster, present, len(podless), len(evicted), namespace)]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.cli.views.run_view import EntityView, PodView, RunView
+from gangsched.cli.views.run_view import EntityView, PodView, RunView, with_purposes
 from gangsched.documents.columns import columns, duration
 
 _NONE = "-"
@@ -12,7 +12,7 @@ def run_text(view: RunView) -> str:
     """A table of entities with their trees, one of pods, one of evicted pods if there are any."""
     parts = [_entities(view), _pods(view)]
     if view.evicted:
-        parts.append(columns([("EVICTED", "FOR"), *view.evicted.items()]))
+        parts.append(columns([("EVICTED", "FOR"), *with_purposes(view.evicted, view.reclaimed_for).items()]))
     return "\n\n".join(parts)
 
 

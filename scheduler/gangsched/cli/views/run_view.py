@@ -6,11 +6,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.conditions import INITIALLY_SCHEDULED
+from gangsched.engine.model.decisions import Evict
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
 from gangsched.engine.model.results import NEXT_TURN
 from gangsched.engine.model.settings import SECOND
@@ -81,12 +82,16 @@ class EntityView:
 
 @frozen
 class RunView:
-    """Everything ``gangsched run`` shows. ``evicted``: victim -> the entity it made room for."""
+    """Everything ``gangsched run`` shows.
+
+    ``evicted``: victim -> the entity it made room for. ``reclaimed_for``: victim of a reclaim -> that entity's queue.
+    """
 
     entities: tuple[EntityView, ...]
     pods: tuple[PodView, ...]
     bindings: Mapping[str, str]
     evicted: Mapping[str, str]
+    reclaimed_for: Mapping[str, str] = field(factory=dict)
 
     def document(self) -> dict[str, Any]:
         """For JSON and YAML."""
@@ -95,6 +100,7 @@ class RunView:
             "pods": {pod.key: _pod_document(pod) for pod in self.pods},
             "entities": {str(entity.key): _entity_document(entity) for entity in self.entities},
             "evicted": dict(self.evicted),
+            **({"reclaimedFor": dict(self.reclaimed_for)} if self.reclaimed_for else {}),
         }
 
 
@@ -109,9 +115,21 @@ def evictions(engine: Engine, namespace: str | None) -> dict[str, str]:
     return {key: by for key, by in every if is_shown(key, namespace) or is_shown(by.partition("/")[2], namespace)}
 
 
+def reclaims(reports: Iterable[CycleReport]) -> dict[str, str]:
+    """Victim -> the queue that it was reclaimed for, if its last eviction was a reclaim."""
+    queues = {each.pod: each.reclaims_for for report in reports for each in report.decisions if type(each) is Evict}
+    return {pod: queue for pod, queue in queues.items() if queue}
+
+
+def with_purposes(evicted: Mapping[str, str], reclaimed_for: Mapping[str, str]) -> dict[str, str]:
+    """Victim -> the entity that it made room for, as a table shows it."""
+    purposes = {pod: f" (reclaim for queue {queue})" for pod, queue in reclaimed_for.items()}
+    return {pod: by + purposes.get(pod, "") for pod, by in evicted.items()}
+
+
 def view_run(engine: Engine, reports: Iterable[CycleReport], namespace: str | None = None) -> RunView:
     """The state of ``engine`` after ``reports``, the cycles it has made."""
-    seen = _Seen()
+    seen, reports = _Seen(), list(reports)
     for report in reports:
         for each in report.per_job():
             seen.add(each)
@@ -120,7 +138,10 @@ def view_run(engine: Engine, reports: Iterable[CycleReport], namespace: str | No
     if (now := Inspector(engine.core).skipped_session()) is not None:
         seen.pods.update(now.pods)
         seen.groups.update(now.groups)
-    return _Viewer(engine, seen, engine.queue_state()).view(namespace)
+    view = _Viewer(engine, seen, engine.queue_state()).view(namespace)
+    if not view.evicted:
+        return view
+    return evolve(view, reclaimed_for={pod: queue for pod, queue in reclaims(reports).items() if pod in view.evicted})
 
 
 @define

@@ -13,7 +13,7 @@ from gangsched.cli.views.cycle_text import step_document
 from gangsched.cli.views.explain_text import attempt_text
 from gangsched.cli.views.run_summary import tree_summary
 from gangsched.cli.views.run_text import run_text
-from gangsched.cli.views.run_view import PENDING, SUCCESS, RunView, view_run
+from gangsched.cli.views.run_view import PENDING, SUCCESS, RunView, view_run, with_purposes
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.trace import TraceStep
@@ -43,7 +43,8 @@ class TreeView:
     def text(self, engine: Engine, had_pods: Container[EntityKey | None], width: int) -> str:
         """As ``run`` shows it, then the steps. ``had_pods`` holds the groups that had pods before the run."""
         groups = (group.key for group in self.groups)
-        parts = [tree_summary(engine, groups, had_pods, self.view.evicted, width)]
+        evicted = with_purposes(self.view.evicted, self.view.reclaimed_for)
+        parts = [tree_summary(engine, groups, had_pods, evicted, width)]
         if self.attempt:
             parts.append(attempt_text(self.root, self.attempt, width))
         if self.attempt and self.view.entities[0].bound:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from functools import reduce
 
 from gangsched.engine.kube.min_resources import COSCHEDULING
 from gangsched.engine.volcano.actions.eviction import NO_VICTIMS
@@ -11,9 +12,14 @@ from gangsched.why.evidence.victims import victims_of
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import counted, listed
+from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.fair_order import FairOrder
 from gangsched_framework.objects import Pod
+from gangsched_framework.reclaim import ReclaimPlugin
 from gangsched_framework.volcano import Diagnosis
 from gangsched_framework.volcano.infos import PIPELINED
+
+_WHO_RECLAIMS = " To reclaim from other queues, use the plugin Reclaim or Volcano's sessions."
 
 
 def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
@@ -26,14 +32,15 @@ def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return "Preemption cannot help: the pod fits no empty node."
     if cluster.jobs.in_sessions(goal.pending[0]):
         return _in_session(cluster, cluster.session.get(cluster.entity_of(goal)) or Diagnosis(), goal.pending[0])
-    reclaim = " Only Volcano sessions reclaim from other queues." if finding.cause == "queue" and finding.left else ""
-    return f"Preemption does not help: {_in_cycle(cluster, goal, finding)}.{reclaim}"
+    has_reclaim = cluster.view.profiles[goal.pending[0].scheduler_name].reclaim is not None
+    is_lent = finding.cause == "queue" and finding.left and not has_reclaim
+    return f"Preemption does not help: {_in_cycle(cluster, goal, finding)}.{_WHO_RECLAIMS if is_lent else ''}"
 
 
 def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     pod = goal.pending[0]
-    root, profile = cluster.root_of(pod), cluster.view.profiles[pod.scheduler_name].profile
-    plugins = profile.points.get("postFilter" if root is None else "podGroupPostFilter", ())
+    root, framework = cluster.root_of(pod), cluster.view.profiles[pod.scheduler_name]
+    plugins = framework.profile.points.get("postFilter" if root is None else "podGroupPostFilter", ())
     if all(plugin.name == "DynamicResources" for plugin in plugins):  # its PostFilter only frees claims
         return "the profile has no preemption plugin"
     if finding.attempt.plugin == COSCHEDULING:
@@ -42,6 +49,8 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return "its preemptionPolicy is Never"
     if nominated := sorted({each.status.nominated_node_name for each in goal.pending} - {""}):
         return f"it is already nominated to {listed(nominated)}, and waits for the victims to end"
+    if framework.reclaim is not None and framework.fair_order is not None:
+        return _with_reclaim(framework.reclaim, framework.fair_order, cluster.queue_of(pod), finding.needed)
     # The reasons below are those of DefaultPreemption. Another plugin need not choose its victims by priority.
     if others := [each.name for each in plugins if each.name not in ("DefaultPreemption", "DynamicResources")]:
         return f"no victims were chosen for it by {listed(others)}"
@@ -52,6 +61,16 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     if finding.cause == "queue" and not finding.left:
         return "its queue would still refuse it after any evictions"
     return f"it would not fit even without the {counted(lower, 'pod')} of lower priority"
+
+
+def _with_reclaim(reclaim: ReclaimPlugin, order: FairOrder, queue: str, needed: Iterable[Pod]) -> str:
+    request: Vector = reduce(plus, map(order.accounts.vector, needed), ())
+    if not reclaim.has_claim(queue, request):
+        return f"queue {queue} would exceed its share, or no reclaimable queue is above its own"
+    return (
+        "Reclaim finds no victims that make room and leave the other queues their shares, guarantees and "
+        "disruption budgets"
+    )
 
 
 def _in_session(cluster: Cluster, diagnosis: Diagnosis, pod: Pod) -> str:

@@ -205,9 +205,11 @@ def _holders(cluster: Cluster, own: str) -> list[Queue]:
 
 
 def allow_reclaim(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    if all(queue.reclaimable for queue in cluster.view.queues.values()) or not cluster.jobs.in_sessions(
-        finding.needed[0]
-    ):
+    if all(queue.reclaimable for queue in cluster.view.queues.values()):
+        return
+    pod = finding.needed[0]
+    profile = cluster.view.profiles.get(pod.scheduler_name)
+    if not (cluster.jobs.in_sessions(pod) or (profile is not None and profile.reclaim is not None)):
         return
     closed = [queue for queue in _holders(cluster, cluster.queue_of(finding.needed[0])) if not queue.reclaimable]
     for queue in closed[:3]:

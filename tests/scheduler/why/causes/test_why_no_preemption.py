@@ -8,7 +8,7 @@ from tests.scheduler.why.readings import gang, profile, volcano_group, volcano_p
 
 FAIR = profile(plugins={"queueSort": {"enabled": [{"name": "DRF"}, {"name": "Proportion"}]}})
 LEAVING = {"deletionTimestamp": "2026-03-01T10:00:00Z"}
-RECLAIMS = " Only Volcano sessions reclaim from other queues."
+RECLAIMS = " To reclaim from other queues, use the plugin Reclaim or Volcano's sessions."
 
 
 def old(name="old", gpus=8, priority=0, **more):

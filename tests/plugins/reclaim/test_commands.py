@@ -1,0 +1,48 @@
+"""The plugin on the command line."""
+
+import pytest
+
+from tests.docs.pages import ROOT, assert_shown, follow
+from tests.scheduler.cli.command import gangsched, gangsched_json
+
+EXAMPLE = ROOT / "examples" / "reclaim.yaml"
+RECLAIM = ("--policy", "proportion", "--plugin", "Reclaim")
+
+
+def test_the_manuals_example(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    (step,) = follow("docs/reference/policies.md#reclaim")
+    assert_shown(*step)
+
+
+def test_run_says_for_which_queue_it_reclaimed():
+    document = gangsched_json("run", "-f", str(EXAMPLE), *RECLAIM, code=1)
+    assert document["reclaimedFor"] == dict.fromkeys(document["evicted"], "research") != {}
+    for command in (("run", "-o", "wide"), ("explain", "podgroup/train")):
+        assert "(reclaim for queue research)" in gangsched(*command, "-f", str(EXAMPLE), *RECLAIM).stdout
+
+
+def test_a_configuration_without_shares_is_refused_when_it_loads():
+    result = gangsched("config", "view", "--policy", "fairshare", "--plugin", "Reclaim")
+    assert (result.exit_code, result.stdout) == (2, "")
+    assert "use --policy proportion" in result.stderr
+
+
+def test_schedule_refuses_the_plugin_before_it_reads_a_kubeconfig(tmp_path):
+    result = gangsched("schedule", *RECLAIM, "--kubeconfig", str(tmp_path / "none"))
+    assert result.exit_code == 2
+    assert "does not run the plugin Reclaim" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("edit", "reason", "remedy"),
+    [
+        (("{weight: 1}", "{weight: 1, reclaimable: false}"), "no reclaimable queue is above", "allow-reclaim"),
+        (("minGroupCount: 1", "minGroupCount: 2"), "Reclaim finds no victims that make room", "add"),
+    ],
+)
+def test_why_says_what_keeps_a_job_from_reclaiming(edit, reason, remedy, tmp_path):
+    (tmp_path / "cluster.yaml").write_text(EXAMPLE.read_text().replace(*edit))
+    result = gangsched("why", "podgroup/train", "-f", str(tmp_path / "cluster.yaml"), *RECLAIM, "-o", "json")
+    assert reason in result.stdout
+    assert f'"kind": "{remedy}' in result.stdout
