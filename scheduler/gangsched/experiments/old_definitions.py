@@ -83,7 +83,8 @@ def _charges_services_or_spares_trees(folder: Folder) -> bool:
     """An evicted pod without a duration lost all its time, and a tree that restarted within an instant lost none."""
     if folder.summary["definitions"].get("gpu_seconds") in (None, DEFINITIONS["gpu_seconds"]):
         return False
-    return folder.was_interrupted and (folder.has_trees or any(job["duration"] is None for job in folder.whole_jobs))
+    may_have_services = folder.is_history or any(job["duration"] is None for job in folder.whole_jobs)
+    return folder.was_interrupted and (may_have_services or folder.has_trees)
 
 
 def _loses_victims(folder: Folder) -> bool:

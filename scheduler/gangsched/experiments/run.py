@@ -186,15 +186,7 @@ def read_run(path: File) -> Run:
     groups = _table(folder / "groups.csv", "group", "pods", "created", "placed", "finished", "queue")
     with _reading(folder / "summary.json") as file:
         summary = json.loads(file.read_bytes())
-        # Fail now, with the file's name, if a key that the report needs is missing or malformed.
-        _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
-        _ = dict(summary["utilisation"]), summary["waiting_seconds"]["count"], summary["completion_seconds"]["count"]
-        of_run(summary, [])
-        for split in (summary["causes"], *summary["causes_by_queue"].values()) if "causes" in summary else ():
-            _ = [float(share[key]) for share in split.values() for key in SHARE_KEYS]
-        "".join(summary.get("warnings", ()))
-        if summary.get("recorded"):
-            _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]
+        _check_keys(summary)
         if len(groups) != summary["gangs"]["submitted"] or len(pods) < summary["pods"]["submitted"]:
             raise InputError(
                 name,
@@ -221,6 +213,18 @@ def read_run(path: File) -> Run:
     with _reading(folder / "summary.json"):
         run.warnings = [*run.warnings, *warnings_of(written)]
     return run
+
+
+def _check_keys(summary: Row) -> None:
+    """Raise now, while the file's name is known, if a key that the report needs is missing or malformed."""
+    _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
+    _ = dict(summary["utilisation"]), summary["waiting_seconds"]["count"], summary["completion_seconds"]["count"]
+    of_run(summary, [])
+    for split in (summary["causes"], *summary["causes_by_queue"].values()) if "causes" in summary else ():
+        _ = [float(share[key]) for share in split.values() for key in SHARE_KEYS]
+    "".join(summary.get("warnings", ()))
+    if summary.get("recorded"):
+        _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]
 
 
 def _whole_jobs(file: Path, summary: Row) -> list[Row]:

@@ -273,3 +273,11 @@ def test_the_match_leaves_out_estimated_jobs_and_says_why_a_replay_may_be_above_
     assert found["by_queue"] == {"default": {"jobs": 2, "replayed": seconds / 2, "recorded": 0.5}}
     assert found["match"].startswith("For the jobs that had ended, the replay's mean wait is")
     assert found["match"].endswith("so even an accurate replay may show longer ones.") == is_excused
+
+
+@pytest.mark.parametrize(("kind", "lost"), [("Job", 8 * 50), ("ReplicaSet", 0)])
+def test_an_evicted_service_loses_no_work_although_its_recorded_end_gives_it_a_duration(tmp_path, kind, lost):
+    urgent = owned("urgent", owner="b", uid="2", labels={}, gpus=64, priority=9)
+    replay = recorded(tmp_path, [*ran(0, owned("a-0", kind, labels={}, gpus=8), 100), *ran(50, urgent, 10)])
+    assert len(replay.evictions) == 1
+    assert replay.summary["gpu_seconds"]["lost"] == replay.summary["preemption"]["lost_gpu_seconds"] == lost

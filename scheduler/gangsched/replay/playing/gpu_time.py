@@ -12,6 +12,7 @@ from gangsched.api import Engine
 from gangsched.host.jobs.submitted_job import SubmittedJob
 from gangsched.host.time.clock import Progress, Work
 from gangsched.replay.playing.ledger import Integrals, Ledger, PodRecord, milli_gpus_in
+from gangsched.traces.history.owners import is_service
 from gangsched.traces.times import seconds
 from gangsched_framework.gpus import WHOLE_GPU
 
@@ -99,6 +100,8 @@ class GpuMeter:
         self._accounts: dict[Work, _Account] = {}
         self._abandoned: dict[SubmittedJob, _Account] = {}  # of the jobs whose pods were all deleted
         self._useful = self._held = 0
+        self.spares_services = False
+        """Whether a service's pod keeps its past work despite a duration. In a history, that is only its lifetime."""
         self.lost_by_run: Counter[PodRecord] = Counter()
         """The GPU time that each run of a pod has lost. It is complete after ``close``."""
         self._clock.on_settled.append(self._settled)
@@ -195,6 +198,9 @@ class GpuMeter:
         return useful
 
     def _discard(self, account: _Account, kept: int) -> None:
+        if self.spares_services and all(is_service(record.pod) for record in account.runs):
+            account.stretches.clear()
+            return
         wasted = sum(
             useful if start >= kept else useful * (end - kept) // (end - start)
             for start, end, useful in account.stretches

@@ -149,6 +149,7 @@ class Player(Observer):
         self._client = OldTraceClient(engine, self.complaints, self._known)
         self._client.declares_queues = self.declare_queues
         self._evictions = Evictions(engine, self.ledger, self.evicted, self.grace, restart_cost=self.restart_cost)
+        self._evictions.meter.spares_services = self.header.recorded
         self._playback, self._node_time = Playback(engine, has_end=self.until is not None), NodeTime(self.ledger)
         if self.host_options.speeds:
             self._run_times = RunTimeMeter(self.ledger)

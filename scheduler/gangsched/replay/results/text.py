@@ -28,21 +28,7 @@ def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool 
     ``wide`` adds the hash of the decisions, and more figures for each queue.
     """
     result = summary.records
-    used = (name for name in _TITLES if summary.utilisation_of(name)[0])
-    asked = dict.fromkeys([summary.main_resource or "gpu", *used])
-    facts = [
-        ("virtual time", f"{duration(result.end)} ({_last_event(result)} at {duration(result.arrived)})"),
-        ("cycles", grouped(result.cycles)),
-        *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
-        *_gpu_time(summary),
-        ("node hours", _hours(result.node_time)),
-        *([("cost per day", money(summary.cost.per_day))] if summary.cost is not None else []),
-    ]
-    if wide:
-        facts += [("decisions", grouped(result.decisions)), ("decisions_hash", result.decisions_hash)]
-    if result.skipped:
-        facts.insert(0, ("skipped", f"{grouped(result.skipped)}, first: {result.first_skipped}"))
-    parts = [_counts(summary), _times(summary, width), with_text(facts, width)]
+    parts = [_counts(summary), _times(summary, width), with_text(_facts(summary, wide=wide), width)]
     match = Match.of(result)
     sentences = [fill(text, min(width or 100, 100)) for text in (match.sentence(), Estimated.of(result).sentence())]
     parts[2:2] = filter(None, [sentences[0], match.table(width), sentences[1]])
@@ -88,6 +74,25 @@ def _times(summary: ReplaySummary, width: int | None) -> str:
         rows.append(("bounded slowdown", *_ratios(summary.bounded_slowdown)))
     header = ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX")
     return blocks([header, *rows], width, right=range(1, len(header))) if rows else ""
+
+
+def _facts(summary: ReplaySummary, *, wide: bool) -> list[tuple[str, str]]:
+    result = summary.records
+    used = (name for name in _TITLES if summary.utilisation_of(name)[0])
+    asked = dict.fromkeys([summary.main_resource or "gpu", *used])
+    facts = [
+        ("virtual time", f"{duration(result.end)} ({_last_event(result)} at {duration(result.arrived)})"),
+        ("cycles", grouped(result.cycles)),
+        *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
+        *_gpu_time(summary),
+        ("node hours", _hours(result.node_time)),
+        *([("cost per day", money(summary.cost.per_day))] if summary.cost is not None else []),
+    ]
+    if wide:
+        facts += [("decisions", grouped(result.decisions)), ("decisions_hash", result.decisions_hash)]
+    if result.skipped:
+        facts.insert(0, ("skipped", f"{grouped(result.skipped)}, first: {result.first_skipped}"))
+    return facts
 
 
 def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]:
