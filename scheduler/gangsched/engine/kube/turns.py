@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property, reduce
+from math import inf
 
 from attrs import evolve
 
@@ -21,17 +22,20 @@ from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.model.results import GroupResult, Leaves
 from gangsched.engine.placing.seam import Simulation
 from gangsched_framework.accounting.account import JobAccount, TenantAccount
-from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import minus, plus
 from gangsched_framework.cycle_state import PodGroupCycleState
+from gangsched_framework.fair_order import FairOrder
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.placement import Placement
+from gangsched_framework.reclaim import EntitlingSortPlugin
 from gangsched_framework.resources import PODS
 from gangsched_framework.state.snapshot import Snapshot
 
 _MOST_GROWTH = 1 / 8
 """A turn adds at most this part of a job's running pods. Each cycle visits all waiting pods, so turns must be few."""
+_TIE = 1e-9
+"""Two parts of the cluster that differ by less are equal."""
 
 
 def take_turn(
@@ -49,7 +53,7 @@ def take_turn(
     job = order.accounts.jobs.get(tree.key)
     if job is None:
         return whole
-    contest = Contest(job, order.accounts)
+    contest = Contest(job, order)
     if not (for_victims or contest.has_rival()) or snapshot.mark() - mark <= contest.turn_size:
         return whole
 
@@ -73,9 +77,10 @@ def take_turn(
 class Contest:
     """A job among the other jobs that have waiting pods, by the amounts from before its cycle."""
 
-    def __init__(self, job: JobAccount, accounts: Accounts) -> None:
+    def __init__(self, job: JobAccount, order: FairOrder) -> None:
         self._job = job
-        self._accounts = accounts
+        self._order = order
+        self._accounts = accounts = order.accounts
         self._pods_at = accounts.names.index(PODS)
         self._contending = [tenant for tenant in accounts.tenants.values() if self._waiting(tenant)]
 
@@ -107,14 +112,15 @@ class Contest:
         job, total = self._job, self._accounts.total
         assumed = self._accounts.tentative.of(job.tenant.name)
         of_queue, of_job = self._parts
-        return _is_below(plus(job.tenant.allocated, assumed), of_queue, total) and _is_below(
-            plus(job.allocated, assumed), of_job, total
-        )
+        queue_holds, job_holds = plus(job.tenant.allocated, assumed), plus(job.allocated, assumed)
+        return _dominant(queue_holds, total) < of_queue - _TIE and _dominant(job_holds, total) < of_job - _TIE
 
     @cached_property
     def _parts(self) -> tuple[float, float]:
         tenant, accounts = self._job.tenant, self._accounts
-        of_queue = _weight(tenant) / sum(_weight(each) for each in accounts.tenants.values() if each.pods)
+        sort = next((plugin for plugin in self._order.plugins if isinstance(plugin, EntitlingSortPlugin)), None)
+        weights = {each.name: _weight(each, sort, accounts.total) for each in accounts.tenants.values() if each.pods}
+        of_queue = weights[tenant.name] and weights[tenant.name] / sum(weights.values())
         waiting_jobs = sum(1 for job in accounts.jobs.values() if job.tenant is tenant and self._waiting(job))
         return of_queue, of_queue / max(1, waiting_jobs)
 
@@ -182,9 +188,14 @@ def _has_running_pod(group: PodGroupInfo, snapshot: Snapshot) -> bool:
     return any(snapshot.scheduled(leaf.key) for leaf in group.leaves())
 
 
-def _weight(tenant: TenantAccount) -> int:
-    return 1 if tenant.queue is None else max(1, tenant.queue.weight)
+def _weight(tenant: TenantAccount, sort: EntitlingSortPlugin | None, total: Sequence[int]) -> float:
+    """Return the queue's weight as the sort sees it. HDRF reads it from a hierarchy, and Capacity from a quota."""
+    if sort is None:
+        return 1 if tenant.queue is None else max(1, tenant.queue.weight)
+    entitlements = sort.entitlements(tenant)
+    return _dominant(entitlements[0].amounts, total) if entitlements else 0
 
 
-def _is_below(held: Sequence[int], part: float, total: Sequence[int]) -> bool:
-    return all(own < part * whole for own, whole in zip(held, total, strict=False) if whole)
+def _dominant(amounts: Sequence[float], total: Sequence[int]) -> float:
+    """Return the largest part of the cluster that an amount makes up. One without a bound does not count."""
+    return max((own / whole for own, whole in zip(amounts, total, strict=False) if whole and own < inf), default=0)

@@ -6,6 +6,7 @@ from gangsched import Engine, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.cli.views.cycle_text import cycle_text
 from gangsched.cli.views.run_view import view_run
 from gangsched.engine.model.results import NEXT_TURN
+from gangsched_framework.objects import Queue
 from gangsched_framework.status import Code, unschedulable
 from tests.plugins.queue_sort.elastic import (
     by_job,
@@ -113,6 +114,24 @@ def test_a_group_that_opens_a_rack_takes_its_part_at_once(queues, other, first):
     assert by_job(engine.bindings) == {"a": first}
     engine.run()
     assert by_job(engine.bindings) == {"a": first, "b": 8 - first}
+
+
+def in_hierarchy(name, weight):
+    path = {"volcano.sh/hierarchy": f"root/{name}", "volcano.sh/hierarchy-weights": f"1/{weight}"}
+    return Queue(name, annotations=path)
+
+
+@pytest.mark.parametrize(
+    "sort, queues",
+    [
+        ("HDRF", [in_hierarchy("a", 1), in_hierarchy("b", 3)]),
+        ("Capacity", [queue("a", deserved=2), queue("b", deserved=6)]),
+    ],
+)
+def test_the_part_of_a_group_that_opens_a_rack_follows_the_sort(sort, queues):
+    jobs = [*gang("a", "a", 8, 1, in_rack=True), *gang("b", "b", 8, 1, in_rack=True)]
+    engine, _ = play([node("n0", 4), node("n1", 4), *queues, *jobs], config=sorted_by(sort))
+    assert by_job(engine.bindings) == {"a": 2, "b": 6}
 
 
 def test_optional_pods_do_not_take_what_a_sibling_needs():
