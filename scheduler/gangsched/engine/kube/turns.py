@@ -22,7 +22,7 @@ from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.model.results import GroupResult, Leaves
 from gangsched.engine.placing.seam import Simulation
 from gangsched_framework.accounting.account import JobAccount, TenantAccount
-from gangsched_framework.accounting.vectors import minus, plus
+from gangsched_framework.accounting.vectors import Vector, minus, plus
 from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.fair_order import FairOrder
 from gangsched_framework.infos import PodGroupInfo
@@ -97,7 +97,7 @@ class Contest:
         """
         job, accounts = self._job, self._accounts
         free = reduce(minus, (tenant.allocated for tenant in accounts.tenants.values()), accounts.total)
-        contended = reduce(plus, (tenant.allocated for tenant in self._contending), ())
+        contended: Vector = reduce(plus, (tenant.allocated for tenant in self._contending), ())
         wanted = minus(job.request, job.allocated)
         ratios = [spare / held for spare, held, asked in zip(free, contended, wanted, strict=False) if asked and held]
         running = job.pods - self._waiting(job)
