@@ -236,8 +236,7 @@ class VolcanoScheduler:
         session.snapshot.rollback(0)
         for guard in self.plugins.guards.values():
             guard.review(session)
-            if guard.has_changed_records:
-                self._cache.drop()
+            guard.forget_changes(self._cache)
         diagnosed, self._changed, self._due = self._changed, {}, None
         for task, bind in zip(session.binds, outcome.binds, strict=True):
             world.store.assume(bind.uid, bind.claims)

@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from gangsched.engine.volcano.cache import SessionCache
 from gangsched.engine.volcano.watched_cache import RecordEffects
 from gangsched_framework.resources import PODS
 from gangsched_framework.runtime.guards import Guard, holds_nan
@@ -97,10 +98,12 @@ class SessionGuard:
 
         return call
 
-    @property
-    def has_changed_records(self) -> bool:
-        """Whether the plugin has left a change in this session's records, so that the next one must not reuse them."""
-        return any(each.has_written or each.has_open_statement for each in self._effects.values())
+    def forget_changes(self, cache: SessionCache) -> None:
+        """Make the cache read again the records in which the plugin has left a change during this session."""
+        for effects in self._effects.values():
+            cache.stale.update(effects.stale_jobs)
+            if effects.spoils_cache or effects.has_open_statement:
+                cache.drop()
 
     def review(self, session: Session) -> None:
         """Report the mistakes that show only at the end of a session. Raises PluginError if a node would overflow.

@@ -16,13 +16,16 @@ from gangsched_framework.volcano import JobInfo, NodeInfo, QueueInfo, Session, S
 from gangsched_framework.volcano.infos import Counts
 from gangsched_framework.volcano.session import ClusterInfo
 
+_OF_ONE_JOB = ("priority", "preemptable", "min_available")
+"""The fields that enter no sum of a queue or a node, so that to read their job again undoes a change."""
+
 
 class RecordEffects(SideEffects):
     """Also contains what one callback does to the records of tasks, jobs, queues and nodes.
 
     Items that a call adds to or removes from a record's list or dict are restored when it returns, because the actions
-    cannot run without them. A changed field or order holds for the session, since a plugin may rely on it. The cache
-    must then be dropped.
+    cannot run without them. A changed field or order holds for the session, since a plugin may rely on it. The next
+    session must then read the ``stale_jobs`` again, or everything if ``spoils_cache`` is true.
     """
 
     def __init__(self, method: str, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
@@ -32,8 +35,13 @@ class RecordEffects(SideEffects):
         self.begin_session()
 
     def begin_session(self) -> None:
-        self.has_written = False
+        self.spoils_cache = False
+        self.stale_jobs: dict[EntityKey, None] = {}
         self.statements: dict[Statement, None] = {}
+
+    @property
+    def has_written(self) -> bool:
+        return self.spoils_cache or bool(self.stale_jobs)
 
     @property
     def has_open_statement(self) -> bool:
@@ -56,7 +64,8 @@ class RecordEffects(SideEffects):
         for (record, name), before in self._fields.items():
             now = getattr(record, name)
             if type(now) is not type(before) or np.any(now != before):  # a plugin may write an array
-                self._note_write(f"changed {type(record).__name__}.{name}")
+                job = getattr(record, "job", record) if name in _OF_ONE_JOB else None
+                self._note_write(f"changed {type(record).__name__}.{name}", job)
         for container, before in self._containers.values():
             if container != before:
                 self._restore_items(container, before)
@@ -65,16 +74,20 @@ class RecordEffects(SideEffects):
 
     def _restore_items(self, container: Any, before: Any) -> None:
         if isinstance(container, list) and sorted(map(id, container)) == sorted(map(id, before)):
-            self._note_write("reordered a job's tasks or subgroups")
+            self._note_write("reordered a job's tasks or subgroups", container[0].job)
             return
         container.clear()
         (container.extend if isinstance(container, list) else container.update)(before)
         self._warn_of_change("tasks, jobs or queues", "the engine undid that")
 
-    def _note_write(self, what: str) -> None:
-        self.has_written = True
+    def _note_write(self, what: str, job: object) -> None:
+        """Record a change. ``job`` is the only job that it concerns, if there is one."""
+        if isinstance(job, JobInfo):
+            self.stale_jobs[job.key] = None
+        else:
+            self.spoils_cache = True
         self._warn(
-            f"{self._method} {what}; that lasts for one session, and makes the next one read the whole cluster again; "
+            f"{self._method} {what}; that lasts for one session, and slows the next one down; "
             "change a copy instead, or use a Statement"
         )
 
@@ -99,6 +112,10 @@ class _Dict(WatchedDict[Any]):
     __slots__ = ()
 
     before_change = _report_items
+
+
+def _watched_dict(items: dict[Any, Any]) -> dict[Any, Any]:
+    return _Dict(items)
 
 
 class _List(list[Any]):
@@ -132,7 +149,9 @@ def _watched_class(plain: type[Any]) -> type[Any]:
     return type(plain.__name__, (plain,), {"__slots__": (), "__setattr__": write, "__new__": new, "__reduce__": reduce})
 
 
-_WATCHED = {plain: _watched_class(plain) for plain in (NodeInfo, QueueInfo, JobInfo, SubJobInfo, TaskInfo, Counts)}
+_WATCHED: dict[type[Any], type[Any]] = {
+    plain: _watched_class(plain) for plain in (NodeInfo, QueueInfo, JobInfo, SubJobInfo, TaskInfo, Counts)
+}
 
 
 def _watch(*records: object) -> None:
@@ -146,12 +165,12 @@ class WatchedCache(SessionCache):
     def refresh(self) -> ClusterInfo:
         cluster = super().refresh()
         if type(cluster.jobs) is dict:
-            cluster.jobs, cluster.tasks = _Dict(cluster.jobs), _Dict(cluster.tasks)
+            cluster.jobs, cluster.tasks = _watched_dict(cluster.jobs), _watched_dict(cluster.tasks)
         if type(cluster.queues) is dict:
-            cluster.queues = _Dict(cluster.queues)
+            cluster.queues = _watched_dict(cluster.queues)
             for queue in cluster.queues.values():
                 if type(queue) is QueueInfo:
-                    queue.jobs, queue.waiting = _Dict(queue.jobs), _Dict(queue.waiting)
+                    queue.jobs, queue.waiting = _watched_dict(queue.jobs), _watched_dict(queue.waiting)
                     _watch(queue)
         if cluster.nodes and type(cluster.nodes[0]) is NodeInfo:  # they are all made at once
             _watch(*cluster.nodes)

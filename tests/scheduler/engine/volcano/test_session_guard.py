@@ -124,6 +124,19 @@ def test_a_written_field_holds_for_its_session_and_no_longer():
     assert "on_session_open changed NodeInfo.future_idle" in engine.warnings[0]
 
 
+def test_a_changed_priority_ends_with_its_session_and_keeps_the_other_records():
+    priorities, nodes = [], set()
+
+    def age(session):
+        nodes.add(session.nodes[0])
+        for record in (*session.jobs.values(), *session.tasks.values()):
+            priorities.append(record.priority)
+            record.priority += 1
+
+    assert play(age).bindings == play(nothing).bindings
+    assert (set(priorities), len(nodes)) == ({0}, 1)
+
+
 def test_a_plugin_that_only_reads_sees_the_same_records_in_each_session():
     seen = []
     play(lambda session: seen.append((session.nodes[0], session.queues["a"])))
