@@ -10,6 +10,13 @@ from gangsched_framework.next_step import NextStep
 from tests.properties.test_repeated_failures import seeds
 
 GPU, GROUPS, TREES = "nvidia.com/gpu", "scheduling.k8s.io/v1beta1", "scheduling.k8s.io/v1alpha3"
+
+
+class LastRack:
+    def score_placement(self, state, group, placement, assignments):
+        return 10 * int(placement.name[1:])
+
+
 SETUPS = [
     {"policy": "proportion"},
     {"policy": "drf"},
@@ -23,6 +30,10 @@ SETUPS = [
     {"policy": "easy"},
     {"policy": "proportion", "retry": "backoff"},
     {"policy": "fifo", "feature_gates": {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}},
+    {"policy": "proportion", "plugins": ["Reclaim"]},
+    {"policy": "drf", "plugins": ["Reclaim"], "evicted": "resume", "grace": 5},
+    {"policy": "drf", "plugins": [LastRack]},
+    {"policy": "proportion", "mtbf": 400, "repair": 30},
 ]
 
 
@@ -132,7 +143,7 @@ def without_steps(monkeypatch):
 
 def chosen_seeds():
     given = os.environ.get("GANGSCHED_SEEDS")
-    return range(*map(int, given.split(":"))) if given else seeds([], range(48))
+    return range(*map(int, given.split(":"))) if given else seeds([], range(3 * len(SETUPS)))
 
 
 @pytest.mark.parametrize("seed", chosen_seeds())
