@@ -6,6 +6,7 @@ import io
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import chain
 from typing import Any
 
 import numpy as np
@@ -223,19 +224,16 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
 
     If those are not all jobs, the panels show only their time, and a strip below shows the whole replay.
     """
-    is_whole = all(len(jobs) >= len(run.whole_rows) for run in runs)
     across = 2 if len(runs) == 4 else min(len(runs), 3)
     rows = {same_in_every_run(job[runs[0].own.id]): at for at, job in enumerate(jobs)}
     figure, panels = _figure(runs, -(-len(runs) // across), across, height=max(1.4, 0.14 * len(jobs)))
     figure.subplots_adjust(left=0.22, wspace=0.08)
     waits, bars = zip(*(_waits_and_bars(run, rows) for run in runs), strict=True)
     start = jobs[0]["created"]
-    starts = max([jobs[-1]["created"], *(bar[1] for each in bars for bar in each)]) - start
-    ends = max([jobs[-1]["created"], *(bar[2] for each in bars for bar in each)]) - start
-    if is_whole:
-        length = max(ends, *(run.end - start for run in runs)) or 1
-    else:  # one long job must not squeeze the others
-        length = (ends if ends < 3 * starts or not starts else 3 * starts) or 1
+    if all(len(jobs) >= len(run.whole_rows) for run in runs):
+        length = max(run.end for run in runs) - start or 1
+    else:
+        length = _length_of_part(jobs, list(chain(*bars)))
         _overview(figure, runs, start, start + length)
     (unit, seconds), counted = time_unit(length), size_unit([run.jobs for run in runs])
     labels = [f"{short(str(job['name']), 16)} ({job[counted] or 0:g} {SIZE_UNITS[counted]})" for job in jobs]
@@ -243,8 +241,8 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
         for spans, colour, width in ((waits[number], "#666666", 0.8), (bars[number], _colour(number), 6)):
             row, left, right = _merged(spans, length / POINTS)
             axes.hlines(row, (left - start) / seconds, (right - start) / seconds, colour, linewidth=width)
-        stops = [(rows[key], time) for key, time in stops_in(runs[number]) if key in rows]
-        axes.plot([(time - start) / seconds for _, time in stops], [row for row, _ in stops], **_STOP)
+        stops = np.array([(rows[key], time) for key, time in stops_in(runs[number]) if key in rows]).reshape(-1, 2)
+        axes.plot((stops[:, 1] - start) / seconds, stops[:, 0], **_STOP)
         axes.set(xlim=(0, 1.02 * length / seconds), ylim=(len(jobs) - 0.4, -0.6))
         axes.set_yticks(*((range(len(jobs)), labels) if number % across == 0 else ([], [])), size=7.5)
         axes.xaxis.set_major_locator(MaxNLocator(5, prune="upper"))
@@ -254,6 +252,14 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
     below_panels = figure.subplotpars.bottom - 0.55 / figure.get_figheight()
     figure.supxlabel(f"{unit} after the first of these arrivals", y=below_panels, size=9)
     return figure
+
+
+def _length_of_part(jobs: Sequence[Row], bars: Sequence[_RowSpan]) -> float:
+    """Return how much time a timeline of some jobs shows. It cuts a long job, which would squeeze the others."""
+    first, last = jobs[0]["created"], jobs[-1]["created"]
+    starts = max([last, *(start for _, start, _ in bars)]) - first
+    ends = max([last, *(end for _, _, end in bars)]) - first
+    return float(min(ends, 3 * starts) if starts else ends) or 1
 
 
 def stops_in(run: Run) -> list[tuple[str, float]]:
