@@ -81,6 +81,11 @@ def test_only_a_rule_by_rack_evicts_pods_on_other_nodes(key, evicted):
     assert len(engine.evicted) == evicted
 
 
+def test_a_victims_own_rule_by_rack_reaches_the_gang_too():
+    engine = preempt(3, lambda pods: pods.anti_affinity("rack", {"job": "train"}), members=2)
+    assert len(engine.evicted) == 6
+
+
 def test_a_subclass_does_not_inherit_the_shortcut():
     class AloneInCluster(InterPodAffinity):
         name = "AloneInCluster"

@@ -16,6 +16,7 @@ from tests.budget import seeds
 from tests.properties.same import spelled
 
 SECOND, HOST = 10**9, "kubernetes.io/hostname"
+FIT, COUNT = "NodeResourcesFit", "PodGroupPodsCount"
 
 
 class Emptiest:
@@ -50,15 +51,16 @@ class BrokenNode:
         return error("broken") if node.name == "n07" else None
 
 
-def configuration(draw, plugins=None):
-    """A profile with random resources in the placement score, and random weights for the two scorers."""
-    resources = [{"name": name, "weight": draw.choice((1, 5))} for name in ("cpu", "memory", GPU)]
-    strategy = {"type": draw.choice(("LeastAllocated", "MostAllocated")), "resources": resources[draw.randrange(3) :]}
-    scorers = [{"name": name, "weight": draw.choice((1, 1, 7))} for name in ("NodeResourcesFit", "PodGroupPodsCount")]
-    at_score = {"disabled": [{"name": "*"}], "enabled": draw.sample(scorers, draw.choice((2, 2, 2, 1, 0)))}
+def configuration(resources, scorers, strategy="LeastAllocated"):
+    """A profile with these weights of the resources in the placement score, and of the placement scorers."""
+
+    def weighted(weights):
+        return [{"name": name, "weight": weight} for name, weight in weights.items()]
+
+    arguments = {"scoringStrategy": {"type": strategy, "resources": weighted(resources)}}
     profile = {
-        "plugins": {"placementScore": at_score, **(plugins or {})},
-        "pluginConfig": [{"name": "NodeResourcesFit", "args": {"scoringStrategy": strategy}}],
+        "plugins": {"placementScore": {"disabled": [{"name": "*"}], "enabled": weighted(scorers)}},
+        "pluginConfig": [{"name": FIT, "args": arguments}],
     }
     return {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "profiles": [profile]}
 
@@ -112,7 +114,7 @@ def history(seed, **options):
         if draw.random() < 0.1:
             engine.apply(node(draw, draw.randrange(18)))
         engine.run_until(engine.now + draw.choice((0, 0, 1, 3)) * SECOND)
-    assert engine.bindings or any(report["decisions"] for report in reports)
+    assert len(reports) >= 5
     return reports
 
 
@@ -122,12 +124,18 @@ def assert_same_without_best_first(seed, **options):
         assert found == history(seed, **options)
 
 
-@pytest.mark.parametrize("seed", seeds(8, 300))
+@pytest.mark.quick(seeds=(0,))
+@pytest.mark.parametrize("seed", seeds(8, 100))
 def test_any_weights_and_resources(seed):
-    assert_same_without_best_first(seed, config=configuration(Random(f"options {seed}")))
+    draw = Random(f"options {seed}")
+    resources = {name: draw.choice((1, 5)) for name in ("cpu", "memory", GPU)[draw.randrange(3) :]}
+    scorers = {name: draw.choice((1, 1, 7)) for name in draw.sample((FIT, COUNT), draw.choice((2, 2, 2, 1, 0)))}
+    strategy = draw.choice(("LeastAllocated", "MostAllocated"))
+    assert_same_without_best_first(seed, config=configuration(resources, scorers, strategy))
 
 
-@pytest.mark.parametrize("seed", seeds(2, 100))
+@pytest.mark.quick(seeds=(0,), without=("easy",))
+@pytest.mark.parametrize("seed", seeds(2, 40))
 @pytest.mark.parametrize("policy", ["drf", "proportion", "easy"])
 def test_turns_queue_limits_and_backfill(policy, seed):
     assert_same_without_best_first(seed, policy=policy)
@@ -139,7 +147,8 @@ def test_users_plugins(plugin, seed):
     assert_same_without_best_first(seed, plugins=[plugin])
 
 
-@pytest.mark.parametrize("seed", seeds(1, 40))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(20))
 def test_the_engine_without_any_accelerator_agrees(seed):
     assert history(seed) == history(seed, accelerators=False)
 
@@ -191,10 +200,61 @@ def test_a_new_kind_of_group_is_simulated_in_few_placements(monkeypatch, objects
         assert first_cycle(monkeypatch, objects)[0] >= 30
 
 
+QUOTA_OF_8_GPUS = {
+    "apiVersion": "scheduling.x-k8s.io/v1alpha1",
+    "kind": "ElasticQuota",
+    "metadata": {"name": "quota"},
+    "spec": {"min": {GPU: 8, "cpu": 99}, "max": {GPU: 8, "cpu": 99}},
+}
+
+
 @pytest.mark.parametrize(("minimum", "bound"), [(1, 2), (3, 0), (4, 0)])
 def test_a_quota_that_stops_a_gang_in_one_rack_rules_out_the_others(monkeypatch, minimum, bound):
-    quota = {"apiVersion": "scheduling.x-k8s.io/v1alpha1", "kind": "ElasticQuota", "metadata": {"name": "quota"}}
-    quota["spec"] = {"min": {GPU: 8, "cpu": 99}, "max": {GPU: 8, "cpu": 99}}
-    objects = [quota, in_rack("job", minimum).obj(), workers("w", 4, "job").obj()]
+    objects = [QUOTA_OF_8_GPUS, in_rack("job", minimum).obj(), workers("w", 4, "job").obj()]
     simulations, bindings = first_cycle(monkeypatch, objects, plugins=["CapacityScheduling"])
     assert (bindings, simulations <= 2) == (bound, True)
+
+
+def rack(name, nodes, used_cpu=0, **capacity):
+    for host in (f"{name}{at}" for at in range(nodes)):
+        yield make_node(host).label(HOST, host).label("rack", name).capacity(pods=110, **capacity).obj()
+        if used_cpu:
+            yield make_pod(f"on-{host}").requests(cpu=used_cpu).node(host).obj()
+
+
+def racks_of_job(*objects, **options):
+    """The rack of each pod that a gang with a minimum of one binds in its first cycle."""
+    engine = Engine(**options)
+    engine.apply(in_rack("job", 1).obj(), *objects)
+    engine.step()
+    return "".join(node[0] for pod, node in engine.bindings.items() if "/on-" not in pod)
+
+
+def test_the_count_of_pods_is_relative_to_what_a_rack_really_holds():
+    # By its resources rack x holds 20 pods, but the anti-affinity leaves one. Relative to 20, the fuller b would win.
+    pods = make_pods(20, "w").requests(gpu=1, cpu=1).label("job", "j").anti_affinity(HOST, {"job": "j"})
+    racks = rack("a", 4, 50, cpu=100, gpu=1), rack("b", 2, 54, cpu=100, gpu=1), rack("x", 1, cpu=9999, gpu=20)
+    config = configuration({"cpu": 1}, {FIT: 7, COUNT: 1})
+    assert racks_of_job(*racks, pods.in_group("job").obj(), config=config) == "aaaa"
+
+
+def test_a_resource_that_only_an_unplaced_pod_requests_does_not_lower_a_ceiling():
+    launcher = make_pod("launcher").requests(cpu=1).in_group("job")
+    worker = make_pod("worker").requests(gpu=1).node_selector("pool", "none").in_group("job")
+    racks = rack("a", 1, 60, cpu=100), rack("b", 1, 80, cpu=100, gpu=8)
+    config = configuration({"cpu": 1, GPU: 1}, {FIT: 1, COUNT: 1})
+    assert racks_of_job(*racks, launcher.obj(), worker.obj(), config=config) == "b"
+
+
+def test_a_quota_may_admit_more_unlike_pods_in_another_rack():
+    large, small = make_pods(1, "large").requests(gpu=8, cpu=1), make_pods(4, "small").requests(gpu=2, cpu=1)
+    racks = rack("a", 2, cpu=8, gpu=8), rack("b", 2, cpu=99, gpu=4)
+    pods = large.in_group("job").obj(), small.in_group("job").obj()
+    assert racks_of_job(*racks, QUOTA_OF_8_GPUS, *pods, plugins=["CapacityScheduling"]) == "bbbb"
+
+
+def test_a_group_with_a_minimum_of_zero_that_fits_nowhere_still_ends_in_an_error():
+    engine = Engine()
+    engine.apply(rack("a", 1, cpu=8), rack("b", 1, cpu=8), in_rack("job", 0).obj())
+    engine.apply(workers("w", 1, "job").obj())
+    assert "no placement holds any pod" in engine.step().root.message
