@@ -461,6 +461,11 @@ class SchedulingQueue:
         head = self.waiting.active.head() or self.waiting.backoff.early_head()
         return head[1].key if head is not None else None
 
+    def why_not_popped(self, root: EntityKey) -> str:
+        """Why a tree in activeQ is passed over, such as its queue's limit; '' if it is not."""
+        entity = self.waiting.active.get(root)
+        return "" if entity is None else views.why_not_popped(self.waiting, entity)
+
     def in_order(self) -> list[EntityKey]:
         """The keys in activeQ, in pop order. Under ``retry: on-release`` this includes the rejected entities."""
         self.resume_all()

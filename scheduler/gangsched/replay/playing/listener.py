@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from gangsched.engine.model.decisions import Bind
-from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused, SkippedRetries
+from gangsched.engine.model.results import NEXT_TURN
 from gangsched.host.api_server import ApiServer
 from gangsched.host.jobs.submitted_job import Member
 from gangsched.host.observer import Observer
@@ -14,6 +15,7 @@ from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod
+from gangsched_framework.status import unschedulable
 
 
 class Listener(Observer):
@@ -27,6 +29,7 @@ class Listener(Observer):
         self._core, self._records = api.jobs.core, api.job_records
         self._records.switch_on()
         self._composites: dict[EntityKey, Member] = {}  # until the trace deletes them
+        self._between_turns: dict[EntityKey, CycleReport] = {}  # the last cycle of each job whose turn ended early
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -160,7 +163,20 @@ class Listener(Observer):
             check_bindings(self._ledger, bound, sessions=report.jobs is not None, alone=alone)
         if self._log is not None:
             self._log.add(report)
-        self._note_refusals(report.groups, report.pods)
+        if self._note_refusals(report.groups, report.pods):
+            self._between_turns[report.entity] = report
+        elif self._between_turns:
+            self._between_turns.pop(report.entity, None)
+
+    def end_instant(self) -> None:
+        """Record what has denied a job its next turn. The job may end before it gets another cycle."""
+        while self._between_turns:
+            job, report = self._between_turns.popitem()
+            if reason := self._core.queue.why_not_popped(job):
+                held = unschedulable(f"passed over: {reason}")
+                groups = {key: GroupVerdict(held) for key, each in report.groups.items() if each.status is NEXT_TURN}
+                pods = {key: Refused(held) for key, each in report.pods.items() if each.status is NEXT_TURN}
+                self._note_refusals(groups, pods)
 
     def _note_waits(self, report: CycleReport) -> None:
         """Record the waits at Permit that the cycle began or ended."""
@@ -195,9 +211,12 @@ class Listener(Observer):
             ):
                 gang.gate_queue = queue
 
-    def _note_refusals(self, groups: Mapping[EntityKey, GroupVerdict], pods: Mapping[str, PodVerdict]) -> None:
-        """Record why each gang waits: the reason of its last pod that plugins rejected, or else the group's reason."""
-        ledger = self._ledger
+    def _note_refusals(self, groups: Mapping[EntityKey, GroupVerdict], pods: Mapping[str, PodVerdict]) -> bool:
+        """Record why each gang waits: the reason of its last pod that plugins rejected, or else the group's reason.
+
+        Returns whether some pod waits for its job's next turn.
+        """
+        ledger, has_next_turn = self._ledger, False
         for key, verdict in groups.items():
             gang = ledger.gangs.get(key)
             if gang is not None and gang.placed is None and not verdict.status.ok:
@@ -208,9 +227,11 @@ class Listener(Observer):
                 continue
             if refused.status is not shared:
                 shared, message = refused.status, refused.status.message
+                has_next_turn = has_next_turn or shared is NEXT_TURN
             if record := ledger.pods.get(key_of_pod):
                 record.why = message
             if record and refused.plugins:
                 gang = ledger.gang_of(record.pod)
                 if gang is not None and gang.placed is None:
                     gang.why = message
+        return has_next_turn

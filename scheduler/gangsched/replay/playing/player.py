@@ -234,6 +234,7 @@ class Player(Observer):
         self.ledger.advance(time)
         self._has_requeued = False
         self.engine.run_until(time, self._send_events, jump=True)
+        self._listener.end_instant()
         if self.failures is not None and self._has_requeued and not self._has_work_ahead():
             self.failures.timed_out_in_vain()
         if self.watch is not None:
