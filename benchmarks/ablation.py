@@ -78,6 +78,8 @@ def gains() -> Iterator[Gain]:
     yield Gain("jobs without space", "`fifo`, 100 jobs", replay(jobs[:100], 8, policy="fifo", full_engine=True))
     yield Gain("next step", "`drf`, 200 trees that wait for 4 racks", cases.trees_waiting_for_racks)
     lanes = replay(different, 8, policy="fifo", full_engine=True)
+    reclaiming = replay(jobs[:100], 8, policy="drf", plugins=["Reclaim"])
+    yield Gain("jobs that cannot reclaim", "`drf+Reclaim`, 100 jobs", reclaiming)
     yield Gain("lane tree", "`fifo`, 900 jobs with different CPU requests", lanes)
     yield Gain("PreEnqueue cache", "adding the pods of a gang of 500", cases.gated_gang)
     yield Gain("job-level path", "`fifo`, 1,000 Philly jobs", replay(job_tables.philly(1000), 32, policy="fifo"))
