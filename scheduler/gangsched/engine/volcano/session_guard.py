@@ -165,8 +165,9 @@ def _checked(guard: Guard, family: str, function: Callable[..., Any]) -> Callabl
 
     if _ANSWERS[family] is _KEY:
         return ask_for_key
-    askers = {"batch_node_order": ask_for_scores, "hypernode_order": ask_for_scores, "best_node": ask_for_best}
-    return askers.get(family, ask)
+    if family in ("batch_node_order", "hypernode_order"):
+        return ask_for_scores
+    return ask_for_best if family == "best_node" else ask
 
 
 def _overflows(session: Session) -> Iterator[str]:

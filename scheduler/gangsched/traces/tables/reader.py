@@ -383,10 +383,10 @@ class JobReader:
         if self._dates_read:
             yield f"dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}"
         used = {*self._read_columns(), *self._kept, self._layout.state}
-        unread = {name: at for at, name in enumerate(self.extras.names) if name not in self._read_columns()}
+        positions = {name: at for at, name in enumerate(self.extras.names) if name not in self._read_columns()}
         if self._layout.name == "swf":  # its columns are fixed, and count memory for each processor
-            unread = {}
-        sizes = UnreadSizes(jobs, unread, self._columns, self._switched_off)
+            positions = {}
+        sizes = UnreadSizes(jobs, positions, self._columns, self._switched_off)
         yield from self.extras.notes(jobs, used, self._switched_off, sizes.names)
         yield from map(as_warning, sizes.warnings())
         if self._layout.columns:
