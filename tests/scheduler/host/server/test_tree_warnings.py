@@ -7,7 +7,7 @@ from tests.scheduler.host.running import lasting, ran
 from tests.scheduler.replay.noted import DURATION, marked, noted, replayed, row
 from tests.scheduler.replay.results.test_spare_children import child_job, workload
 from tests.scheduler.replay.traces import add, composite, group, node, pod
-from tests.scheduler.why.manifests import job, template
+from tests.scheduler.why.manifests import job, obj, template
 
 AS_LABEL = {"labels": {DURATION: "5s"}}
 ALL = {"disruptionMode": {"all": {}}}
@@ -28,6 +28,13 @@ def test_a_duration_below_the_root(child, name, of_root, warns):
     engine.apply(workload(1), root, marked(child, **lasting(5)))
     text = f"{name}: the annotation {DURATION} has no effect inside a tree; set it on the root, CompositePodGroup/r"
     assert [line.startswith(text) for line in engine.warnings] == [True] * warns
+
+
+@pytest.mark.parametrize("meta", [lasting(5), AS_LABEL])
+def test_a_duration_on_the_job_of_a_job_set(meta):
+    replicated = {"name": "w", "template": {"metadata": meta, "spec": {"template": template()}}}
+    (line,) = ran(obj("jobset.x-k8s.io/v1alpha2", "JobSet", "s", spec={"replicatedJobs": [replicated]})).warnings
+    assert line.endswith("has no effect on a JobSet's Job; set that annotation on the JobSet, or on the pods")
 
 
 def test_the_tree_of_a_table_is_quiet():

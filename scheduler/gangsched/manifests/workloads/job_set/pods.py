@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from attrs import evolve, frozen
 
 from gangsched.documents.errors import Step, found, invalid, not_one_of
+from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw, each, need, texts, unique
 from gangsched.manifests.reading.marks import warn_of_marks
 from gangsched.manifests.reading.names import DNS_LABEL
@@ -16,6 +17,7 @@ from gangsched.manifests.workloads.group_template import warn_of_delegation
 from gangsched.manifests.workloads.job.pods import INDEX, job_pods, with_job_group
 from gangsched.manifests.workloads.scheduling import sets_group, with_pod_group
 from gangsched.manifests.workloads.workload import Workload, with_spec
+from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import Requirement
@@ -160,6 +162,10 @@ def _job(
     template = replicated.get("template") or {}
     annotations = texts(template.get("metadata") or {}, "annotations")
     warn_of_marks(workload.context, "Job", annotations)
+    if DURATION in annotations or dig(template, "metadata", "labels", DURATION):
+        fix = "set that annotation on the JobSet, or on the pods"
+        text = f"spec.replicatedJobs[{index}].template.metadata: {DURATION} has no effect on a JobSet's Job; {fix}"
+        workload.context.warn_once(f"annotation {DURATION} of a replicated Job", text)
     spec = {**(template.get("spec") or {}), "suspend": False}  # constructJob overwrites it with the set's own value
     if not spec.get("completionMode"):
         spec["completionMode"] = "Indexed"
