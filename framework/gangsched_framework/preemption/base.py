@@ -17,7 +17,7 @@ from gangsched_framework.preemption.guard import NOT_CACHED, Guard, VictimRules
 from gangsched_framework.preemption.limits import Limits
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.preemption.potential_victims import LowerPriorityUnits
-from gangsched_framework.preemption.queues import rule_of_queues
+from gangsched_framework.preemption.queues import rule_of_guarantees, within_queue
 from gangsched_framework.preemption.row_memo import RowMemo
 from gangsched_framework.preemption.rule import ANY_PRIORITY, CustomRule, PreemptionUnit
 from gangsched_framework.preemption.units import UnitFinder
@@ -199,8 +199,13 @@ class _Search:
         returns None, and the search may reuse the candidate victims that it has cached for the preemptor's priority.
         """
         forest = self._handle.forest
-        if type(plugin).victims is Preemption.victims:
-            rule = rule_of_queues(self._framework(preemptor.pods[0]))
+        has_own_rule = type(plugin).victims is not Preemption.victims
+        if forest.has_reclaim and (not has_own_rule or isinstance(plugin, LowerPriorityPreemption)):
+            return CustomRule(
+                within_queue(self._handle.accounts, plugin.victims), preemptor, forest, preemptor.priority
+            )
+        if not has_own_rule:
+            rule = rule_of_guarantees(self._framework(preemptor.pods[0]))
             return None if rule is None else CustomRule(rule, preemptor, forest, preemptor.priority)
         below = preemptor.priority if isinstance(plugin, LowerPriorityPreemption) else ANY_PRIORITY
         return CustomRule(plugin.victims, preemptor, forest, below)

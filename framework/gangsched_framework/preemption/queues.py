@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial, reduce
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import reduce
 
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, plus
@@ -11,29 +11,28 @@ from gangsched_framework.fair_order import FairOrder, GuaranteePlugin
 from gangsched_framework.handle import PluginRunner
 from gangsched_framework.preemption.rule import PreemptionUnit
 
-Rule = Callable[[PreemptionUnit, Sequence[PreemptionUnit]], Iterator[PreemptionUnit]]
+Rule = Callable[[PreemptionUnit, Sequence[PreemptionUnit]], Iterable[PreemptionUnit]]
 """As ``Preemption.victims``."""
 
 
-def rule_of_queues(framework: PluginRunner) -> Rule | None:
-    """Return the rule for a profile. Without Reclaim and guarantees there is none, as upstream."""
+def within_queue(accounts: Accounts, rule: Rule) -> Rule:
+    """Restrict a rule to the preemptor's own queue. Beside Reclaim, a high priority would otherwise undo a reclaim."""
+
+    def victims(preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]) -> Iterable[PreemptionUnit]:
+        own = accounts.tenant_name(preemptor.pods[0])
+        return rule(preemptor, [unit for unit in running if accounts.tenant_name(unit.pods[0]) == own])
+
+    return victims
+
+
+def rule_of_guarantees(framework: PluginRunner) -> Rule | None:
+    """Return the rule for a profile, or None if no guarantee applies. The search then stays as upstream's."""
     order: FairOrder | None = getattr(framework, "fair_order", None)
-    if order is None:
+    if order is None or order.guarantor is None:
         return None
-    if order.reclaim is not None:
-        return partial(_within_queue, order.accounts)
-    tenants = order.accounts.tenants.values()
-    if order.guarantor is not None and any(tenant.queue and tenant.queue.guarantee for tenant in tenants):
-        return KeepsGuarantees(order.accounts, order.guarantor).victims
-    return None
-
-
-def _within_queue(
-    accounts: Accounts, preemptor: PreemptionUnit, running: Sequence[PreemptionUnit]
-) -> Iterator[PreemptionUnit]:
-    """Beside Reclaim, only the preemptor's own queue gives victims. A priority would otherwise undo a reclaim."""
-    own = accounts.tenant_name(preemptor.pods[0])
-    return (unit for unit in running if accounts.tenant_name(unit.pods[0]) == own)
+    if not any(tenant.queue and tenant.queue.guarantee for tenant in order.accounts.tenants.values()):
+        return None
+    return KeepsGuarantees(order.accounts, order.guarantor).victims
 
 
 class KeepsGuarantees:

@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched import Engine, Evict, GangschedError, RecordEvent, SetCondition, replay_trace
-from tests.plugins.queue_sort.elastic import by_job, decisions, gang, node, queue, sorted_by, victims
+from tests.plugins.queue_sort.elastic import by_job, decisions, gang, node, play, queue, sorted_by, victims
 from tests.plugins.reclaim.borrowers import RETRIES, TWO_QUEUES, evicted, owned, reclaim, single, stop_slowly
 
 SECOND = 10**9
@@ -96,9 +96,11 @@ def test_a_nominated_job_gives_up_its_nodes_if_its_share_shrinks(retry):
 # --- beside DefaultPreemption -----------------------------------------------------------------------------------------
 
 
-def test_default_preemption_stays_within_a_queue():
+@pytest.mark.parametrize("others", [(), ("PreemptionToleration",)])
+def test_preemption_by_priority_stays_within_a_queue(others):
     first = [*TWO_QUEUES, *gang("own", "a", 4, 1, priority=5), *gang("other", "b", 4, 1)]
-    _, reports = reclaim(first, gang("urgent", "a", 2, 2, priority=9), config=sorted_by("QueueDRF"))
+    urgent = gang("urgent", "a", 2, 2, priority=9)
+    _, reports = play(first, urgent, config=sorted_by("QueueDRF"), plugins=["Reclaim", *others])
     assert victims(reports) == {"own": 2}
     assert {each.reclaims_for for each in decisions(reports, Evict)} == {""}
 
@@ -158,3 +160,10 @@ def test_a_replay_counts_what_the_victims_lose(fate, lost, end):
     summary = replay_trace(rows, **options).summary
     assert (summary["gpu_seconds"]["lost"], summary["end_seconds"]) == (lost, end + (50 if lost else 0))
     assert summary["excess_gpu_seconds"] == 0
+
+
+def test_a_nominated_gang_binds_its_turn_before_it_asks_for_more():
+    options = {"policy": "drf", "group_scheduling": {"extraPodPreemption": "anyFailed"}}
+    engine, reports = reclaim([*TWO_QUEUES, *BORROWER], gang("new", "b", 8, 1), **options)
+    assert (victims(reports), by_job(engine.bindings)) == ({"old": 4}, {"old": 4, "new": 4})
+    assert not any(each.nominated_node == "" for each in decisions(reports, SetCondition))

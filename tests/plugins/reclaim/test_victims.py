@@ -5,7 +5,7 @@ from attrs import evolve
 
 from gangsched_framework.objects import PodDisruptionBudget
 from gangsched_framework.testing import selector
-from tests.plugins.queue_sort.elastic import by_job, composite, gang, node, replicas, victims
+from tests.plugins.queue_sort.elastic import by_job, composite, gang, node, queue, replicas, sorted_by, victims
 from tests.plugins.reclaim.borrowers import (
     TWO_QUEUES,
     evicted,
@@ -37,6 +37,15 @@ def test_optional_pods_on_a_node_go_although_breaking_a_job_would_take_fewer_vic
     ]
     first += running(gang("elastic", "a", 4, 1, priority=9), *["n1"] * 4)
     assert victims(reclaim(first, [single("new", "b", 3).obj()])[1]) == {"elastic": 3}
+
+
+def test_optional_pods_go_first_even_if_only_one_choice_of_them_adds_up():
+    first = [node("n0", 17), node("n1", 11, "r1"), queue("a", deserved=22), queue("b", deserved=6)]
+    first.append(single("lone", "a", 6, "n0").obj())
+    for name, gpus, priority in (("w", 5, 0), ("x", 3, 1), ("y", 3, 1)):
+        first += running(gang(name, "a", 2, 1, priority=priority, gpu=gpus), "n0", "n1")
+    new = single("new", "b", 6).node_selector("rack", "r0").obj()
+    assert evicted(reclaim(first, [new], config=sorted_by("Capacity"))[1]) == ["x-0", "y-0"]
 
 
 def test_a_tree_gives_up_whole_replicas():

@@ -348,6 +348,10 @@ class GroupCycle:
             return evaluated, None
         if not want_room(result, attempt.leaves, context.world.forest):
             return evaluated, None
+        if context.world.forest.has_reclaim and any(
+            info.pod.status.nominated_node_name for info in self.entity.members()
+        ):
+            return evaluated, None  # it binds the turn that it has evicted for, and then asks for more
         steps = context.snapshot.steps_since(START)
         attempt.transaction.revert(START)
         rejected = evaluated.with_status(unschedulable(GROUP_UNSCHEDULABLE))
