@@ -184,8 +184,8 @@ class ApiServer:
         return self.kueue
 
     def _announce_kueue_objects(self, keys: Sequence[str]) -> None:
-        for observer in self.lifecycle.observers if keys else ():
-            observer.kueue_objects_changed(keys)
+        if keys:
+            self.lifecycle.observers.call(Observer.kueue_objects_changed, keys)
         self.start_kueue()
 
     def _start_autoscaler(self) -> None:
@@ -258,8 +258,7 @@ class ApiServer:
 
     def announce(self, node: Node) -> None:
         """Say that a node is ordered. ``put`` follows when it has booted."""
-        for observer in self.lifecycle.observers:
-            observer.node_ordered(node)
+        self.lifecycle.observers.call(Observer.node_ordered, node)
 
     def reconcile_again(self) -> None:
         """Give the other controllers another round, although no object has changed."""
@@ -419,8 +418,7 @@ class ApiServer:
         workloads.applied.update(plan.records)
         self._announce_kueue_objects(list(read.of_kueue))
         for key in (*plan.records, *read.dumped):
-            for observer in self.lifecycle.observers:
-                observer.workload_applied(key)
+            self.lifecycle.observers.call(Observer.workload_applied, key)
         workloads.note_dump(read.dumped, (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)))
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
             if not batch.is_kept(obj):
@@ -443,8 +441,7 @@ class ApiServer:
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
         Facts(self._decoder.context.facts).keep(manifest)
-        for observer in self.lifecycle.observers:
-            observer.workload_applied(key)
+        self.lifecycle.observers.call(Observer.workload_applied, key)
 
     def edit(
         self, manifests: Sequence[Mapping[str, Any]], put: Sequence[ClusterObject], deleted: Sequence[ClusterObject]
@@ -479,8 +476,7 @@ class ApiServer:
             own = (obj for obj in objects if isinstance(obj, Pod | Group) and workload_key(obj) == key)
             latest = {identity_of(obj): obj for obj in (*old.objects, *own)}
             self.workloads.applied[key] = evolve(old, manifest=manifest, objects=tuple(latest.values()))
-            for observer in self.lifecycle.observers:
-                observer.workload_applied(key)
+            self.lifecycle.observers.call(Observer.workload_applied, key)
 
     def catch_up_pods(self) -> None:
         """Give the waiting plain pods the conditions that their skipped retries would have written."""
@@ -589,8 +585,7 @@ class ApiServer:
         self._core.world.gpu_times.forget_workload(key)
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
-        for observer in self.lifecycle.observers:
-            observer.workload_deleted(key)
+        self.lifecycle.observers.call(Observer.workload_deleted, key)
 
     def _applied_workload_of(self, obj: Pod | Group) -> str:
         key = workload_key(obj)

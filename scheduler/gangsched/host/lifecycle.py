@@ -139,8 +139,7 @@ class Lifecycle:
             self._put_group(obj)
         else:
             self._core.add(obj)
-        for observer in self.observers.of(Observer.applied):
-            observer.applied(obj)
+        self.observers.call(Observer.applied, obj)
 
     def _put_pod(self, pod: Pod) -> None:
         known = self.admission.pod(pod.key)
@@ -216,13 +215,11 @@ class Lifecycle:
         if is_victim:  # the observers hear of it as replaced or lost
             self._remove(obj)
             return
-        for observer in self.observers.of(Observer.deleting):
-            observer.deleting(obj)
+        self.observers.call(Observer.deleting, obj)
         if isinstance(obj, Pod):
             self._end_pod(obj, PodEnd.DELETED)
         self._remove(obj)
-        for observer in self.observers.of(Observer.deleted):
-            observer.deleted(obj)
+        self.observers.call(Observer.deleted, obj)
 
     def fail(self, pod: Pod, by: EntityKey | None = None) -> None:
         """Remove a pod that is in the phase Failed. Its workload reacts in ``reconcile``, as it does to a victim."""
@@ -242,15 +239,14 @@ class Lifecycle:
         outcome = self.victims.outcome_of_end(key, ending)
         if ending.state == "failed":
             self._carry_out(outcome)
-            for observer in () if outcome.lost or outcome.had_failed else self.observers:
-                observer.workload_failed(key)
+            if not (outcome.lost or outcome.had_failed):
+                self.observers.call(Observer.workload_failed, key)
             return
         roots = self.records.complete(outcome.lost, "SuccessPolicy" if ending.rule else COMPLETED)
         for pod in sorted(outcome.lost, key=lambda pod: bool(pod.node_name)):
             self._remove(pod)
             self._end_pod(pod, PodEnd.JOB_ENDED)
-            for observer in self.observers:
-                observer.stopped_by_success(pod) if pod.node_name else observer.unneeded(pod)
+            self.observers.call(Observer.stopped_by_success if pod.node_name else Observer.unneeded, pod)
         for root in (*outcome.ended_roots, *roots):
             self._remove_groups(root)
 
@@ -299,8 +295,7 @@ class Lifecycle:
 
     def _add_victim(self, pod: Pod, by: EntityKey, *, is_suspended: bool = False) -> None:
         self.victims.add(pod, by, is_suspended=is_suspended)
-        for observer in self.observers:
-            observer.evicting(pod)
+        self.observers.call(Observer.evicting, pod)
 
     def _note_decisions(self, decisions: Sequence[Decision]) -> None:
         if not (self.records.enabled or self.admission.held or self.victims.count or self.admission.gates):
@@ -330,8 +325,7 @@ class Lifecycle:
 
     def end_cycle(self, report: CycleReport) -> None:
         """Call this when the host has carried out a cycle."""
-        for observer in self.observers.of(Observer.cycle_ended):
-            observer.cycle_ended(report)
+        self.observers.call(Observer.cycle_ended, report)
         self.reconcile()
         if self.workloads.with_ended_pods:  # a failed index makes way for the next one
             self.start_next_completions()
@@ -349,16 +343,14 @@ class Lifecycle:
 
     def fail_node(self, node: Node) -> None:
         """Delete the node, and stop each job that has a pod on it."""
-        for observer in self.observers:
-            observer.node_failing(node)
+        self.observers.call(Observer.node_failing, node)
         self.delete(node)
         for pod in self.jobs.by_node().pods(node.name):
             current = self._core.pod(pod.key)
             has_stopped = current is None or current.node_name != node.name
             if not has_stopped and not belongs_to_node(pod):
                 outcome = self.victims.outcome_of_node_failure(pod, self.clock.job_of(pod.key))
-                for observer in self.observers:
-                    observer.stopping([*outcome.replaced, *outcome.lost])
+                self.observers.call(Observer.stopping, [*outcome.replaced, *outcome.lost])
                 self._carry_out(outcome)
 
     # --- controllers --------------------------------------------------------------------------------------------------
@@ -424,8 +416,7 @@ class Lifecycle:
     def _follow_loss(self, victim: Pod, outcome: Outcome) -> None:
         pods = (*outcome.replaced, *outcome.lost)
         if running := [pod for pod in pods if pod.node_name and pod.key != victim.key and pod.key not in self.victims]:
-            for observer in self.observers:
-                observer.taking_along(victim, running)
+            self.observers.call(Observer.taking_along, victim, running)
         self._carry_out(outcome)
 
     def _carry_out(self, outcome: Outcome) -> None:
@@ -442,16 +433,13 @@ class Lifecycle:
             if self.workloads.successor_of(old) is not None:
                 self._renew(new)
             self.loops.replaced(new.key)
-            for observer in self.observers:
-                observer.replaced(old, new)
+            self.observers.call(Observer.replaced, old, new)
             self._create(self.clock.as_resumed(new))
         for pod in outcome.lost:
             self._end_pod(pod, PodEnd.JOB_ENDED if outcome.ends_job else PodEnd.LOST)
-            for observer in self.observers:
-                observer.lost(pod)
+            self.observers.call(Observer.lost, pod)
         if outcome.ends_job and not outcome.had_failed:
-            for observer in self.observers:
-                observer.failed(outcome.lost)
+            self.observers.call(Observer.failed, outcome.lost)
         for root in (*outcome.ended_roots, *(failed_trees if outcome.ended_roots else ())):
             self._remove_groups(root)
 
@@ -494,8 +482,8 @@ class Lifecycle:
         self._carry_out(Outcome(replaced=waiting))
         if waiting and not running:
             self.loops.evicted(waiting[0].key, self.jobs.name_of(waiting[0]), by)
-        for observer in self.observers if running else ():
-            observer.suspended(running)
+        if running:
+            self.observers.call(Observer.suspended, running)
 
     def _is_lost_by_suspension(self, waiting: Pod) -> bool:
         """Kueue cannot gate a pod again, so it deletes every pod that it has ungated. Nothing replaces a bare one."""
@@ -517,8 +505,7 @@ class Lifecycle:
             self._end_pod(pod, PodEnd.DELETED)
             self.workloads.succeeded(pod)  # the job is complete without it
             self._remove(pod)
-            for observer in self.observers:
-                observer.unneeded(pod)
+            self.observers.call(Observer.unneeded, pod)
 
     # --- the clock ----------------------------------------------------------------------------------------------------
 
@@ -565,8 +552,7 @@ class Lifecycle:
             has_succeeded = not pod.deleting or pod.key in self.victims  # a victim may finish in its grace period
             self._remove(pod)
             self._end_pod(pod, PodEnd.DONE if has_succeeded else PodEnd.DELETED)
-            for observer in self.observers.of(Observer.succeeded if pod.node_name else Observer.unneeded):
-                observer.succeeded(pod) if pod.node_name else observer.unneeded(pod)
+            self.observers.call(Observer.succeeded if pod.node_name else Observer.unneeded, pod)
             # Volcano counts succeeded pods towards a gang's minimum.
             if departure.root is None and pod.group_key and isinstance(self._forest.group(pod.group_key), PodGroup):
                 self._core.add(pod.with_status(_SUCCEEDED))

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
+from typing import TypeVarTuple
 
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.jobs.submitted_job import SubmittedJob
 from gangsched_framework.objects import ClusterObject, Node, Pod
+
+_Arguments = TypeVarTuple("_Arguments")
 
 
 class Observer:
@@ -97,34 +100,35 @@ class Observer:
 class Observers:
     """The observers of one engine, in the order in which they hear of a change.
 
-    A replay has a dozen, and each ignores most calls. So a call that comes for every pod goes only to ``of(method)``.
+    A replay has a dozen, and each ignores most hooks. So each hook has a list of those that override it.
     """
 
     def __init__(self) -> None:
         self._all: list[Observer] = []
-        self._by_method: dict[Callable[..., None], list[Observer]] = {}
-
-    def __iter__(self) -> Iterator[Observer]:
-        return iter(self._all)
+        self._by_hook: dict[Callable[..., None], list[Callable[..., None]]] = {}
 
     def append(self, observer: Observer) -> None:
         self._all.append(observer)
-        self._by_method.clear()
+        self._by_hook.clear()
 
     def prepend(self, observer: Observer) -> None:
         self._all.insert(0, observer)
-        self._by_method.clear()
+        self._by_hook.clear()
 
     def remove(self, observer: Observer) -> None:
         self._all.remove(observer)
-        self._by_method.clear()
+        self._by_hook.clear()
 
-    def of(self, method: Callable[..., None]) -> list[Observer]:
-        """Return the observers that override ``method``, which is a method of ``Observer`` that does nothing."""
-        if (found := self._by_method.get(method)) is None:
-            found = self._by_method[method] = [each for each in self._all if _overrides(each, method)]
-        return found
+    def call(self, hook: Callable[[Observer, *_Arguments], None], *arguments: *_Arguments) -> None:
+        """Tell each observer of a change. ``hook`` is a method of ``Observer``, such as ``Observer.deleted``."""
+        methods = self._by_hook.get(hook)
+        if methods is None:
+            of_all = (getattr(observer, hook.__name__) for observer in self._all)
+            methods = self._by_hook[hook] = [method for method in of_all if not _does_nothing(method, hook)]
+        for method in methods:
+            method(*arguments)
 
 
-def _overrides(observer: Observer, method: Callable[..., None]) -> bool:
-    return getattr(getattr(observer, method.__name__), "__func__", None) is not method
+def _does_nothing(method: Callable[..., None], hook: Callable[..., None]) -> bool:
+    is_inherited = getattr(method, "__func__", None) is hook
+    return is_inherited and hook is not Observer.stopped_by_success  # that one calls ``succeeded``

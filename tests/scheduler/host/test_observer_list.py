@@ -1,22 +1,33 @@
-"""A frequent call goes only to the observers that override its method."""
+"""The host calls its observers in order, and only those that listen."""
 
 from gangsched.host.observer import Observer, Observers
 
 
-class HearsOfApplied(Observer):
-    def applied(self, obj):
-        pass
+class Hears(Observer):
+    def __init__(self, name, heard):
+        self.name, self.heard = name, heard
+
+    def succeeded(self, pod):
+        self.heard.append((self.name, pod))
 
 
-def test_a_call_goes_to_the_present_observers_that_override_it_in_their_order():
-    observers, first, last = Observers(), HearsOfApplied(), HearsOfApplied()
+def test_a_call_reaches_the_observers_of_that_moment_in_order():
+    heard = []
+    observers, first, last = Observers(), Hears("first", heard), Hears("last", heard)
     observers.append(Observer())
-    assert observers.of(Observer.applied) == []
+    observers.call(Observer.succeeded, 0)
     observers.append(last)
-    assert observers.of(Observer.applied) == [last]
+    observers.call(Observer.succeeded, 1)
     observers.prepend(first)
-    assert observers.of(Observer.applied) == [first, last]
+    observers.call(Observer.succeeded, 2)
     observers.remove(last)
-    assert observers.of(Observer.applied) == [first]
-    assert observers.of(Observer.deleted) == []
-    assert len(list(observers)) == 2
+    observers.call(Observer.succeeded, 3)
+    observers.call(Observer.unneeded, 4)
+    assert heard == [("last", 1), ("first", 2), ("last", 2), ("first", 3)]
+
+
+def test_a_pod_that_its_jobs_success_stops_counts_as_succeeded_by_default():
+    heard, observers = [], Observers()
+    observers.append(Hears("only", heard))
+    observers.call(Observer.stopped_by_success, 1)
+    assert heard == [("only", 1)]

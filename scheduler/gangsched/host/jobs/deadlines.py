@@ -16,6 +16,7 @@ from gangsched.host.jobs.owners import owner_chain
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.losses.pod_failure import POD_DEADLINE
+from gangsched.host.observer import Observer
 from gangsched.host.time.timers import Timers
 from gangsched.manifests.dumps.facts import Facts, dig, has_server_uid, workload_key
 from gangsched.manifests.dumps.present import shift_of_dump
@@ -251,8 +252,7 @@ class Deadlines(Controller):
 
     def _announce(self, pods: list[Pod], holder: str) -> None:
         self._workloads.note_removal(holder, DEADLINE_EXCEEDED.rule, pods)
-        for observer in self._lifecycle.observers:
-            observer.past_deadline(pods)
+        self._lifecycle.observers.call(Observer.past_deadline, pods)
 
     def _gives_up(self, timer: str, workload: str) -> bool:
         """Count the expiry. If there have been too many, fail the workload and return True."""

@@ -120,8 +120,7 @@ class JobRecords(Observer):
         if job is not None and not job.is_end_final:
             job.end, job.is_end_final = JobEnd(self._clock.time, outcome, reason), True
             self._changed[job.root] = None
-            for observer in self._observers:
-                observer.job_ended(job)
+            self._observers.call(Observer.job_ended, job)
 
     # --- what the host tells ------------------------------------------------------------------------------------------
 
@@ -302,14 +301,11 @@ class JobRecords(Observer):
         had_minimum, earlier_end = job.has_minimum, job.end
         job.update(self._clock.time)
         if job.has_minimum and not had_minimum:
-            for observer in self._observers.of(Observer.job_gained_minimum):
-                observer.job_gained_minimum(job)
+            self._observers.call(Observer.job_gained_minimum, job)
         elif had_minimum and not job.has_minimum and job.end is None:
-            for observer in self._observers.of(Observer.job_lost_minimum):
-                observer.job_lost_minimum(job)
+            self._observers.call(Observer.job_lost_minimum, job)
         if job.end is not None and job.end != earlier_end:
-            for observer in self._observers.of(Observer.job_ended):
-                observer.job_ended(job)
+            self._observers.call(Observer.job_ended, job)
 
     def _read_queue_and_priority(self, job: SubmittedJob, changed: Member) -> None:
         """Read them from the root group. For a lone pod and in Volcano's sessions, the job index reads a pod too."""
