@@ -549,8 +549,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/podgroup_algorithm",
         "an abort goes on to the next child",
-        "if _stops(verdict) or (self._minimum_only and verdict.code is _SUCCESS):",
-        "if self._minimum_only and verdict.code is _SUCCESS:",
+        "if _stops(verdict) or (self._extent.stops_at_minimum and verdict.code is _SUCCESS):",
+        "if self._extent.stops_at_minimum and verdict.code is _SUCCESS:",
     ),
     _engine(
         "kube/podgroup_algorithm",
@@ -662,7 +662,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/podgroup_algorithm",
         "the first pass fills a group beyond its minimum",
-        "while remaining and not (self._minimum_only and verdict.code is _SUCCESS):",
+        "while remaining and not (self._extent.stops_at_minimum and verdict.code is _SUCCESS):",
         "while remaining:",
     ),
     _engine(
