@@ -43,13 +43,14 @@ from gangsched.host.server.updates import merged, sharing_equal_parts, with_crea
 from gangsched.host.time.clock import Progress
 from gangsched.host.time.expiring_refusals import ExpiringRefusals
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, key_of_manifest, workload_key
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.observations import observe
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.pools import check_pool
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.workloads.idle_fields import idle_at_creation, idle_at_deletion
+from gangsched.manifests.workloads.keys import key_of_manifest, workload_key
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import (
     ClusterObject,

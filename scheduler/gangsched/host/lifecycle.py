@@ -32,10 +32,10 @@ from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.time.clock import Clock, Departure
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.own_annotations import time_to_stop_of
 from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods

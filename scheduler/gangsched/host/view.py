@@ -17,8 +17,8 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.group_views import GroupView, GroupViews
 from gangsched.host.jobs.index import JobIndex, state_of
 from gangsched.host.jobs.workloads import Workloads
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.expansion import Expansion
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Group, Node, Pod, Queue

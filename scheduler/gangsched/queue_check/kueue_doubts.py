@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Iterator
 
 from gangsched.host.kueue.flavors import barring_taints
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, ClusterQueue
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.queue_check.problems import Problem, problem
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 

@@ -11,12 +11,12 @@ from attrs import field, frozen
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import key_of
 from gangsched.manifests.kueue.store import CONFIGURATION
 from gangsched.manifests.objects.queues import QUEUE_MANIFESTS
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, REFUSED_QUEUES
 from gangsched.manifests.reading.unread import Unread, lost_text, unread_objects
+from gangsched.manifests.workloads.keys import key_of
 from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import Queue
 from gangsched_framework.volcano.tiers import VOLCANO

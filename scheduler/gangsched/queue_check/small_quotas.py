@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import items_at
 from gangsched.manifests.reading.amounts import amount_of
+from gangsched.manifests.reading.unchecked import items_at
 from gangsched.queue_check.problems import Problem, problem
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.amount_text import natural_number

@@ -9,12 +9,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from gangsched.documents.errors import closest, is_near_miss, printable
-from gangsched.manifests.dumps.facts import dig, items_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.store import QUEUE_KINDS
 from gangsched.manifests.objects.queues import HIERARCHY, HIERARCHY_WEIGHTS
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.shapes import Shape, known_fields, shape
+from gangsched.manifests.reading.unchecked import dig, items_at
 from gangsched.manifests.reading.unread import Unread
 from gangsched.queue_check.problems import Problem, problem, refusal
 from gangsched.queue_check.queue_set import QueueSet, spec_of

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from gangsched.documents.columns import listed
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.objects.queues import HIERARCHY
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.queue_check.problems import Problem, ProblemKind, problem, refusal
 from gangsched.queue_check.queue_set import QueueSet, cluster_key
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue

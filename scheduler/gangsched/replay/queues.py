@@ -14,10 +14,10 @@ from gangsched.documents.errors import found, printable
 from gangsched.host.kueue.by_weight import not_carried_over
 from gangsched.host.options import KueueOptions, removes_local_queues
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.store import CONFIGURATION, KINDS, is_of_kueue
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.reading.unread import note_unread
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay.options import ReplayOptions

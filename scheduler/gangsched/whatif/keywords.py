@@ -11,7 +11,7 @@ from attrs import evolve
 
 from gangsched.engine.model.stage_log import unlogged
 from gangsched.host.server.sources import Source, flat
-from gangsched.manifests.dumps.facts import text_at
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.whatif.checks import CHECKS
 from gangsched.whatif.finished_pods import FinishedPods
 from gangsched.whatif.result import WhatIf

@@ -10,12 +10,13 @@ from attrs import define, evolve, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.host.jobs.owners import belongs_to_node
-from gangsched.manifests.dumps.facts import Facts, stands_for_dumped, workload_key
+from gangsched.manifests.dumps.facts import Facts, stands_for_dumped
 from gangsched.manifests.objects.limit_range import KIND as LIMIT_RANGE
 from gangsched.manifests.objects.limit_range import with_default_resources
 from gangsched.manifests.reading.holds import Suspension
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import JOB
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.whatif.finished_pods import FinishedPods
 from gangsched.whatif.unseen import rules_of, workloads_without_pods
 from gangsched.why.diagnosis import diagnose

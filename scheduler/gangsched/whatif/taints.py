@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 
 from gangsched.engine.inspection import Inspector
 from gangsched.host.jobs.owners import belongs_to_node, owner_chain
-from gangsched.manifests.dumps.facts import items_at
 from gangsched.manifests.objects.templates import toleration
+from gangsched.manifests.reading.unchecked import items_at
 from gangsched.manifests.workloads.editing import templates_in
 from gangsched.why.model import Simulator
 from gangsched.why.wording import listed

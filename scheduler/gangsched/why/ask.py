@@ -11,8 +11,8 @@ from gangsched.engine.model.stage_log import unlogged
 from gangsched.host.server.lookup import name_of_client_object
 from gangsched.host.server.names import VCJOB, Name, means, means_other_job
 from gangsched.host.server.targets import Target
-from gangsched.manifests.dumps.facts import dig, keys_of, text_at, workload_key
-from gangsched.manifests.workloads.keys import JOB
+from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.workloads.keys import JOB, keys_of, workload_key
 from gangsched.why.answers import aftermath, in_cluster, in_model, podless
 from gangsched.why.answers.autoscaling import with_autoscaler
 from gangsched.why.answers.case import Case, Question

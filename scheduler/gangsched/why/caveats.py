@@ -10,7 +10,7 @@ from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
 from gangsched.engine.inspection import Inspector
 from gangsched.host.newer_release import release_caveats
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, key_of, keys_of, workload_key
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.groups import COSCHEDULING_API
 from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami, is_down
@@ -18,7 +18,7 @@ from gangsched.manifests.reading.context import SkippedWorkload
 from gangsched.manifests.reading.marks import missing_for
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.manifests.reading.unsupported import consequence
-from gangsched.manifests.workloads.keys import real_kind
+from gangsched.manifests.workloads.keys import key_of, keys_of, real_kind, workload_key
 from gangsched.why.input_notes import coscheduling_preemption, namespace_queues, unheeded_groups, unheeded_queues
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed

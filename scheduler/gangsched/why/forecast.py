@@ -13,9 +13,11 @@ from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.host.time.playback import Playback
-from gangsched.manifests.dumps.facts import dig, has_server_uid, keys_of, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.workloads.keys import keys_of, workload_key
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal

@@ -18,8 +18,8 @@ from gangsched.host.observer import Observer
 from gangsched.host.server.batches import Batch, planning
 from gangsched.host.server.sources import collecting
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Sample, identity_of
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 

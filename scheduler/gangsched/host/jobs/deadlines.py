@@ -18,13 +18,15 @@ from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.losses.pod_failure import POD_DEADLINE
 from gangsched.host.observer import Observer
 from gangsched.host.time.timers import Timers
-from gangsched.manifests.dumps.facts import Facts, dig, has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.dumps.server import runs_elsewhere, wants_pods
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.deadlines import deadline_of, deadlines_of_children, start_of_deadline
 from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
 from gangsched.manifests.workloads.train_job import TrainJob
 from gangsched.manifests.workloads.train_job.pods import job_set_of

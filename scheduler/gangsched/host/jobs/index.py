@@ -12,9 +12,8 @@ from itertools import chain, count
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.controller import Gate, GateQueue
 from gangsched.host.jobs.owners import node_of_daemon, top_owner_key
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.workloads.built_in import BUILT_IN
-from gangsched.manifests.workloads.keys import VOLCANO_JOB, owner_key
+from gangsched.manifests.workloads.keys import VOLCANO_JOB, owner_key, workload_key
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Group, Pod

@@ -10,10 +10,10 @@ from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.server.targets import Deletion
 from gangsched.host.time.timers import Timers
-from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.dumps.server import failure_of, final_status
 from gangsched.manifests.reading.expansion import Expansion
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.deadlines import ttl_of
 from gangsched.manifests.workloads.job import Job
 from gangsched.manifests.workloads.job.failure import INDEXES_FAILED

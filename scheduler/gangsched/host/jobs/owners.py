@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS, DaemonSet
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
 _PARENTS = {kind.child_kind: kind for kind in BUILT_IN if kind.child_kind}

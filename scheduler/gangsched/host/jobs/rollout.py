@@ -8,8 +8,8 @@ from attrs import Factory, astuple, define, evolve
 
 from gangsched.documents.errors import invalid
 from gangsched.host.server.updates import merged
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.expansion import Expansion, Identity, identity_of
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE, rolls_out_in_steps
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.errors import InputError

@@ -13,12 +13,13 @@ from gangsched.host.jobs.owners import owner_keys
 from gangsched.host.jobs.removed_names import RemovedNames
 from gangsched.host.jobs.rollout import Plan, Rollout
 from gangsched.host.jobs.start_times import StartTimes
-from gangsched.manifests.dumps.facts import Facts, dig, has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.expansion import Earlier, Expansion, identity_of
 from gangsched.manifests.reading.succeeded import Succeeded
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.job.status import COMPLETED, Ending
-from gangsched.manifests.workloads.keys import JOB
+from gangsched.manifests.workloads.keys import JOB, workload_key
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.objects import ClusterObject, Group, Pod
 from gangsched_framework.saved_state import State

@@ -9,9 +9,10 @@ from gangsched.host.kueue.admitted import GATE
 from gangsched.host.kueue.parts import UsesParts
 from gangsched.host.kueue.pod_sets import pods_per_job
 from gangsched.host.kueue.workload import Usage, Workload
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.reading.holds import Suspension
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched.manifests.workloads.keys import workload_key
 
 
 class Adoption(UsesParts):

@@ -16,7 +16,6 @@ from gangsched.host.kueue.by_weight import FLAVOR, TOPOLOGY, queues_by_weight
 from gangsched.host.kueue.workload import Workload
 from gangsched.host.options import KueueOptions, removes_local_queues
 from gangsched.manifests.dumps.common_fields import condition_of
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.objects import (
     DYNAMIC_QUOTA,
@@ -30,6 +29,7 @@ from gangsched.manifests.kueue.objects import (
 from gangsched.manifests.kueue.store import CHECK_KINDS, CONFIGURATION, READERS
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched_framework.objects import Node, Queue
 
 _NAMESPACE_MISMATCH = "namespace doesn't match ClusterQueue selector"

@@ -40,11 +40,12 @@ from gangsched.host.losses.victims import has_controller
 from gangsched.host.options import KueueOptions
 from gangsched.host.pools.members import grown_to
 from gangsched.host.requests import Requests
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.kueue.objects import CHECKS
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework import objects
 from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, EntityKey, Group, Namespace, Node, Pod
 from gangsched_framework.saved_state import State, detached

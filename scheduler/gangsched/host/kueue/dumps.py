@@ -14,12 +14,13 @@ from gangsched.host.kueue.topology.dumped import leaves_of
 from gangsched.host.kueue.workload import Placement, PodSet, Usage, Workload
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.common_fields import conditions
-from gangsched.manifests.dumps.facts import items_at, key_of, text_at
 from gangsched.manifests.kueue.objects import Flavor, FlavorResource, amount_in
 from gangsched.manifests.kueue.topology import request_in
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import items_at, text_at
+from gangsched.manifests.workloads.keys import key_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec

@@ -26,7 +26,7 @@ from gangsched.host.kueue.pod_sets import (
 from gangsched.host.kueue.topology.pins import with_leaf
 from gangsched.host.kueue.trees import loss_of_tree
 from gangsched.host.kueue.workload import Leaf, Placement, PodSet, Workload, placement_of
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.objects import Flavor
 from gangsched.manifests.kueue.topology import TopologyRequest, request_in
@@ -34,6 +34,7 @@ from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_DEFAULT_QUEUE, KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import JOB
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import DEFAULT_QUEUE, Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.saved_state import State, detached

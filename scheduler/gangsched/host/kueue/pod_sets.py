@@ -11,11 +11,11 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from gangsched.host.kueue.workload import PodSet, Workload, placement_of
-from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.kueue.topology import request_in
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_PRIORITY_CLASS, KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.kind import Role, WorkloadKind
 from gangsched.manifests.workloads.leader_worker_set import role_in_group
 from gangsched.manifests.workloads.registry import WorkloadKinds

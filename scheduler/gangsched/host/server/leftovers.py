@@ -12,10 +12,11 @@ from itertools import chain
 
 from gangsched.host.jobs.owners import owner_chain
 from gangsched.host.lifecycle import Lifecycle
-from gangsched.manifests.dumps.facts import Facts, key_of
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.objects.queues import QUEUE_MANIFESTS
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.unread import forget_unread
+from gangsched.manifests.workloads.keys import key_of
 from gangsched_framework.objects import ClusterObject, Group, Pod, Queue
 
 FEW_ENTRIES = 32

@@ -9,9 +9,10 @@ from typing import get_args
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.server.names import VOLCANO_JOB, Name, allows_kind, means, names_of, readings
-from gangsched.manifests.dumps.facts import text_at, workload_key
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched.manifests.reading.expansion import Expansion, identity_of
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.client_models import is_client_model

@@ -12,8 +12,8 @@ from attrs import evolve
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.server.updates import merged
-from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.reading.expansion import Identity
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume
 from gangsched_framework.objects import ClusterObject, Group, Pod

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from gangsched.documents.errors import describe
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.reading.context import Context
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import DURATION, TIME_LIMIT, parse_duration
 from gangsched_framework.job_columns import ROW
 from gangsched_framework.objects import Group, Pod

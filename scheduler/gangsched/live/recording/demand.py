@@ -14,7 +14,6 @@ from gangsched.live.client.redact import failure_rules
 from gangsched.live.client.reflector import Change
 from gangsched.live.client.resources import WITH_RULES, Key, Ref
 from gangsched.manifests import Decoder, InputError
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.dumps.server import final_status
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami
@@ -29,6 +28,7 @@ from gangsched.manifests.reading.own_annotations import (
     RECORDED_WAIT,
     TIME_TO_STOP,
 )
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Sequence
 from gangsched.live.client.api import Manifest
 from gangsched.live.client.resources import Resource
 from gangsched.manifests.dumps.autoscalers import is_scaling_event
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.dumps.losses import tells_of_loss
 from gangsched.manifests.dumps.observations import SKIPPED_RUN
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.manifests.workloads.cron_job import CRON_JOB
 
 _WHY_A_POD_WAITS = {

@@ -15,10 +15,10 @@ from gangsched.live.client.resources import AUTOSCALER_STATUS, Key, Ref, Resourc
 from gangsched.live.recording.events import is_about_scheduling, without_unrelated_events
 from gangsched.live.recording.file_filter import FileFilter
 from gangsched.manifests.dumps.autoscalers import OF_CLUSTER_AUTOSCALER, STATUS_NAME
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.dumps.snapshots import Unread, snapshot_item
 from gangsched.manifests.reading.names import DNS_LABEL
 from gangsched.manifests.reading.sources import Source
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Tell, as_warning

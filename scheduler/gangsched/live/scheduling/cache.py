@@ -18,8 +18,8 @@ from gangsched.live.scheduling.gangs import Gangs
 from gangsched.live.scheduling.nodes import kept_off
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.objects.pods import UNREADABLE_GROUP
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods, queue_of

@@ -8,12 +8,12 @@ from attrs import evolve
 
 from gangsched.documents.errors import not_one_of
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.selectors import REQUIRED, label_selector, node_selector_term
 from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, each, need, one_of, part
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.validation.selectors import validate_label_selector, validate_node_affinity
 from gangsched_framework.claims.stored import NodeSelector
 from gangsched_framework.claims.volumes import (

@@ -9,9 +9,10 @@ from typing import NamedTuple
 from attrs import frozen
 
 from gangsched.documents.strict_yaml import parse
-from gangsched.manifests.dumps.facts import Facts, dig, items_at, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched_framework.errors import InputError
 
 STATUS_NAME = "cluster-autoscaler-status"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import items_at, text_at
 
 
 def conditions(manifest: Raw | None, status: str | None = None) -> dict[str, Raw]:

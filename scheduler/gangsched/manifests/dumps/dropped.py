@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gangsched.documents.errors import printable
-from gangsched.manifests.dumps.facts import Tables, dig
+from gangsched.manifests.dumps.facts import Tables
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 
 _TABLE = "dropped keys"
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.workloads.keys import kind_name, owner_key
+from gangsched.manifests.workloads.keys import key_of_manifest, workload_key
 from gangsched_framework.objects import Group, Node, Pod
 from gangsched_framework.uids import is_server_uid
 
@@ -23,29 +23,6 @@ _OF_ONE_OBJECT = ("caveats", "conditions", "signs", "refused", "failures", "stop
 _BY_NAME = {"Pod": ("owners of ended", "ended members", "routed"), "PodGroup": ("succeeded members",)}
 """For each kind, the tables whose keys are ``namespace/name``."""
 _VERSION = re.compile(r"v?1\.([0-9]{1,3})\b")
-_MAPPINGS = (dict, Mapping)
-"""``dict`` comes first, because the check for an abstract class costs several times more."""
-
-
-def key_of(kind: str, namespace: str, name: str) -> str:
-    return f"{kind}/{namespace or 'default'}/{name}"
-
-
-def key_of_manifest(manifest: Raw) -> str:
-    meta = dig(manifest, "metadata")
-    kind = kind_name(str(manifest.get("apiVersion")), str(manifest.get("kind")))
-    return key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
-
-
-def workload_key(obj: Pod | Group) -> str:
-    """The key of the workload that the object belongs to, or ''."""
-    return owner_key(obj, obj.workload) if obj.workload else ""
-
-
-def keys_of(obj: Pod | Group) -> list[str]:
-    """The keys of the object, its controller and its workload."""
-    names = ((type(obj).__name__, obj.name), obj.owner if isinstance(obj, Pod) else None, obj.workload)
-    return [owner_key(obj, each) for each in names if each]
 
 
 def has_server_uid(obj: Pod | Group | Node) -> bool:
@@ -55,23 +32,6 @@ def has_server_uid(obj: Pod | Group | Node) -> bool:
 def stands_for_dumped(obj: Pod | Group) -> bool:
     """Whether a cluster has created the object, or the pod that it replaces after an eviction."""
     return has_server_uid(obj) or obj.uid.endswith(OF_DUMPED)
-
-
-def dig(value: Any, *path: str) -> Any:
-    """The value at ``path`` of an unchecked manifest, or None."""
-    for step in path:
-        value = value.get(step) if isinstance(value, _MAPPINGS) else None
-    return value
-
-
-def text_at(value: Any, *path: str) -> str:
-    found = dig(value, *path)
-    return str(found) if isinstance(found, str | int | float) else ""
-
-
-def items_at(value: Any, *path: str) -> list[Raw]:
-    found = dig(value, *path)
-    return [each for each in found if isinstance(each, _MAPPINGS)] if isinstance(found, list | tuple) else []
 
 
 class Facts:

@@ -11,9 +11,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from gangsched.manifests.dumps.common_fields import conditions, controller_of
-from gangsched.manifests.dumps.facts import Tables, dig, items_at, key_of_manifest, text_at
+from gangsched.manifests.dumps.facts import Tables
 from gangsched.manifests.dumps.server import ending_of_container, failure_of
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
+from gangsched.manifests.workloads.keys import key_of_manifest
 
 _EVENTS, _PODS, _NODES, _FAILURES = "loss events", "stopped pods", "closed nodes", "failures"
 _TAINTS = "evicting taints"

@@ -7,13 +7,14 @@ from contextlib import suppress
 
 from gangsched.manifests.dumps import losses
 from gangsched.manifests.dumps.autoscalers import AUTOSCALER_KINDS, is_of_autoscaler, is_scaling_event, note_autoscaler
-from gangsched.manifests.dumps.facts import Facts, dig, items_at, key_of, key_of_manifest, keys_of, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.dumps.server import is_from_server, lacks_replicas
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.cron_job import CRON_JOB, CRON_JOB_API
-from gangsched.manifests.workloads.keys import kind_name
+from gangsched.manifests.workloads.keys import key_of, key_of_manifest, keys_of, kind_name
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 

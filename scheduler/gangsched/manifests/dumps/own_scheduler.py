@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from gangsched.documents.strict_yaml import MAX_DEPTH
-from gangsched.manifests.dumps.facts import Facts, dig, key_of_manifest
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.workloads.keys import key_of_manifest
 
 OWN_SCHEDULER = "gangsched"
 """The ``schedulerName`` that ``gangsched schedule`` serves, unless it is given another."""

@@ -7,13 +7,14 @@ from contextlib import contextmanager
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, items_at, text_at
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.observations import last_seen
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.times import SECOND, epoch_nanoseconds, rfc_3339
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 

@@ -10,9 +10,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import places_of_phase
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched_framework.objects import Pod
 
 _FAULT = re.compile(r"fail|error|unhealthy|stalled|degraded|blocked|evicted", re.IGNORECASE)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 
 _CONTAINER = (
     *("args", "command", "env", "envFrom", "lifecycle", "livenessProbe", "readinessProbe", "securityContext"),

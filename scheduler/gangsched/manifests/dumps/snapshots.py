@@ -13,9 +13,10 @@ from attrs import frozen
 
 from gangsched.documents.errors import describe, found, missing, printable
 from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
-from gangsched.manifests.dumps.facts import Facts, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched_framework.custom_objects import CustomKind
 
 SNAPSHOT_API, SNAPSHOT_KIND = "gangsched.dev/v1alpha1", "Snapshot"

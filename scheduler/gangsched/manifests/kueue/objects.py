@@ -8,13 +8,13 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.documents.errors import found, invalid, missing
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched.manifests.objects.selectors import label_selector
 from gangsched.manifests.objects.templates import toleration
 from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.fields import Raw, each, need, one_of, part, texts
 from gangsched.manifests.reading.names import require_qualified
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched_framework.objects import Taint
 from gangsched_framework.pod_spec import LabelSelector, Toleration
 from gangsched_framework.quantity import UNIT

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from gangsched.documents.errors import Step, describe, found, invalid, missing, not_one_of
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.amounts import amount_of, require_int_or_text
 from gangsched.manifests.reading.fields import Raw, errors_of, need, one_of, unique
 from gangsched.manifests.reading.names import DNS_LABEL, DNS_SUBDOMAIN, require_qualified, validate_labels
 from gangsched.manifests.reading.shapes import shape
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.validation.cluster import validate_taint
 from gangsched.manifests.validation.pods import validate_toleration
 from gangsched.manifests.validation.selectors import validate_label_selector

@@ -12,7 +12,7 @@ from typing import Any
 from gangsched.documents.errors import invalid, printable
 from gangsched.documents.kueue_configuration import CONFIG_API, is_kueue_configuration, read_kueue_configuration
 from gangsched.documents.strict_yaml import parse
-from gangsched.manifests.dumps.facts import Tables, dig, key_of_manifest, text_at
+from gangsched.manifests.dumps.facts import Tables
 from gangsched.manifests.kueue import objects
 from gangsched.manifests.kueue.refusals import cohort_fields, lacks_node_labels, version_of
 from gangsched.manifests.objects.metadata import Scope, read_metadata
@@ -20,7 +20,9 @@ from gangsched.manifests.reading.context import KUEUE_IN_USE, Context
 from gangsched.manifests.reading.fields import Raw, need
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, note_refusals
 from gangsched.manifests.reading.names import DNS_SUBDOMAIN
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.reading.unread import note_unread
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched_framework.errors import InputError, path_text
 
 CONFIGURATION = "Configuration"

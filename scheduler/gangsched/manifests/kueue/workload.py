@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 from attrs import frozen
 
 from gangsched.manifests.dumps.common_fields import condition_of
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.kueue import topology
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 
 _ANNOTATION_OF = {
     **topology.MODE_KEYS,

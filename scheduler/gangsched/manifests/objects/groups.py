@@ -9,13 +9,14 @@ from typing import Any, Literal
 from attrs import evolve
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.dumps.facts import has_server_uid, text_at
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.pod_status import read_condition
 from gangsched.manifests.reading.amounts import amounts_of
 from gangsched.manifests.reading.context import GROUPS, Context
 from gangsched.manifests.reading.fields import Raw, each, one_of, part
 from gangsched.manifests.reading.releases import ENGINE_CONDITION, V1ALPHA2, V1BETA1, GroupVersion, group_version
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.validation.groups import validate_group
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup

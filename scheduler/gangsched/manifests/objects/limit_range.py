@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import Facts, key_of
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.amounts import amounts_of
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, each, need, part
+from gangsched.manifests.workloads.keys import key_of
 from gangsched_framework.pod_requests import containers_need
 from gangsched_framework.pod_spec import Container, PodSpec
 from gangsched_framework.quantity import UNIT

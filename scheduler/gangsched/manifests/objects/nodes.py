@@ -6,11 +6,12 @@ import re
 from collections.abc import Iterable
 from functools import lru_cache
 
-from gangsched.manifests.dumps.facts import Facts, dig, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.amounts import amounts_of
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, each, part
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.validation.cluster import validate_node
 from gangsched_framework.objects import ContainerImage, Node, Taint
 from gangsched_framework.pod_requests import resources_from_amounts

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from gangsched.manifests.dumps.facts import Facts, dig, items_at, key_of_manifest, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.dumps.losses import note_pod
 from gangsched.manifests.dumps.observations import note_pod_signs
 from gangsched.manifests.reading.amounts import amounts_of
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, each, one_of, part
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Condition, PodStatus
 from gangsched_framework.resources import StatusAmounts

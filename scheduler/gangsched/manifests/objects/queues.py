@@ -11,7 +11,6 @@ from itertools import combinations
 from attrs import evolve
 
 from gangsched.documents.errors import describe, found, invalid, printable
-from gangsched.manifests.dumps.facts import dig, key_of
 from gangsched.manifests.objects.groups import VOLCANO_API, gang_policy, read_pod_group
 from gangsched.manifests.objects.hypernodes import read_network_topology, read_sub_groups
 from gangsched.manifests.objects.metadata import Metadata
@@ -21,7 +20,9 @@ from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, errors_of, one_of, part
 from gangsched.manifests.reading.marks import note_refusals
 from gangsched.manifests.reading.names import DNS_SUBDOMAIN
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.validation.resources import require_whole
+from gangsched.manifests.workloads.keys import key_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
 from gangsched_framework.plain import plain_document

@@ -13,13 +13,13 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from gangsched.documents.errors import describe, found
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.context import GROUP_WORKLOADS, Context
 from gangsched.manifests.reading.fields import Raw, each, need, part, unique
 from gangsched.manifests.reading.names import DNS_LABEL, DNS_SUBDOMAIN
 from gangsched.manifests.reading.releases import V1ALPHA1, V1ALPHA2, GroupVersion, group_version
 from gangsched.manifests.reading.shapes import Check, Shape, Unknown, shape
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.manifests.validation.groups import validate_policy
 from gangsched.manifests.workloads.keys import JOB
 from gangsched_framework.errors import InputError

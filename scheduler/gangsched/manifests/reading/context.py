@@ -20,13 +20,14 @@ from gangsched.documents.errors import (
     printable,
     unknown_field,
 )
-from gangsched.manifests.dumps.facts import Facts, Tables, key_of, text_at
+from gangsched.manifests.dumps.facts import Facts, Tables
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.holds import Holds
 from gangsched.manifests.reading.releases import REMOVED_FIELDS
 from gangsched.manifests.reading.shapes import Shape, shape
 from gangsched.manifests.reading.times import SECOND, epoch_nanoseconds
-from gangsched.manifests.workloads.keys import kind_name
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import key_of, kind_name
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.objects import PriorityClass
 

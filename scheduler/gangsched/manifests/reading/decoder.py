@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.dumps.facts import Facts, Tables, dig, key_of_manifest
+from gangsched.manifests.dumps.facts import Facts, Tables
 from gangsched.manifests.dumps.observations import forget_event, observe, warn_of_edit
 from gangsched.manifests.dumps.odd_objects import read_odd, summable
 from gangsched.manifests.dumps.server import is_from_server, trimmed_pod, wants_pods
@@ -34,7 +34,9 @@ from gangsched.manifests.reading.lists import flattened, is_list
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.reading.own_annotations import DURATION, not_handed_on, warn_of_duration_label, warn_of_unread
 from gangsched.manifests.reading.skipped import skip
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.workload import Workload

@@ -7,10 +7,9 @@ from collections.abc import Iterable
 
 from attrs import fields
 
-from gangsched.manifests.dumps.facts import key_of_manifest
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.holds import Holds, Suspension
-from gangsched.manifests.workloads.keys import JOB, VOLCANO_JOB
+from gangsched.manifests.workloads.keys import JOB, VOLCANO_JOB, key_of_manifest
 from gangsched_framework.saved_state import State, detached
 
 _FIELDS = {

@@ -13,7 +13,6 @@ from attrs import frozen
 
 from gangsched.documents.errors import Step, describe, found, invalid, printable
 from gangsched.manifests.claims.together import with_claims_first
-from gangsched.manifests.dumps.facts import key_of, key_of_manifest
 from gangsched.manifests.dumps.observations import note_ended_pod, warn_of_edit
 from gangsched.manifests.dumps.own_scheduler import routed
 from gangsched.manifests.dumps.present import Present
@@ -32,6 +31,7 @@ from gangsched.manifests.reading.marks import is_mark_of_kueue
 from gangsched.manifests.reading.reference_checks import ReferenceChecks
 from gangsched.manifests.reading.sources import Source, open_sources, shown, unread_folders
 from gangsched.manifests.reading.unread import note_lost
+from gangsched.manifests.workloads.keys import key_of, key_of_manifest
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, HyperNode, Pod
 

@@ -9,14 +9,16 @@ from functools import cache
 
 from attrs import define, evolve, field, frozen
 
-from gangsched.manifests.dumps.facts import Facts, dig, key_of, key_of_manifest, keys_of, workload_key
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.dumps.observations import fails_to_create
 from gangsched.manifests.dumps.server import is_from_server, runs_elsewhere, wants_pods
 from gangsched.manifests.objects.cluster import budget_subject
 from gangsched.manifests.objects.groups import COSCHEDULING_API
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.reading.uncreated import lacks_pods, reports_pods, uncreated
+from gangsched.manifests.workloads.keys import key_of, key_of_manifest, keys_of, workload_key
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.errors import InputError

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import Facts, dig, items_at, key_of_manifest
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.dumps.server import lacks_replicas
 from gangsched.manifests.objects.metadata import read_metadata
 from gangsched.manifests.objects.pods import PodReader
@@ -19,7 +19,9 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.holds import Suspension
 from gangsched.manifests.reading.kinds import kind_of
 from gangsched.manifests.reading.marks import warn_of_marks
+from gangsched.manifests.reading.unchecked import dig, items_at
 from gangsched.manifests.workloads.counts import values_of
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, PriorityClass

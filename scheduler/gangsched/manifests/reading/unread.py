@@ -9,10 +9,12 @@ from zlib import crc32
 
 from gangsched.documents.errors import printable
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import Tables, key_of, text_at
+from gangsched.manifests.dumps.facts import Tables
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.cron_job import CRON_JOB
+from gangsched.manifests.workloads.keys import key_of
 
 _LISTS = (list, tuple)
 _CONTAINERS = (dict, list, tuple, Mapping)

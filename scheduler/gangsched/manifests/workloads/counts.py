@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import dig
+from gangsched.manifests.reading.unchecked import dig
 
 
 class PodCounts(NamedTuple):

@@ -6,12 +6,12 @@ from contextlib import suppress
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.pods import PodReader
 from gangsched.manifests.objects.templates import Templates
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.errors import InputError

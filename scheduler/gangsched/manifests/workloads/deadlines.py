@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
+from gangsched.manifests.workloads.keys import key_of
 from gangsched.manifests.workloads.lost_pods import number_at
 
 _FIELD = "activeDeadlineSeconds"

@@ -10,9 +10,10 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig, has_server_uid
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.objects.selectors import label_selector
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.validation.cluster import validate_selector
 from gangsched.manifests.workloads.editing import Manifest, minimum_in, put
 from gangsched.manifests.workloads.gangs import with_min_member

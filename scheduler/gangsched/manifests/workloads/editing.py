@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig
+from gangsched.manifests.reading.unchecked import dig
 from gangsched_framework.objects import Pod
 
 Manifest = dict[str, Any]

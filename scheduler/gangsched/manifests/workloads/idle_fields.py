@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 
 from gangsched.documents.errors import Step, describe
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.objects.selectors import label_selector
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.lost_pods import number_at
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import path_text

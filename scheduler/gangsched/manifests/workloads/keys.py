@@ -1,11 +1,13 @@
-"""The name of a kind in a key ``Kind/namespace/name``.
+"""Keys of the form ``Kind/namespace/name``.
 
-That is the kind itself, except for Volcano's Job, which would collide with the Job of Kubernetes. A pod or group names
-its owner without the API group, so other signs tell the two apart.
+A key starts with the kind itself, except for Volcano's Job, which would collide with the Job of Kubernetes. A pod or
+group names its owner without the API group, so other signs tell the two apart.
 """
 
 from __future__ import annotations
 
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.state.readiness import VOLCANO_GROUP_API
@@ -34,6 +36,27 @@ def owner_key(obj: Pod | Group, owner: tuple[str, str]) -> str:
     if kind == JOB and _is_of_volcano_job(obj, name):
         kind = VOLCANO_JOB
     return f"{kind}/{obj.namespace}/{name}"
+
+
+def key_of(kind: str, namespace: str, name: str) -> str:
+    return f"{kind}/{namespace or 'default'}/{name}"
+
+
+def key_of_manifest(manifest: Raw) -> str:
+    meta = dig(manifest, "metadata")
+    kind = kind_name(str(manifest.get("apiVersion")), str(manifest.get("kind")))
+    return key_of(kind, text_at(meta, "namespace"), text_at(meta, "name"))
+
+
+def workload_key(obj: Pod | Group) -> str:
+    """The key of the workload that the object belongs to, or ''."""
+    return owner_key(obj, obj.workload) if obj.workload else ""
+
+
+def keys_of(obj: Pod | Group) -> list[str]:
+    """The keys of the object, its controller and its workload."""
+    names = ((type(obj).__name__, obj.name), obj.owner if isinstance(obj, Pod) else None, obj.workload)
+    return [owner_key(obj, each) for each in names if each]
 
 
 def _is_of_volcano_job(obj: Pod | Group, job: str) -> bool:

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.counts import PodCounts
 from gangsched.manifests.workloads.editing import Manifest, PodPatch, minimum_in, templates_in
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 
 from attrs import evolve, field, frozen
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched_framework.objects import Pod
 
 RETRIES = "retries"

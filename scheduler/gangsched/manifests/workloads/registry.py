@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from gangsched.manifests.dumps.facts import text_at, workload_key
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.objects import Group, Pod

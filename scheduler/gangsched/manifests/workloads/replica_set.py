@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.objects.cluster import read_selector_owner, read_service
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.objects.selectors import match_labels
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.counts import PodCounts, total
 from gangsched.manifests.workloads.editing import Manifest
 from gangsched.manifests.workloads.gangs import with_min_member

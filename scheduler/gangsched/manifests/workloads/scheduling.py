@@ -11,9 +11,9 @@ from typing import Literal
 from attrs import evolve
 
 from gangsched.documents.errors import Step, describe, found
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import path_text
 from gangsched_framework.objects import ClusterObject, Pod

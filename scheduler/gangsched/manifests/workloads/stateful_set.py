@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from gangsched.manifests.claims.of_pods import claim_templates, with_claim_templates, without_replaced_volumes
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.objects.cluster import read_selector_owner
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.idle_fields import warn_of_rollout, warn_of_scaling
 from gangsched.manifests.workloads.replica_set import Replicated

@@ -11,11 +11,12 @@ from typing import Any, get_args
 from attrs import evolve, fields
 
 from gangsched.documents.errors import closest, is_near_miss
-from gangsched.manifests.dumps.facts import dig, key_of_manifest, workload_key
 from gangsched.manifests.kueue.store import KINDS as KUEUE_KINDS
 from gangsched.manifests.reading.kinds import KINDS
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads import kind as contract
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.keys import key_of_manifest, workload_key
 from gangsched.manifests.workloads.kind import KueueQuota, NewTemplate, WorkloadKind
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.registry import WorkloadKinds

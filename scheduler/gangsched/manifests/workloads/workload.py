@@ -8,7 +8,6 @@ from typing import Any
 from attrs import define, evolve, field, frozen
 
 from gangsched.documents.errors import Step, describe, found, missing
-from gangsched.manifests.dumps.facts import dig, key_of
 from gangsched.manifests.kueue.topology import asks, check_requests
 from gangsched.manifests.objects.groups import read_pod_group
 from gangsched.manifests.objects.metadata import Metadata, Scope, read_metadata, read_sibling_metadata
@@ -20,7 +19,8 @@ from gangsched.manifests.reading.holds import Suspension
 from gangsched.manifests.reading.marks import is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.reading.own_annotations import DURATION, warn_of_duration_label, warn_of_unread
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
-from gangsched.manifests.workloads.keys import kind_name
+from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.workloads.keys import key_of, kind_name
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 from gangsched_framework.policies import TASK_NAME

@@ -15,9 +15,10 @@ from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.host.server.batches import Batch
 from gangsched.host.server.targets import Deletion
-from gangsched.manifests.dumps.facts import has_server_uid, key_of_manifest, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.keys import key_of_manifest, workload_key
 from gangsched.traces.annotations import at, check_group, duration_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, Manifest, TraceEvent

@@ -22,10 +22,10 @@ from gangsched.documents.errors import found, invalid
 from gangsched.host.jobs.owners import node_of_daemon, owner_keys
 from gangsched.host.server.batches import Batch
 from gangsched.host.server.targets import Deletion
-from gangsched.manifests.dumps.facts import key_of_manifest
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.reading.uncreated import expand_apart
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.replay.playing.client import Client, exists, missing
 from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints

@@ -13,13 +13,13 @@ from functools import lru_cache
 from attrs import define, evolve
 
 from gangsched.documents.columns import counted
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.objects import priority_class_in
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_PRIORITY_CLASS, KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import END_IS_RECORDED
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.keys import JOB
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.events import TraceEvent

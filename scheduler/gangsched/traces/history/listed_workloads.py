@@ -9,16 +9,16 @@ from attrs import evolve
 
 from gangsched.documents.columns import counted
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import dig, key_of_manifest, text_at
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE, is_mark_of_kueue, warn_of_marks
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.cron_job import CRON_JOB
 from gangsched.manifests.workloads.gangs import total_requests
-from gangsched.manifests.workloads.keys import JOB
+from gangsched.manifests.workloads.keys import JOB, key_of_manifest
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.events import Identity, Manifest, TraceEvent
 from gangsched.traces.history.admissions import ADMITTED_FROM

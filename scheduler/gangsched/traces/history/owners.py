@@ -6,11 +6,11 @@ from attrs import evolve
 
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.common_fields import condition_of, controller_of
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import PREFIX
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads import job_set
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS

@@ -8,10 +8,10 @@ from itertools import islice
 from typing import Any
 
 from gangsched.documents.errors import found, missing
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.kueue.workload import PodSetView, WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.traces.history.workload_timeline import whole
 from gangsched.traces.tables.jobs import MOST_PODS
 from gangsched_framework.errors import InputError

@@ -6,7 +6,7 @@ import json
 from collections.abc import Container, Mapping, Sequence
 from fractions import Fraction
 
-from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.traces.history.ran_on import first_pod
 from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.tables.jobs import Job

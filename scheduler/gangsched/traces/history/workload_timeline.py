@@ -7,10 +7,10 @@ from math import inf
 from typing import NamedTuple
 
 from gangsched.documents.errors import describe, found
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.times import epoch_nanoseconds
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.traces.history.timeline import CONTROL_PLANE_DELAY, Timeline
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError

@@ -10,8 +10,9 @@ from collections.abc import Callable, Hashable, Iterable, Mapping
 from heapq import heappop, heappush
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import key_of_manifest, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.traces.lists.list_text import ListText
 
 REPLACED_NODES = "[node is|nodes are] missing from the last export, so the replay leaves [it|them] out"

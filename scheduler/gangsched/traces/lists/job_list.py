@@ -14,12 +14,12 @@ from gangsched.documents.columns import counted
 from gangsched.documents.errors import found, not_one_of
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.json_documents import opens_with_items
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.own_annotations import DURATION, INTERRUPTED, RAN_ON, RECORDED_QUEUED, RECORDED_WAIT
 from gangsched.manifests.reading.times import epoch_nanoseconds
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
 from gangsched.manifests.workloads.keys import JOB

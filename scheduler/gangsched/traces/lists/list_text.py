@@ -11,12 +11,12 @@ from itertools import chain, islice, pairwise
 from gangsched.documents import strict_yaml
 from gangsched.documents.errors import found
 from gangsched.manifests.dumps.dropped import dropped_in
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.json_documents import JsonReader, Piece
 from gangsched.manifests.reading.lists import flattened, is_list, list_item
 from gangsched.manifests.reading.times import epoch_nanoseconds
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.traces.lists.watches import Watch
 from gangsched.traces.reading import TraceText
 from gangsched_framework.errors import InputError

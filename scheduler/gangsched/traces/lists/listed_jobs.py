@@ -9,12 +9,12 @@ from typing import NamedTuple
 from attrs import evolve
 
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.server import final_status
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads import job_set
 from gangsched.manifests.workloads.job.pods import INDEX
 from gangsched.manifests.workloads.keys import JOB

@@ -9,10 +9,11 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from gangsched.manifests.dumps.facts import items_at, key_of_manifest, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.times import epoch_nanoseconds
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.manifests.workloads.cron_job import CRON_JOB
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from gangsched.documents.errors import describe, found
-from gangsched.manifests.dumps.facts import key_of_manifest, text_at
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.files import WATCH_ERROR, is_watch_event
 from gangsched.manifests.reading.lists import flattened
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.native.event_forms import first_keys

@@ -12,11 +12,12 @@ from attrs import evolve
 from gangsched.documents.columns import counted, listed
 from gangsched.documents.errors import found, not_one_of, printable
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import dig, key_of_manifest, text_at
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_PRIORITY_CLASS
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import Note, as_advice, as_warning, indented
 from gangsched.traces.history.estimates import Work, estimate, size_of

@@ -11,13 +11,13 @@ from typing import Any
 from gangsched.documents.errors import Step, describe, found, invalid, missing, unknown_field
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import CLASS_KINDS
 from gangsched.manifests.reading.lists import flattened
 from gangsched.manifests.reading.own_annotations import ONLY_RULES
 from gangsched.manifests.reading.sources import STDIN
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.notes import as_warning

@@ -13,8 +13,8 @@ from attrs import evolve
 
 from gangsched.documents.columns import duration
 from gangsched.documents.errors import found, invalid
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.annotations import at
 from gangsched.traces.complaints import Complaints

@@ -9,12 +9,12 @@ from typing import Any, NamedTuple
 
 from gangsched.documents.errors import found, missing, printable
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.kueue.objects import amount_in, priority_class_in
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.kueue.topology import ANNOTATIONS
 from gangsched.manifests.kueue.workload import Assignment, PodSetView, WorkloadView
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.traces.history.podless import pod_counts
 from gangsched.traces.history.workload_timeline import Status, read_status, whole
 from gangsched_framework.errors import InputError

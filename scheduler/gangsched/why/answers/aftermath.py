@@ -6,7 +6,8 @@ from attrs import evolve
 
 from gangsched.host.jobs.owners import owner_chain, top_owner_key
 from gangsched.host.losses.eviction_effects import holder_of
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.podless import ended_text
 from gangsched.why.evidence.observed import is_observed

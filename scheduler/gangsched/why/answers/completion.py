@@ -8,9 +8,9 @@ from attrs import evolve
 
 from gangsched.host.jobs.index import state_of
 from gangsched.host.jobs.owners import top_owner_key
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.dumps.observations import SKIPPED_RUN
 from gangsched.manifests.workloads.cron_job import CRON_JOB
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.causes.hypernodes import surprises
 from gangsched.why.causes.not_started import stuck_pods

@@ -9,9 +9,10 @@ from itertools import chain
 from typing import NamedTuple
 
 from gangsched.host.jobs.owners import owner_chain, owner_keys
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.happened.traces import Trace, Traces
 from gangsched_framework.objects import Pod
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import filterfalse
 
 from gangsched.host.jobs.index import PARTLY_RUNNING
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.dumps.server import wants_pods
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.findings import answer_of, nothing_waits
 from gangsched.why.answers.podless import ended_text

@@ -7,11 +7,12 @@ from itertools import chain
 from typing import Any
 
 from gangsched.host.jobs.job_ends import TTL
-from gangsched.manifests.dumps.facts import dig, keys_of
 from gangsched.manifests.dumps.observations import KUEUE_POD_GROUP
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import NO_KUEUE_QUEUES
+from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.workloads.keys import keys_of
 from gangsched.why.answers.case import Case
 from gangsched.why.causes.kueue_topology import summary_of
 from gangsched.why.causes.members import shortfall

@@ -9,13 +9,14 @@ from typing import Literal, NamedTuple
 
 from gangsched.host.jobs.owners import owner_chain
 from gangsched.manifests.dumps.common_fields import condition_of, conditions
-from gangsched.manifests.dumps.facts import dig, has_server_uid, items_at, text_at
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.progress import has_completed_container, open_states, quoted, times_of_changes, why_down
 from gangsched.manifests.dumps.server import failure_of, final_status, runs_elsewhere, wants_pods
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.why.answers.family import Family, one_of_each_owner
 from gangsched.why.causes.not_started import bound_at, running_init, stuck_pods

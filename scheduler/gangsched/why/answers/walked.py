@@ -5,7 +5,8 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.host.jobs.index import state_of
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.answers.case import Case
 from gangsched.why.answers.walk import Walk
 from gangsched.why.happened.dumped import NO_CAUSE

@@ -6,7 +6,7 @@ from collections import Counter
 from functools import partial
 
 from gangsched.host.controller import Obstacle
-from gangsched.manifests.dumps.facts import workload_key
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.observed import blame_controller
 from gangsched.why.state.attempt import of_session
 from gangsched.why.state.cluster import Cluster, Finding

@@ -6,7 +6,7 @@ from attrs import evolve
 
 from gangsched.host.controller import Obstacle
 from gangsched.host.server.names import Name, means
-from gangsched.manifests.dumps.facts import text_at
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.why.causes.creation import holding
 from gangsched.why.causes.kueue_topology import without_place
 from gangsched.why.causes.shortage import Shortage

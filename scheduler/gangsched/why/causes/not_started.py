@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from gangsched.manifests.dumps.facts import keys_of, text_at
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.nodes import is_down
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import keys_of
 from gangsched.why.evidence.observed import is_starting
 from gangsched.why.evidence.reports import fault_of
 from gangsched.why.state.cluster import Cluster, Finding

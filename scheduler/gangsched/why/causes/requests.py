@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from gangsched.manifests.dumps.facts import dig, has_server_uid, text_at, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.editing import templates_in
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.caveats import GPU_SHARES
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import requests_of

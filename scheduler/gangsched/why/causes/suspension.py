@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import workload_key
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.causes.creation import holding
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal

@@ -11,8 +11,9 @@ from functools import partial
 from attrs import evolve
 
 from gangsched.config.scheduler_plugins import COSCHEDULING
-from gangsched.manifests.dumps.facts import Facts, workload_key
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.objects.groups import COSCHEDULING_API
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.model import Assumption, Simulator
 from gangsched.why.state.cluster import Cluster, was_refused

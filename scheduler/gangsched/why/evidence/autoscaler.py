@@ -5,8 +5,10 @@ from __future__ import annotations
 from gangsched.host.pools.simulation import LOWEST_PRIORITY
 from gangsched.manifests.dumps.autoscalers import REQUEST
 from gangsched.manifests.dumps.common_fields import condition_of
-from gangsched.manifests.dumps.facts import has_server_uid, items_at, text_at, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import items_at, text_at
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.autoscaler_claims import POOL_LABEL, Launch, NodeClaims, quoted
 from gangsched.why.evidence.autoscaler_demand import Demand
 from gangsched.why.evidence.autoscaler_groups import NodeGroups, ScaleUp, short_name

@@ -7,8 +7,9 @@ from functools import cached_property
 
 from gangsched.manifests.dumps.autoscalers import NODE_CLAIM, NOMINATED, OF_CLUSTER_AUTOSCALER
 from gangsched.manifests.dumps.common_fields import condition_of
-from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
+from gangsched.manifests.workloads.keys import key_of
 from gangsched.why.evidence.autoscaler_demand import Demand, Event
 from gangsched.why.model import Autoscaling
 from gangsched.why.state.cluster import Cluster

@@ -5,7 +5,8 @@ from __future__ import annotations
 from functools import cached_property
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import has_server_uid, keys_of
+from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.workloads.keys import keys_of
 from gangsched.why.state.cluster import Cluster, was_refused
 from gangsched.why.state.jobs import Goal
 from gangsched.why.state.nodes import shapes_of

@@ -10,11 +10,12 @@ from weakref import WeakKeyDictionary
 from attrs import evolve
 
 from gangsched.manifests.dumps.common_fields import condition_of, conditions
-from gangsched.manifests.dumps.facts import dig, key_of, keys_of, text_at
 from gangsched.manifests.dumps.observations import KUEUE_API
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.workloads.keys import key_of, keys_of
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, name_of_key

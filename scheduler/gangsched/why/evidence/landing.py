@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched.host.jobs.owners import belongs_to_node
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.workloads.editing import templates_in
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.explain import NodeExplanation, explain
 from gangsched.why.explain.session import explain_in_session
 from gangsched.why.state.cluster import Cluster

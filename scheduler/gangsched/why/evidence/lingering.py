@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gangsched.documents.errors import printable
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.progress import has_completed_container
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.times import parsed, written
 from gangsched.why.wording import listed

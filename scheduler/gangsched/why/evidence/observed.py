@@ -9,10 +9,12 @@ from functools import cache
 from attrs import evolve
 
 from gangsched.host.jobs.owners import belongs_to_node
-from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid, stands_for_dumped
 from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.groups import VOLCANO_API
+from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.workloads.keys import key_of, workload_key
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause, S

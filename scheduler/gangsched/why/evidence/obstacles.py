@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import workload_key
 from gangsched.manifests.workloads.editing import templates_in
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import discord, too_few_pods
 from gangsched.why.evidence.observed import is_observed, never_created

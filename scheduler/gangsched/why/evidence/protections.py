@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import text_at
 from gangsched.manifests.dumps.losses import DO_NOT_DISRUPT, DO_NOT_EVICT, SAFE_TO_EVICT
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.editing import templates_in
 from gangsched_framework.objects import Pod
 

@@ -6,8 +6,9 @@ import re
 from collections.abc import Iterator, Sequence
 
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
-from gangsched.manifests.dumps.facts import key_of, keys_of, text_at
 from gangsched.manifests.dumps.observations import NO_STATUS
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import key_of, keys_of
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import has_server_uid, keys_of
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.objects.groups import VOLCANO_API
 from gangsched.manifests.reading.marks import KUEUE_QUEUE, missing_for
+from gangsched.manifests.workloads.keys import keys_of
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched_framework.objects import Pod

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.kueue.objects import amount_in
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.wording import amount, listed
 from gangsched_framework.errors import InputError

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.losses import tells_of_action
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.why.happened.removers import sentence
 from gangsched.why.happened.traces import Traces
 from gangsched.why.state.times import parsed

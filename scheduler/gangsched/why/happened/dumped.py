@@ -8,9 +8,9 @@ from functools import cached_property
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.dumps.server import Failure, failure_of
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.why.happened.actions import actions_on
 from gangsched.why.happened.kueue import DELETES, SUSPENDS, KueueEvictions
 from gangsched.why.happened.removers import Removal, removal_of, sentence, suspected

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched.manifests.dumps.common_fields import condition_of
-from gangsched.manifests.dumps.facts import text_at
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.why.happened.removers import Removal, eviction_by_kueue, is_kueues_preemption
 from gangsched.why.happened.traces import Traces
 from gangsched.why.state.times import parsed

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from attrs import evolve, frozen
 
 from gangsched.host.jobs.index import workload_name
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.dumps.losses import DESCHEDULED
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
 from gangsched.why.evidence.protections import how_to_protect, vain_protection
 from gangsched.why.happened.traces import Trace, Traces

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 from attrs import evolve
 
 from gangsched.host.losses.reactions import has_rule
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.why.happened.removers import Removal
 from gangsched.why.happened.traces import Trace, Traces

@@ -12,11 +12,11 @@ from attrs import define, evolve, field
 
 from gangsched.host.jobs.owners import owner_chain
 from gangsched.manifests.dumps.common_fields import controller_of
-from gangsched.manifests.dumps.facts import key_of_manifest, text_at
 from gangsched.manifests.dumps.losses import Event
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.reading.uncreated import expand_apart
-from gangsched.manifests.workloads.keys import kind_name, real_kind
+from gangsched.manifests.workloads.keys import key_of_manifest, kind_name, real_kind
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.state.times import of_engine, parsed

@@ -9,8 +9,9 @@ from collections.abc import Callable
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.reading.holds import Suspension
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.kueue import gates_of_kueue
 from gangsched.why.model import Change, Simulator
 from gangsched.why.remedies.submitting import is_queued, is_submitted_again, restarts_job

@@ -13,8 +13,10 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig, has_server_uid, key_of_manifest, keys_of, text_at
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.server import is_from_server
+from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.workloads.keys import key_of_manifest, keys_of
 from gangsched.why.documents import manifest_of
 from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
 from gangsched.why.remedies.edits import added_tolerations, guarded, json_patch

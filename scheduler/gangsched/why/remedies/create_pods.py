@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gangsched.manifests.dumps.facts import dig, workload_key
+from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.documents import NEW_CLAIM_SIZE, claim_manifest, quantity
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.edits import CONTAINER_RESOURCES

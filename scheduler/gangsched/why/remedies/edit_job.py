@@ -11,9 +11,10 @@ from attrs import evolve
 
 from gangsched.config.scheduler_plugins import COSCHEDULING
 from gangsched.host.jobs.owners import belongs_to_node
-from gangsched.manifests.dumps.facts import has_server_uid, workload_key
+from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.objects.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.reading.marks import missing_for
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.documents import fields_of, quantity
 from gangsched.why.evidence.kueue_flavors import labels_of_kueue
 from gangsched.why.evidence.schedulers import sign_of_scheduler

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.editing import Manifest, put, templates_in
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.why.documents import LOWER_REQUESTS, REMOVE_RULES

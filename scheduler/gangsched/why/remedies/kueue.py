@@ -6,9 +6,9 @@ import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
-from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.why.documents import quantity
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.forecast import never_ends

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Any, Self, cast
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.dumps.facts import key_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS
+from gangsched.manifests.workloads.keys import key_of
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.objects import ClusterObject
 

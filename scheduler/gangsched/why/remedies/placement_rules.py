@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig, items_at
 from gangsched.manifests.objects.selectors import REQUIRED, node_affinity, pod_affinity
+from gangsched.manifests.reading.unchecked import dig, items_at
 from gangsched_framework.pod_spec import (
     NodeSelectorTerm,
     PodAffinityTerm,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.objects.nodes import is_down
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.why.evidence.autoscaler_claims import POOL_LABEL
 from gangsched.why.evidence.autoscaler_groups import NodeGroups
 from gangsched.why.model import Change, Simulator

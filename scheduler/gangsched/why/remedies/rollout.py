@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.dumps.facts import dig, workload_key
+from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.observed import old_pods_of_rollout
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover

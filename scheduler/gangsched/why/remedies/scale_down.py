@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.dumps.facts import workload_key
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.rewriting import workload_edit

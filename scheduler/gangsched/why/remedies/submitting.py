@@ -10,10 +10,11 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig, key_of_manifest, keys_of, workload_key
 from gangsched.manifests.objects.workload_api import KnownWorkloads
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
+from gangsched.manifests.workloads.keys import key_of_manifest, keys_of, workload_key
 from gangsched.why.documents import pod_operations
 from gangsched.why.evidence.kueue import gates_of_kueue
 from gangsched.why.model import Change, WorkloadEdit

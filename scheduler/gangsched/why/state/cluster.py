@@ -12,9 +12,10 @@ from attrs import define, field
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.tasks import is_preemptable
 from gangsched.host.jobs.owners import belongs_to_node, owner_chain
-from gangsched.manifests.dumps.facts import Facts, has_server_uid, keys_of
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.losses import LossRecords
 from gangsched.manifests.dumps.present import newest_time
+from gangsched.manifests.workloads.keys import keys_of
 from gangsched.why.caveats import Caveats
 from gangsched.why.model import Cause, Simulator
 from gangsched.why.state.attempt import Attempt, of_cycle, of_session

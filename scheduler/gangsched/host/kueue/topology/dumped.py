@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping
 from itertools import islice, repeat
 
 from gangsched.host.kueue.workload import Leaf
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched.manifests.reading.context import MAX_PODS
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 
 
 def leaves_of(assignment: object) -> dict[Leaf, int]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.counts import PodCounts, total
 from gangsched.manifests.workloads.editing import Manifest, edit_scheduling
 from gangsched.manifests.workloads.job.failure import on_lost_pod

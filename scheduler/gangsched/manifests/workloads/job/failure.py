@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from attrs import evolve, frozen
 
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.job.pods import INDEX
 from gangsched.manifests.workloads.job.status import (
     FAILED_INDEXES,

@@ -11,8 +11,8 @@ from itertools import filterfalse, islice
 from typing import Any
 
 from gangsched.documents.errors import Step, describe, found, missing, not_one_of
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.group_template import with_template_group
 from gangsched.manifests.workloads.idle_fields import warn_of_job_fields

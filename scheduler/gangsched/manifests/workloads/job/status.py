@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Literal, NamedTuple
 
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.lost_pods import number_at
 
 DEFAULT_BACKOFF_LIMIT = 6

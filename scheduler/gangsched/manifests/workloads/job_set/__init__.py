@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.editing import Manifest, edit_scheduling
 from gangsched.manifests.workloads.job_set.failure import on_lost_pod
 from gangsched.manifests.workloads.job_set.pods import expand_job_set

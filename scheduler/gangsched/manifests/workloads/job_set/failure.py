@@ -5,9 +5,10 @@ The pod's own Job decides first. Only if that Job fails does the JobSet's ``fail
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import dig, items_at, key_of, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.job.failure import Verdict, verdict_of_job
+from gangsched.manifests.workloads.keys import key_of
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction, for_either_signal, list_at, number_at
 
 _ROLE, _JOB_INDEX = "jobset.sigs.k8s.io/replicatedjob-name", "jobset.sigs.k8s.io/job-index"

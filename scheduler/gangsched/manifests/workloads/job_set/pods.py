@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from attrs import evolve, frozen
 
 from gangsched.documents.errors import Step, found, invalid, not_one_of
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw, each, need, texts, unique
 from gangsched.manifests.reading.marks import warn_of_marks
 from gangsched.manifests.reading.names import DNS_LABEL
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.exclusive import exclusive
 from gangsched.manifests.workloads.group_template import warn_of_delegation
 from gangsched.manifests.workloads.job.pods import INDEX, job_pods, with_job_group

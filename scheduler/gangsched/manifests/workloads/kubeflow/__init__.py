@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.counts import PodCounts, total, values_of
 from gangsched.manifests.workloads.editing import Manifest, minimum_in, put
 from gangsched.manifests.workloads.kind import KueueQuota, Role, WorkloadKind

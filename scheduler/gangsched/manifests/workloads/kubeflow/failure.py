@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.job.failure import verdict_of_job
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.leader_worker_set.failure import on_lost_pod
 from gangsched.manifests.workloads.leader_worker_set.pods import expand_leader_worker_set

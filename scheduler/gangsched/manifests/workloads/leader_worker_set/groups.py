@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
 from gangsched.documents.errors import Step, describe, found, invalid
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.scheduling import MIN_COUNT, is_gang, sets_group, with_pod_group
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject, Pod

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.dumps.facts import dig
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.editing import Manifest, put
 from gangsched.manifests.workloads.kind import Role, WorkloadKind
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction

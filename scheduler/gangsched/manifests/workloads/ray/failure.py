@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction, number_at
 from gangsched.manifests.workloads.ray.pods import REPLICA_NAME
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.dumps.facts import dig, text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.lost_pods import RETRIES, LostPod, Reaction, number_at
 
 

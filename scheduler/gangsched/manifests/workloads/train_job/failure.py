@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.manifests.dumps.facts import dig, key_of, text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.job_set import failure as job_set
+from gangsched.manifests.workloads.keys import key_of
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 
 

@@ -7,11 +7,12 @@ from copy import deepcopy
 from typing import Any, NamedTuple
 
 from gangsched.documents.errors import found, invalid, printable
-from gangsched.manifests.dumps.facts import Facts, dig, items_at, text_at
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.objects.hypernodes import read_network_topology
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, texts
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang
 from gangsched.manifests.workloads.job_set.pods import expand_job_set_spec
 from gangsched.manifests.workloads.workload import Workload

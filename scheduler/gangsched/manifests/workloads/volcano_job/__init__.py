@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gangsched.documents.patch import apply_merge_patch
-from gangsched.manifests.dumps.facts import dig, items_at, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.counts import PodCounts, total
 from gangsched.manifests.workloads.editing import Manifest, PodPatch, minimum_in, put
 from gangsched.manifests.workloads.keys import VOLCANO_JOB

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from gangsched.manifests.dumps.facts import items_at, text_at
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.manifests.workloads.lost_pods import RETRIES, LostPod, Reaction, for_either_signal, list_at, number_at
 from gangsched_framework.durations import parse_duration
 from gangsched_framework.policies import TASK_NAME
