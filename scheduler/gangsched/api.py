@@ -26,6 +26,7 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
+from gangsched.host.dropped_keys import dropped_for_plugins
 from gangsched.host.idle_plugins import watch_users_plugins
 from gangsched.host.jobs.job_ends import JobState
 from gangsched.host.loops import EvictionLoop
@@ -45,7 +46,6 @@ from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.manifests.reading.decoder_state import export_context, restore_context
 from gangsched.manifests.workloads.user_kinds import full_name, require_kinds, workload_kinds
-from gangsched.why.input_notes import dropped_for_plugins
 from gangsched_framework.errors import GangschedError, GangschedWarning, is_timedelta, one_of, whole
 from gangsched_framework.objects import EntityKey, Node, Pod
 from gangsched_framework.queue_state import QueueState
@@ -484,7 +484,7 @@ class Engine:
         ``Engine.surprises``.
         """
         unused = [] if self.core.volcano is None else unused_by_sessions(self.registry)
-        dropped = dropped_for_plugins(self, dropped_keys(self.decoder.context.facts))
+        dropped = dropped_for_plugins(self.config, self.registry, dropped_keys(self.decoder.context.facts))
         return [*self.config.warnings, *self.decoder.warnings, *dropped, *unused, *self.surprises]
 
     @property

@@ -13,10 +13,10 @@ from gangsched.cli.options import Words, keep_option, kubeconfig_options, plugin
 from gangsched.cli.output import json_parts
 from gangsched.documents.yaml_writing import as_yaml
 from gangsched.gc_tuning import calm_collector
+from gangsched.host.dropped_keys import dropped_for_plugins
 from gangsched.manifests.dumps.snapshots import unread_warnings
 from gangsched.manifests.objects.nodes import HAMI_SLOTS, has_hami
 from gangsched.notes import print_note
-from gangsched.why.input_notes import dropped_for_plugins
 
 
 @click.command()
@@ -52,7 +52,13 @@ def dump(
     cluster = snapshot(connect(kubeconfig, kube_context), print_note, kinds=kinds, file_filter=file_filter)
     cluster.require_nodes()  # a simulation needs them, so the file would be of little use
     warn(unread_warnings(list(cluster.unread)))
-    warn((*_hami_warning(cluster.items), *file_filter.warnings(), *dropped_for_plugins(engine, file_filter.dropped)))
+    warn(
+        (
+            *_hami_warning(cluster.items),
+            *file_filter.warnings(),
+            *dropped_for_plugins(engine.config, engine.registry, file_filter.dropped),
+        )
+    )
     # Nothing is printed until all is listed. The text is ASCII, so it is the same under every locale.
     document = cluster.document()
     for part in json_parts(document, only_ascii=True) if output == "json" else _yaml_parts(document):

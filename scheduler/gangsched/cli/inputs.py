@@ -8,6 +8,7 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.progress import Progress
+from gangsched.host.dropped_keys import dropped_for_plugins
 from gangsched.manifests import read_files
 from gangsched.manifests.dumps.dropped import dropped_keys
 from gangsched.manifests.dumps.observations import OBSERVED_KINDS
@@ -15,7 +16,6 @@ from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.manifests.reading.sources import Source
 from gangsched.notes import NoteLog, as_warning, print_note
 from gangsched.why.input_notes import (
-    dropped_for_plugins,
     dump_summary,
     unheeded_by_volcano,
     unheeded_groups,
@@ -59,7 +59,7 @@ def apply_files(
         (
             *engine.config.warnings,
             *decoder.warnings,
-            *dropped_for_plugins(engine, dropped_keys(decoder.context.facts)),
+            *dropped_for_plugins(engine.config, engine.registry, dropped_keys(decoder.context.facts)),
             *unheeded_queues(engine, loaded.objects),
             *(unheeded_groups if more_pods else unheeded_by_volcano)(engine, loaded.objects),
         )

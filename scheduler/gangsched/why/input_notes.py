@@ -7,7 +7,6 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from gangsched.config.user_plugins import unused_by_sessions
-from gangsched.documents.columns import listed
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.surprises import KNOWS_NO_TREES
 from gangsched.manifests import Loaded
@@ -52,19 +51,6 @@ def dump_summary(loaded: Loaded) -> str:
     if made := sum(pod.workload is not None and not has_server_uid(pod) for pod in pods):
         text += f", {made:,} of them expanded from templates"
     return f"{text}; skipped {skipped}" if skipped else text
-
-
-def dropped_for_plugins(engine: Simulator, keys: Iterable[str]) -> Iterator[str]:
-    """Warn if the engine runs a user's code, because it may read the ``keys`` that a dump or a recording dropped."""
-    registry, profiles = engine.registry, engine.config.profiles
-    enabled = [name for profile in profiles for name in profile.plugin_names()]
-    enabled += engine.config.volcano.plugins if engine.config.volcano else ()
-    has_users_code = registry.kind_plugins or registry.controller_plugins or any(map(registry.is_third_party, enabled))
-    if has_users_code and (dropped := sorted(set(keys))):
-        yield (
-            f"the dump or recording lacks annotations or fields that your plugin may read: {listed(dropped, most=10)};"
-            " to keep one, pass --keep KEY to dump or record"
-        )
 
 
 def namespace_queues(objects: Iterable[ClusterObject]) -> Iterator[str]:
