@@ -13,6 +13,9 @@ class Extent:
     optional pods and children until ``is_over``. ``turns.Turn`` overrides the methods.
     """
 
+    asks_where_to_end = False
+    """Whether a group may end wherever PlacementFeasible accepts it with nothing remaining, and only there."""
+
     def __init__(self, *, stops_at_minimum: bool) -> None:
         self.stops_at_minimum = stops_at_minimum
 
@@ -30,6 +33,8 @@ class Extent:
 
 
 class _AllMinimumsFirst(Extent):
+    asks_where_to_end = True
+
     def second_pass(self) -> Extent:
         return self
 

@@ -220,34 +220,40 @@ class PodGroupAlgorithm:
     def _fill(self, result: GroupResult, state: PodGroupCycleState) -> None:
         """Place a group's pods beyond its minimum, in the placement that the first pass chose.
 
-        PlacementFeasible does not run for the group again, because it already has its minimum.
+        The group already has its minimum, so PlacementFeasible runs again only if the extent asks where to end.
         """
         snapshot = self.transaction.snapshot
         trace = self.transaction.trace
         previous = snapshot.enter(result.placement or snapshot.placement)
         inside = PlacementCycleState(state)
+        mark = snapshot.mark()
         trace.depth += 1
         if result.info.is_leaf:
             self._fill_leaf(result, inside)
         else:
             self._fill_composite(result, inside)
+        has_grown = result.ok and snapshot.mark() != mark
+        if self._extent.asks_where_to_end and has_grown and not self._may_end(result.info, inside, self._size(result)):
+            # An Error fails the whole walk, so the caller keeps the result of its greedy walk.
+            result.status = error("PlacementFeasible refuses the size at which the group ends")
         trace.depth -= 1
         snapshot.enter(previous)
 
     def _fill_leaf(self, result: GroupResult, state: PlacementCycleState) -> None:
         pods = self._leaves.get(result.info.key, ())
         while len(result.pods) < len(pods) and result.ok:
-            if self._extent.is_over(result.info.key):
+            if self._extent.is_over(result.info.key) and self._may_end(result.info, state, self._size(result)):
                 result.pods += [PodOutcome(info, status=NEXT_TURN) for info in pods[len(result.pods) :]]
             else:
                 self._place_next(result, pods, state)
 
     def _fill_composite(self, result: GroupResult, state: PlacementCycleState) -> None:
         """Fill the children that succeeded in the first pass, and evaluate those that it did not reach."""
-        tried = len(result.children)
-        for at, child in enumerate(result.info.children):
+        group, tried, scheduled = result.info, len(result.children), 0
+        for at, child in enumerate(group.children):
             if at >= tried:
-                result.children.append(self._add_child(result.info, child, PodGroupCycleState(state)))
+                is_over = self._extent.is_over(group.key) and self._may_end(group, state, scheduled)
+                result.children.append(self._add_child(child, PodGroupCycleState(state), is_over=is_over))
             elif result.children[at].ok:
                 self._fill(result.children[at], PodGroupCycleState(state))
             answer = result.children[at]
@@ -255,16 +261,23 @@ class PodGroupAlgorithm:
                 broken = _broken_by(answer, result.info)
                 result.status, result.children = broken.status, broken.children
                 return
+            scheduled += answer.ok
             result.any_scheduled = result.any_scheduled or (answer.ok and answer.any_scheduled)
 
-    def _add_child(self, parent: PodGroupInfo, child: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
+    def _add_child(self, child: PodGroupInfo, state: PodGroupCycleState, *, is_over: bool) -> GroupResult:
         """Evaluate a child that its parent's minimum did not need. One that runs keeps its Success after a turn."""
-        if self._extent.is_over(parent.key) and missing_pods(child, self.transaction.snapshot.forest):
+        if is_over and missing_pods(child, self.transaction.snapshot.forest):
             return GroupResult(child, NEXT_TURN)
         answer = self._evaluate(child, state)
         if answer.ok and self._extent.stops_at_minimum:
             self._fill(answer, state)
         return answer
+
+    def _size(self, result: GroupResult) -> int:
+        """Return how many pods a leaf has, or how many children of a composite group have succeeded."""
+        if result.info.is_leaf:
+            return self.transaction.snapshot.scheduled(result.info.key)
+        return sum(child.ok for child in result.children)
 
     # --- PlacementFeasible --------------------------------------------------------------------------------------------
 
@@ -282,10 +295,17 @@ class PodGroupAlgorithm:
         """Upstream: ``RunPlacementFeasiblePlugins``. The counts are pods for a leaf, and children for a composite."""
         progress = Progress(remaining, scheduled)
         status = self.transaction.framework.run_placement_feasible(state, group, progress) or SUCCESS
+        if self._extent.asks_where_to_end and status.code is _WAIT and self._may_end(group, state, scheduled):
+            status = SUCCESS  # a plugin may wait for the last pod, as GangScheduling does to count each task
         trace = self.transaction.trace
         if trace.on:
             trace.add("feasible", group.key, status.code.value, (remaining, scheduled, group.group.required))
         return status
+
+    def _may_end(self, group: PodGroupInfo, state: PlacementCycleState, scheduled: int) -> bool:
+        """Return whether PlacementFeasible accepts the group at this size, if it tries no further pod or child."""
+        status = self.transaction.framework.run_placement_feasible(state, group, Progress(0, scheduled))
+        return status is None or status.ok
 
 
 def _broken_by(child: GroupResult, group: PodGroupInfo) -> GroupResult:

@@ -136,6 +136,8 @@ class Turn(Extent):
     in this turn. They go on up to their part of the cluster, because other jobs would be packed into that domain.
     """
 
+    asks_where_to_end = True
+
     def __init__(
         self, snapshot: Snapshot, contest: Contest, rows: dict[EntityKey, set[int]], opening: frozenset[EntityKey]
     ) -> None:

@@ -2,13 +2,14 @@
 
 import pytest
 
-from gangsched import Engine, RecordEvent, SetCondition, SetGroupCondition
+from gangsched import Bind, Engine, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.cli.views.cycle_text import cycle_text
 from gangsched.cli.views.run_view import view_run
 from gangsched.engine.model.results import NEXT_TURN
 from gangsched_framework.objects import Queue
-from gangsched_framework.status import Code, unschedulable
+from gangsched_framework.status import Code, unschedulable, wait
 from tests.plugins.queue_sort.elastic import (
+    GPU,
     by_job,
     composite,
     decisions,
@@ -165,6 +166,41 @@ def test_a_job_starts_at_full_size_if_its_minimum_alone_does_not_fit():
     tree = [*composite("a", "a", 2), *gang("a-x", "a", 3, 1), *gang("a-y", "a", 1, 1)]
     engine, _ = first_cycle([node("n0", 8), *QUEUES, *tree, *gang("b", "b", 1, 1)], plugins=[NeedsThreePods])
     assert by_job(engine.bindings, depth=2) == {"a-x": 3, "a-y": 1}
+
+
+class EvenSizes:
+    def placement_feasible(self, state, group, progress):
+        return wait(reason="the size is odd") if progress.scheduled % 2 else None
+
+
+@pytest.mark.parametrize(
+    ("job", "gpus", "first", "second"),
+    [(gang("a", "a", 6, 2), 8, 2, 2), (replicas("a", "a", 6), 16, 4, 4)],
+    ids=["pods", "children"],
+)
+def test_a_turn_ends_only_at_a_size_that_placement_feasible_accepts(job, gpus, first, second):
+    _, reports = play([node("n0", gpus), *QUEUES, *job, *gang("b", "b", 99, 99)], policy="drf", plugins=[EvenSizes])
+    turns = [len(decisions([report], Bind)) for report in reports if report.entity.name == "a"]
+    assert turns[:2] == [first, second]
+
+
+def test_minimums_first_binds_no_size_that_placement_feasible_refuses():
+    tree = [*composite("a", "a", 2), *gang("a-x", "a", 3, 2), *gang("a-y", "a", 2, 2)]
+    engine, _ = play([node("n0", 8), *QUEUES, *tree], policy="drf", plugins=[EvenSizes])
+    assert not engine.bindings
+
+
+def volcano_job(name, **tasks):
+    """Each task needs one of its pods."""
+    template = {"spec": {"containers": [{"name": "c", "image": "x", "resources": {"limits": {GPU: 1}}}]}}
+    parts = [{"name": task, "replicas": pods, "minAvailable": 1, "template": template} for task, pods in tasks.items()]
+    spec = {"queue": name, "schedulerName": "default-scheduler", "minAvailable": len(tasks), "tasks": parts}
+    return {"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "metadata": {"name": name}, "spec": spec}
+
+
+def test_gangs_with_a_minimum_for_each_task_take_turns():
+    engine, _ = play([node("n0", 8), *QUEUES, *(volcano_job(name, work=7, z=1) for name in "ab")], policy="drf")
+    assert by_job(engine.bindings, depth=2) == {"a-work": 3, "a-z": 1, "b-work": 3, "b-z": 1}
 
 
 @pytest.mark.parametrize("taken", [0, 2000])
