@@ -60,7 +60,18 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return f"no running pod has a priority below {priority}"
     if finding.cause == "queue" and not finding.left:
         return "its queue would still refuse it after any evictions"
+    if guarded := _guarded_queues(framework.fair_order, cluster.queue_of(pod), priority):
+        return f"it finds no victims that make room and respect the guarantee of queue {listed(guarded)}"
     return f"it would not fit even without the {counted(lower, 'pod')} of lower priority"
+
+
+def _guarded_queues(order: FairOrder | None, own: str, priority: int) -> list[str]:
+    """Return the other queues whose guarantee protects pods below ``priority`` from a job of the queue ``own``."""
+    if order is None or order.guarantor is None:
+        return []
+    guaranteed = order.guarantor.beyond_guarantees
+    outranked = (each for each in order.accounts.tenants.values() if min(each.running, default=priority) < priority)
+    return sorted({queue for tenant in outranked for queue in guaranteed(tenant.name)} - set(guaranteed(own)))
 
 
 def _with_reclaim(reclaim: ReclaimPlugin, order: FairOrder, queue: str, needed: Iterable[Pod]) -> str:

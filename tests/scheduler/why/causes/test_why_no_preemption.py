@@ -57,6 +57,21 @@ def test_a_kube_profile_names_the_first_reason_against_preemption(manifests, con
     assert sentence("/p", *manifests, config=config) == f"Preemption does not help: {reason}"
 
 
+@pytest.mark.parametrize(
+    ("holder", "reason"),
+    [
+        ("a", "it finds no victims that make room and respect the guarantee of queue a."),
+        ("default", "it would not fit even without the 1 pod of lower priority."),
+    ],
+)
+def test_a_guarantee_that_protects_the_pods_of_lower_priority_is_named(holder, reason):
+    low = old("low", 4, meta=in_queue(holder))
+    high = old("high", 4, 0 if holder == "a" else 9, meta=in_queue("a"))
+    manifests = [queue("a", guarantee={"resource": {GPU: 4}}), low, high, pod("p", 6, priority=5)]
+    without_limit = {**FAIR["profiles"][0]["plugins"], "preFilter": {"disabled": [{"name": "Proportion"}]}}
+    assert sentence("/p", *manifests, config=profile(plugins=without_limit)) == f"Preemption does not help: {reason}"
+
+
 def test_a_job_is_judged_although_another_one_has_preempted():
     assert sentence("/p", old(), pod("high", priority=9), pod("p")) == (
         "Preemption does not help: no running pod has a priority below 0."
