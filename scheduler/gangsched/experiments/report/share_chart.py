@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -13,7 +15,7 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from gangsched.experiments.judging.sizes import size_unit
-from gangsched.experiments.report.charts import Chart, Floats, short, span_means, time_unit
+from gangsched.experiments.report.charts import Chart, Floats, end_of, short, span_means, time_unit
 from gangsched.experiments.run import Run
 from gangsched.replay.results.tables import Row
 from gangsched_framework.errors import on_one_line
@@ -61,8 +63,7 @@ def sizes_of_queues(runs: Sequence[Run]) -> tuple[str, Counter[str]]:
 
 
 def _shares_of(run: Run, queues: Sequence[str], resource: str, edges: Floats) -> dict[str, Share]:
-    times = sorted({row["time"] for row in run.shares})
-    following = dict(zip(times, [*times[1:], run.end], strict=False))
+    ends = _ends_of_samples(run)
     samples: dict[str, list[Row]] = {}
     for row in run.shares:
         if row["resource"] == resource:
@@ -70,7 +71,7 @@ def _shares_of(run: Run, queues: Sequence[str], resource: str, edges: Floats) ->
 
     def share(rows: Sequence[Row]) -> Share:
         def means(amounts: Sequence[float]) -> Floats:
-            spans = [(row["time"], following[row["time"]], amount) for row, amount in zip(rows, amounts, strict=True)]
+            spans = [(row["time"], ends[row["time"]], amount) for row, amount in zip(rows, amounts, strict=True)]
             return span_means(spans, edges)
 
         # The excess is taken before the mean, in which a shortfall at another time would cancel it.
@@ -78,6 +79,26 @@ def _shares_of(run: Run, queues: Sequence[str], resource: str, edges: Floats) ->
         return Share(means([row["allocated"] for row in rows]), means([row["deserved"] for row in rows]), means(excess))
 
     return {queue: share(samples[queue]) for queue in queues if queue in samples}
+
+
+def _ends_of_samples(run: Run) -> dict[float, float]:
+    """Return, by its time, until when each sample of the shares holds.
+
+    That is the next sample, unless the last pod leaves before. The table has no row for an empty cluster.
+    """
+    starts, ends = list[float](), list[float]()  # of the periods in which any pod exists
+    for start, end in sorted((pod["created"], end_of(pod, run)) for pod in run.pods):
+        if ends and start <= ends[-1]:
+            ends[-1] = max(ends[-1], end)
+        else:
+            starts.append(start)
+            ends.append(end)
+    result = {}
+    for time, following in pairwise([*sorted({row["time"] for row in run.shares}), run.end]):
+        period = bisect_right(starts, time) - 1
+        has_pods = period >= 0 and time < ends[period]
+        result[time] = min(following, ends[period]) if has_pods else following
+    return result
 
 
 def queue_shares(shares: Shares, titles: Mapping[int, str]) -> Figure:

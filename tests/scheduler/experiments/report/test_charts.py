@@ -202,6 +202,13 @@ def test_each_queue_has_a_panel_in_each_run_with_what_it_held_what_it_deserved_a
     assert (alone.get_xlim(), alone.get_ylim()) == ((0, 10), pytest.approx((0, 8.4)))  # the scale of the other run
 
 
+def test_a_queue_holds_nothing_while_the_cluster_is_empty():
+    jobs = [dict(submit=0, duration=10, gpus=8, queue="a"), dict(submit=100, duration=20, gpus=4, queue="b")]
+    runs = compare(jobs, "1x8gpu", policy="fifo", quiet=True).runs
+    (shares,) = Shares.of(runs, ["a", "b"], GPU, 0, POINTS).of_runs  # so an interval is one second
+    assert [(share.held.sum(), share.deserved.sum()) for share in shares.values()] == [(80, 80), (80, 80)]
+
+
 def test_a_shortfall_does_not_cancel_an_excess_in_the_same_interval():
     own = run("r", shares=[share(0, "a", 8, 4), share(1, "a", 0, 4)], end=2)
     first = [means[0] for means in Shares.of([own], ["a"], GPU, 0, 2 * POINTS).of_runs[0]["a"]]
