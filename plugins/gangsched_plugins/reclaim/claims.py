@@ -39,10 +39,10 @@ class Shares:
         return self._entitlements[tenant]
 
     @cached_property
-    def holders(self) -> list[tuple[str, float]]:
+    def holders(self) -> dict[str, float]:
         """The tenants that have placed pods and a Queue, each with its share."""
         names = (name for name, account in self._accounts.tenants.items() if any(account.allocated))
-        return [(name, _share_after(path[0], ())) for name in names if (path := self.entitlements(name))]
+        return {name: _share_of(path[0]) for name in names if (path := self.entitlements(name))}
 
     def claim(self, tenant: str, wanted: Vector, promised: Vector = (), *, is_least: bool = False) -> Claim | None:
         """Return the tenant's claim to ``wanted``, or None if it would exceed its share or no queue can give.
@@ -72,7 +72,7 @@ class Claim(ABC):
         """Each giver, with its entitlement and those of the parents that it does not share with the reclaimer."""
         shared = {each.queue.name for each in self._path}
         givers = {}
-        for tenant, share in self._shares.holders:
+        for tenant, share in self._shares.holders.items():
             if share <= self._bar:
                 continue
             losing = [each for each in self._shares.entitlements(tenant) if each.queue.name not in shared]
@@ -90,10 +90,6 @@ class Claim(ABC):
             if not (self._keeps_share(each, lost) and self._keeps_guarantee(each, lost)):
                 return None
         return more
-
-    def share_left(self, giver: str, losses: Losses) -> float:
-        """Return the giver's share after these losses."""
-        return _share_after(self.givers[giver][0], losses.get(giver, ()))
 
     def most_to_lose(self, giver: str) -> dict[str, float]:
         """Return an upper bound of the giver's loss, by resource.
@@ -206,10 +202,10 @@ def _rows(entitlement: Entitlement, lost: Vector) -> Iterator[tuple[int, float, 
         yield at, held, amount, loss
 
 
-def _share_after(entitlement: Entitlement, lost: Vector) -> float:
+def _share_of(entitlement: Entitlement) -> float:
     """The largest ratio of held to entitled. It is infinite for a resource that the queue is not entitled to."""
-    rows = zip_longest(entitlement.held, entitlement.amounts, lost, fillvalue=0)
-    return max([(held - loss) / amount if amount else inf for held, amount, loss in rows if held > loss], default=0)
+    rows = zip_longest(entitlement.held, entitlement.amounts, fillvalue=0)
+    return max([held / amount if amount else inf for held, amount in rows if held], default=0)
 
 
 def _dominant_share(held: Sequence[float], amounts: Sequence[float]) -> float:

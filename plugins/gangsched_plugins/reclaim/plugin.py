@@ -136,10 +136,11 @@ class Reclaim:
             if not self.may_find_room(shape, tenant, least):
                 return _NO_ROOM
 
-        claim_to = partial(self._answers().shares.claim, tenant, promised=self._promised_to_others(job))
+        shares = self._answers().shares
+        claim_to = partial(shares.claim, tenant, promised=self._promised_to_others(job))
         with without(self._handle, self._terminating()):
             candidates = Candidates(self._handle, claim, self._allowances)
-            found = Search(self._handle, reclaimer, candidates, claim_to).run()
+            found = Search(self._handle, reclaimer, candidates, shares.holders, claim_to).run()
         if found is None:
             return _NO_ROOM
         victims = tuple(each.pod for each in found.victims.pods)

@@ -58,11 +58,15 @@ class Found:
 
 @define(eq=False)
 class Search:
-    """One attempt for one job. ``claim_to`` returns its queue's claim to a request, if it has one."""
+    """One attempt for one job.
+
+    ``shares`` has each tenant's share. ``claim_to`` returns the claim of the job's queue to a request, if it has one.
+    """
 
     handle: Handle
     reclaimer: Reclaimer
     candidates: Candidates
+    shares: Mapping[str, float]
     claim_to: Callable[[Vector], Claim | None]
     _plans: list[tuple[Plan, Claim]] = field(init=False, factory=list)
     _nodes: Nodes = field(init=False)
@@ -168,7 +172,8 @@ class Search:
             return ()
         priority = max(each.job.priority for each in new)
         size = size_of(total_of(each.request for each in new), self.handle.accounts.total)
-        return after.broken > before.broken, priority, self._lost_work(new), -after.lowest_share, size
+        share = min(self.shares[each.job.tenant.name] for each in new)
+        return after.broken > before.broken, priority, self._lost_work(new), -share, size
 
     def _largest_first(self, before: Victims, after: Victims) -> tuple[float, ...]:
         """A ``Cost``: large victims, and then the least harm."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from functools import reduce
-from math import inf
 
 from attrs import field, frozen
 
@@ -52,7 +51,6 @@ class Victims:
         losses: What their queues lose.
         disruptions: How many of them each disruption budget covers.
         broken: How many jobs lose all their pods.
-        lowest_share: The lowest share that one of their queues is left with.
     """
 
     chosen: tuple[Running, ...] = ()
@@ -62,7 +60,6 @@ class Victims:
     losses: Losses = field(factory=dict)
     disruptions: Mapping[str, int] = field(factory=dict)
     broken: int = 0
-    lowest_share: float = inf
 
 
 NO_VICTIMS = Victims()
@@ -118,8 +115,7 @@ class Candidates:
 
     def _add(self, victims: Victims, running: Running, claim: Claim) -> Victims | None:
         going, breaks_job = self._going_with(running, victims.gone)
-        tenant = running.job.tenant.name
-        losses = claim.with_loss(victims.losses, tenant, total_of(each.request for each in going))
+        losses = claim.with_loss(victims.losses, running.job.tenant.name, total_of(each.request for each in going))
         if losses is None or any(each.is_spared for each in going):
             return None
         disruptions = victims.disruptions
@@ -138,7 +134,6 @@ class Candidates:
             losses=losses,
             disruptions=disruptions,
             broken=victims.broken + breaks_job,
-            lowest_share=min(victims.lowest_share, claim.share_left(tenant, losses)),
         )
 
     def add_all(self, victims: Victims, pods: Iterable[Running], claim: Claim, *, may_break: bool) -> Victims:
