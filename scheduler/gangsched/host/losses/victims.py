@@ -28,6 +28,7 @@ from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED, Ending
 from gangsched.manifests.workloads.lost_pods import RETRIES, SIGTERM_EXIT, Reaction
 from gangsched_framework.durations import DURATION
 from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.job_times import ends_with
 from gangsched_framework.objects import EntityKey, Group, Pod, PodStatus
 from gangsched_framework.saved_state import State
 
@@ -317,17 +318,9 @@ class Victims:
         A job that runs as a whole ends below its minimum, or it would hold its nodes for ever. In any other job that
         fails, the remaining pods run on.
         """
-        forest, root_key = self._jobs.core.world.forest, timed_root or self._jobs.root_of(victim)
-        root = None if root_key is None else forest.group(root_key)
-
-        def count(leaf: Group) -> int:
-            member = self._records.member(leaf.key)
-            return len(forest.pods(leaf.key)) + (0 if member is None else len(member.succeeded))
-
-        is_short = root is not None and not (
-            has_minimum(root, forest.child_groups, count, partial(finished_children, self._records))
-            and meets_needs(root, forest.pods(root.key).values())
-        )
+        root_key = timed_root or self._jobs.root_of(victim)
+        root = None if root_key is None else self._jobs.core.world.forest.group(root_key)
+        is_short = root is not None and not self._can_go_on(root, runs_as_a_whole=timed_root is not None)
         if timed_root is None:
             is_alone = victim.group_key is None and victim.workload is None
             leaves_work_undone = DURATION in victim.annotations
@@ -337,6 +330,23 @@ class Victims:
         if not is_short:
             return Outcome(lost=[victim])
         return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[timed_root])
+
+    def _can_go_on(self, root: Group, *, runs_as_a_whole: bool) -> bool:
+        """Whether a pod is left to do the job's work, and the job's pods still make up its minimum.
+
+        Pods that have succeeded count towards the minimum, but do no more of the work.
+        """
+        forest = self._jobs.core.world.forest
+        left = (pod for leaf in (root.key, *forest.leaves_below(root.key)) for pod in forest.pods(leaf).values())
+        if not any(not runs_as_a_whole or ends_with(pod, root) for pod in left):
+            return False
+
+        def count(leaf: Group) -> int:
+            member = self._records.member(leaf.key)
+            return len(forest.pods(leaf.key)) + (0 if member is None else len(member.succeeded))
+
+        has_enough = has_minimum(root, forest.child_groups, count, partial(finished_children, self._records))
+        return has_enough and meets_needs(root, forest.pods(root.key).values())
 
     def _failure(self, victim: Pod, key: str, reaction: Reaction, cause: str) -> Outcome:
         pods, had_failed = self._pods_of(victim, key), key in self.effects.failed

@@ -98,3 +98,12 @@ def test_a_fork_knows_which_children_have_failed():
     record = record_of_root(engine)
     at(engine, 30)
     assert (record.time_of("failed"), ROOT in engine.cluster.groups) == (30 * SECOND, False)
+
+
+@pytest.mark.parametrize("others", [(), (pod("own-timer", "0", "g", "60s"),)])
+def test_a_tree_that_runs_as_a_whole_fails_with_the_last_pod_that_does_its_work(others):
+    root = composite("r", 1)
+    root["metadata"] |= lasting(100)
+    leaves = group("g", 1, "r"), group("h", 1, "r"), pod("done", "1", "g", "1s"), pod("q", "1", "h"), *others
+    later = [{"t": 30, "add": pod("urgent", "4", priority=9)}]
+    assert tree_after(root, *leaves, later=later, evicted="lost") == ("failed", 30, 1)
