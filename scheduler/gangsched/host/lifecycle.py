@@ -420,7 +420,10 @@ class Lifecycle:
         self._carry_out(outcome)
 
     def _carry_out(self, outcome: Outcome) -> None:
-        failed_trees = self.records.fail(outcome.lost, outcome.reason, outcome.ended_roots) if outcome.ends_job else ()
+        failed_trees: Sequence[EntityKey] = ()
+        if outcome.ends_job:
+            failed_trees = self.records.fail(outcome.lost, outcome.reason, outcome.ended_roots)
+            outcome = self._with_rest_of_failed_trees(outcome)
         for pod in (*outcome.replaced, *outcome.lost):
             self._remove(pod)
         self.clock.settle()
@@ -442,6 +445,18 @@ class Lifecycle:
             self.observers.call(Observer.failed, outcome.lost)
         for root in (*outcome.ended_roots, *(failed_trees if outcome.ended_roots else ())):
             self._remove_groups(root)
+
+    def _with_rest_of_failed_trees(self, outcome: Outcome) -> Outcome:
+        """Add the other pods of each failed tree that runs as a whole. They would hold their nodes for ever."""
+        lost, roots = {pod.key: pod for pod in outcome.lost}, list(outcome.ended_roots)
+        for job in dict.fromkeys(map(self.records.of_pod, outcome.lost)):
+            if job is None or job.time_of("failed") is None:
+                continue
+            if job.root.children and self.clock.runs_as_a_whole(job.root.key):
+                for pod in self.jobs.by_job().pods(str(job.root.key)):
+                    lost.setdefault(pod.key, pod)
+                roots.append(job.root.key)
+        return evolve(outcome, lost=list(lost.values()), ended_roots=roots)
 
     def replacement(self, old: Pod) -> Pod:
         """The pending pod that replaces ``old``. It has its workload's current template. Changes nothing."""

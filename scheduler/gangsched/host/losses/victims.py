@@ -337,7 +337,7 @@ class Victims:
         Pods that have succeeded count towards the minimum, but do no more of the work.
         """
         forest = self._jobs.core.world.forest
-        left = (pod for leaf in (root.key, *forest.leaves_below(root.key)) for pod in forest.pods(leaf).values())
+        left = (pod for leaf in forest.leaves_below(root.key) for pod in forest.pods(leaf).values())
         if not any(not runs_as_a_whole or ends_with(pod, root) for pod in left):
             return False
 

@@ -228,6 +228,9 @@ class Clock:
         work = self._work_of.get(key)
         return None if work is None else work.root
 
+    def runs_as_a_whole(self, root: EntityKey) -> bool:
+        return root in self._works
+
     def as_resumed(self, pod: Pod) -> Pod:
         """The pod as the scheduler should see it.
 

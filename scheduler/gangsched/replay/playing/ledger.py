@@ -443,6 +443,8 @@ class Ledger:
         tree = self.job_of(gang) if gang is not None and gang.group.parent_name else None
         if tree is None or tree.time_of("failed") is not None:
             self._count_failure(self._job_of(records[0]) if tree is None else tree)
+            if tree is not None:  # one of its Jobs may yet reach its deadline
+                self._failed.update(map(self._job_of, records))
         for record in records:
             record.failed = True
             if record.gang is not None:

@@ -107,3 +107,15 @@ def test_a_tree_that_runs_as_a_whole_fails_with_the_last_pod_that_does_its_work(
     leaves = group("g", 1, "r"), group("h", 1, "r"), pod("done", "1", "g", "1s"), pod("q", "1", "h"), *others
     later = [{"t": 30, "add": pod("urgent", "4", priority=9)}]
     assert tree_after(root, *leaves, later=later, evicted="lost") == ("failed", 30, 1)
+
+
+@pytest.mark.parametrize("deadline", [30, 900], ids=["deadline", "lost victim"])
+def test_a_failed_tree_that_runs_as_a_whole_frees_the_nodes_of_its_other_jobs(deadline):
+    root = composite("r", 2)
+    root["metadata"] |= lasting(100)
+    objects = node("n", "2"), workload(1), root, child_job("ok", "r"), failing("a", deadline)
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": list(objects)}]
+    events += [{"t": 35, "add": pod("urgent", "1", "", "1s", priority=9)}, {"t": 40, "add": pod("next", "2", "", "5s")}]
+    run = replay_trace(events, quiet=True, evicted="lost")
+    ends = {each["name"]: (each["outcome"], each["ended"]) for each in run.whole_jobs}
+    assert (ends["r"], ends["next"], run.summary["failed"]) == (("failed", min(deadline, 35)), ("succeeded", 45), 1)
