@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import accumulate
+
+from attrs import define
 
 from gangsched.documents.errors import invalid
 from gangsched.host.jobs.owners import belongs_to_node
@@ -19,7 +22,8 @@ from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.history.owners import is_service, is_service_owner
 from gangsched.traces.lists.varied_list import NAMES_A_GROUP, texts_in
 from gangsched.traces.native.deletions import group_above
-from gangsched_framework.objects import Pod
+from gangsched_framework.durations import DURATION, FOREVER, duration_of, parse_duration
+from gangsched_framework.objects import Group, Pod
 
 _GROUPS = ("PodGroup", "CompositePodGroup")
 
@@ -57,50 +61,87 @@ def _is_of_cluster(event: TraceEvent, kinds: WorkloadKinds) -> bool:
     return kind in NODE_OWNERS or (event.time == 0 and (kind == Deployment.kind or is_service_owner(kinds, kind)))
 
 
-def _unclear_member(events: Sequence[TraceEvent]) -> tuple[TraceEvent, Identity] | None:
-    """Find a member that comes shortly before its group is added again, and return it with the group's name.
+@define
+class _Added:
+    """An object or workload that the trace has added. It lasts at least ``until`` then, however it is scheduled."""
 
-    The earlier group has ended by itself, at a time that only a replay shows, so either group may be meant.
+    event: TraceEvent
+    until: int
+    is_deleted: bool = False
+
+
+def _unclear_member(events: Sequence[TraceEvent]) -> tuple[TraceEvent, Identity] | None:
+    """Find a member that comes before its group is added again, and may mean either group. Return it with that name.
+
+    The earlier group has ended by itself, at a time that only a replay shows.
     """
-    added_at: dict[Identity, int] = {}  # of the objects that the trace has not deleted
-    members: defaultdict[Identity, list[tuple[TraceEvent, bool]]] = defaultdict(list)  # and whether each is added again
+    latest: dict[Identity, _Added] = {}  # without those that the trace has deleted
+    members: defaultdict[Identity, list[_Added]] = defaultdict(list)
     for event in events:
         identity, now = event.identity, event.time
+        before = latest.get(identity)
         if event.verb == "delete":
             for name in (identity, *(event.dependents or ())):
-                added_at.pop(name, None)
                 members.pop(name, None)
-        if event.verb != "add":
-            continue
-        before = added_at.get(identity, now)
-        added_at[identity] = now
-        if before < now and identity in members:
-            earlier = [each for each in members[identity] if each[0].time < now]
-            members[identity] = members[identity][len(earlier) :]  # those of this instant mean the new group
-            if (member := _first_of_next_job(earlier, before, now)) is not None:
-                return member, identity
-        for group in _references(event):
-            if group.kind in _GROUPS:
-                members[group].append((event, before < now))
+                if (deleted := latest.pop(name, None)) is not None:
+                    deleted.until, deleted.is_deleted = now, True
+        elif event.verb == "update" and before is not None:
+            before.until = max(before.until, now)
+        elif event.verb == "add":
+            added = latest[identity] = _Added(event, now + _shortest_duration(event))
+            if before is not None and before.event.time < now and identity in members:
+                if (member := _first_of_next_job(before, now, members)) is not None:
+                    return member, identity
+                members[identity] = [each for each in members[identity] if each.event.time == now]
+            for group in _references(event):
+                if group.kind in _GROUPS:
+                    members[group].append(added)
     return None
 
 
-def _first_of_next_job(members: Sequence[tuple[TraceEvent, bool]], added: int, added_again: int) -> TraceEvent | None:
-    """Return a member that reuses the name of another, or that comes just before the next group while another does not.
+def _first_of_next_job(group: _Added, added_again: int, members: Mapping[Identity, list[_Added]]) -> TraceEvent | None:
+    """Return a member that comes when ``group`` may have ended, and looks like a part of the next job.
 
-    A late member may as well scale the earlier job. So it must be in the last tenth of the time between the groups, or
-    in the second half if the earlier job too began with a member.
+    It may as well scale a job that has had to wait. So it must reuse the name of a member, or be nearer to the next
+    group than to the earliest end of this one.
     """
-    if not members:
-        return None
-    first = members[0][0].time
-    near = added_again - (added_again - added) // (2 if first < added else 10)
+    required = group.event.obj.required if isinstance(group.event.obj, Group) else 1
+    earliest_end = group.until
     names: set[Identity] = set()
-    for member, is_added_again in members:
-        if first <= near < member.time or (is_added_again and member.identity in names):
-            return member
-        names.add(member.identity)
+    for member in members[group.event.identity]:
+        event = member.event
+        if event.time == added_again:  # those of this instant mean the new group
+            break
+        may_have_ended = required <= 0 and earliest_end < event.time
+        is_nearer_to_next = added_again - event.time < event.time - earliest_end
+        if may_have_ended and not member.is_deleted and (is_nearer_to_next or event.identity in names):
+            return event
+        required = 0 if event.manifest is not None else required - 1  # a workload may bring all the pods
+        earliest_end = max(earliest_end, _lasts_until(member, members))
+        if not member.is_deleted:
+            names.add(event.identity)
     return None
+
+
+def _lasts_until(member: _Added, members: Mapping[Identity, list[_Added]]) -> int:
+    """Return the earliest time at which the member and all below it have ended."""
+    found, seen = [member], set()
+    for each in found:
+        if each.event.identity not in seen:  # the parents may form a cycle
+            seen.add(each.event.identity)
+            found += members.get(each.event.identity, ())
+    return max(each.until for each in found)
+
+
+def _shortest_duration(event: TraceEvent) -> int:
+    """Return the duration of the event's object, or the shortest in its manifest. Without one, return 0."""
+    durations = [duration_of(event.obj)] if isinstance(event.obj, Pod | Group) else []
+    if event.manifest is not None:
+        for key, text in texts_in(event.manifest.content):
+            if key == DURATION:
+                with suppress(ValueError):  # the replay reports it
+                    durations.append(parse_duration(text))
+    return min((each for each in durations if each != FOREVER), default=0)
 
 
 class _Links:
