@@ -131,7 +131,10 @@ class Notation:
         """Bytes. A small number without a unit may be MB or GB, so it is refused."""
         value = self._scaled(text, MEMORY_UNITS, unit or 1, 2**60)
         if unit is None and 0 < value < 2**24 and text[-1].isdigit():
-            raise ValueError("it has no unit; write 16Gi, or call the column memory_gib or memory_mib")
+            raise ValueError(
+                "it has no unit; write 16Gi, call the column memory_gib or memory_mib, or name it in --columns with "
+                ":gib or :mib after it"
+            )
         return ceil(value)
 
     def duration(self, text: str, unit: int | None) -> int:

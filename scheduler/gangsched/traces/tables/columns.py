@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -50,13 +51,14 @@ _SOUNDS_LIKE = {
     # The singular alone, as in ``worker``, is an id. Fugaku's trace counts nodes in nnumr and nnuma.
     "pods": f"{_MEMBER}(e?s($|req|alloc|use|need|total|per|min|max)|s?(num|count|cnt))"
     f"|(^n|^n[bor]|num|numof|numberof|count){_MEMBER}|^nnum"
-    "|(^|gang|world|group|job)(size|width)$|^count$|parallelism",
+    "|(^|gang|world|group|job)(size|width)$|^count$|parallelism|^scalefactor$",
     "gpus": "gpu|gres(?!s)|accelerator",
     "cpu": "cpu|(?<!s)core|processor|procs|slots",
     "memory": "mem(?!ber)",
 }
 _NO_REQUEST = re.compile(
     "util|usage|avg|peak|percent|type|model|time|hour|second|power|energy|gpumem|freq|ids?$|index|array|per(cpu|gpu|core)"
+    "|temp|cost|price|error|fail|loader"
 )
 _PER_POD = re.compile(f"per{_MEMBER}")
 _SETTINGS = {"dates": ("dmy", "mdy", "ymd"), "decimal": ("point", "comma")}
@@ -218,6 +220,11 @@ def likely_columns(names: Sequence[str], fields: Iterable[str]) -> dict[str, str
     return likely
 
 
+def as_option(items: Mapping[str, str]) -> str:
+    """Return the value of ``--columns`` for a shell. A name loses its commas, which would split it."""
+    return shlex.quote(printable(",".join(f"{field}={name.replace(',', '')}" for field, name in items.items())))
+
+
 def sounds_like(name: str, field: str) -> bool:
     """Whether a column's name suggests that it holds this field."""
     if field in ("pods", *RESOURCES) and _NO_REQUEST.search(normal(name)):
@@ -282,9 +289,8 @@ def _require_fields(columns: Mapping[str, Column], header: Sequence[str]) -> Non
             hints = likely_columns(unread, RESOURCES) or {"gpus": "NAME"}
         else:
             hints = dict.fromkeys(lacking, "NAME") | likely_columns(unread, lacking)
-        option = ",".join(f"{field}={name}" for field, name in hints.items())
         raise invalid(
             f"the table has no {' and no '.join(lacking.values())}, which a replay needs; "
             f"its columns are {', '.join(filter(None, header))}; "
-            f"if they are there under another name, add --columns {option}"
+            f"if they are there under another name, add --columns {as_option(hints)}"
         )

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from statistics import median_low
 
 from gangsched.documents.columns import counted
-from gangsched.documents.errors import printable
-from gangsched.traces.tables.columns import RESOURCES, Column, likely_columns, sounds_like
+from gangsched.traces.tables.columns import RESOURCES, Column, as_option, likely_columns, sounds_like
 from gangsched.traces.tables.jobs import PARTITION_LIMIT, UNLIMITED, Job
 from gangsched.traces.times import DAY, SECOND
 
@@ -126,13 +124,13 @@ class UnreadSizes:
             if any(0 < job.size.gpus < _amount(job.extra[self._unread[pods]]) for job in self._jobs):
                 items |= per_pod  # fewer GPUs than pods cannot be those of the whole job
             elif per_pod:
-                alternative = f" (if the amounts are for each pod, name them as {_as_option(per_pod)})"
+                alternative = f" (if the amounts are for each pod, name them as {as_option(per_pod)})"
         meanings = (
             f"{name} may be the {_IN_WORDS[field.removesuffix('_per_pod')]}" for field, name in self._likely.items()
         )
         yield (
             f"the replay does not read all of a job's size: {', and '.join(meanings)}; if so, add --columns "
-            f"{_as_option(items)}{alternative}, or else --columns {_as_option(dict.fromkeys(self._likely, ''))}"
+            f"{as_option(items)}{alternative}, or else --columns {as_option(dict.fromkeys(self._likely, ''))}"
         )
 
 
@@ -140,10 +138,6 @@ def _amount(cell: str) -> float:
     """The number in a cell such as ``8.0``, ``16Gi`` or ``gpu:a100:2``, or 0 if it holds none."""
     match = _AMOUNT.fullmatch(cell)
     return float(match[1].replace(",", ".")) if match else 0
-
-
-def _as_option(items: Mapping[str, str]) -> str:
-    return shlex.quote(printable(",".join(f"{field}={name}" for field, name in items.items())))
 
 
 def about_empty_requests(jobs: Sequence[Job]) -> Iterator[str]:

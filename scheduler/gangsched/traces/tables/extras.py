@@ -9,7 +9,7 @@ from sys import intern
 
 from gangsched.notes import Note, as_warning
 from gangsched.traces.tables.cells import is_missing
-from gangsched.traces.tables.columns import counts_nodes, meaning_of, normal
+from gangsched.traces.tables.columns import RESOURCES, counts_nodes, meaning_of, normal, sounds_like
 from gangsched.traces.tables.jobs import Job
 
 NOT_MODELLED = "not_modelled"
@@ -67,7 +67,7 @@ class Extras:
             for at, name in enumerate(self.names)
             if name not in read
             and name not in readable
-            and meaning_of(name)[0] not in switched_off
+            and not _is_switched_off(name, switched_off)
             and _matters(name, (job.extra[at] for job in jobs))
         ]
         if relevant:
@@ -79,6 +79,12 @@ class Extras:
 
 def _interned(*cells: str) -> tuple[str, ...]:
     return tuple(map(intern, cells))
+
+
+def _is_switched_off(name: str, switched_off: Collection[str]) -> bool:
+    """Whether the user has switched off the field that the column stands for or sounds like."""
+    sizes = {field.removesuffix("_per_pod") for field in switched_off} & {"pods", *RESOURCES}
+    return meaning_of(name)[0] in switched_off or any(sounds_like(name, field) for field in sizes)
 
 
 def _matters(name: str, cells: Iterator[str]) -> bool:

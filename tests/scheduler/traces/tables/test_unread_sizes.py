@@ -38,6 +38,8 @@ def options_in(warning):
             16,
             16,
         ),
+        ({"gpus": 8, "scale_factor": 4}, "pods=scale_factor", 4, 8),
+        ({"gpus": 8, "workers, total": 4}, "pods=workers total", 4, 8),
         ({"gpus": 8, "nodes_req": 2}, "nodes=nodes_req", 2, 8),
         ({"cpu": 6, "gpu_demand": 8}, "gpus=gpu_demand", 1, 8),
         ({"cpu": 6, "GPUs wanted": 2, "gpu_util": 90}, "gpus=GPUs wanted", 1, 2),
@@ -51,7 +53,21 @@ def test_the_warning_prints_the_option_that_reads_the_column_and_the_one_that_si
     assert reads == option
     result, warnings = replay(cells, reads)
     assert (len(result.pods), result.jobs[0]["gpus"], warnings) == (pods, gpus, [])
-    assert not any("--columns" in each for each in replay(cells, silences)[1])
+    assert replay(cells, silences)[1] == []
+
+
+def test_a_refusal_prints_its_option_for_a_shell():
+    cells = {"GPU demand": 2, "CPUs, wanted": 4}
+    with pytest.raises(InputError) as refusal:
+        replay(cells)
+    assert replay(cells, *options_in(str(refusal.value)))[0].jobs[0]["gpus"] == 2
+
+
+def test_memory_without_a_unit_is_told_how_the_option_gives_one():
+    cells = {"gpus": 1, "mem_req": 2000}
+    with pytest.raises(InputError, match="in --columns with :gib or :mib after it"):
+        replay(cells, "memory=mem_req")
+    assert replay(cells, "memory=mem_req:mib")[1] == []
 
 
 @pytest.mark.parametrize(
@@ -61,6 +77,7 @@ def test_the_warning_prints_the_option_that_reads_the_column_and_the_one_that_si
         {"instances": "p4d.24xlarge"},
         {"worker": 7, "node_id": 5, "task_status": 3, "batch_size": 64, "num_instructions": 9},
         {"cpu_usage": 80, "gpu_mem": 40, "cpu_time": 9, "avg_mem": 3},
+        {"dataloader_workers": 4, "cpu_temp": 60, "cpu_cost": 3, "mem_errors": 2},
         {"pods": 2, "world_size": 8},
     ],
 )
