@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import math
+import operator
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from functools import cmp_to_key
 from numbers import Real
 from typing import Any
 
@@ -61,6 +63,24 @@ _ANSWERS: dict[str, Answer] = {
     "best_node": ("None or one of the scored nodes", lambda answer, scores: answer is None or answer in scores),
 }
 
+_COMPARISON = type(cmp_to_key(operator.sub))
+"""The type of the sort keys that call a plugin's function each time that they are compared."""
+
+
+class _GuardedKey:
+    """A sort key that runs a plugin's code when it is compared, and so is compared through the guard."""
+
+    __slots__ = ("_compare", "_key")
+
+    def __init__(self, key: Any, compare: Callable[..., Any]) -> None:
+        self._key, self._compare = key, compare
+
+    def __eq__(self, other: Any) -> Any:
+        return self._compare(operator.eq, self._key, other._key)
+
+    def __lt__(self, other: _GuardedKey) -> Any:
+        return self._compare(operator.lt, self._key, other._key)
+
 
 class SessionGuard:
     """Calls one plugin through the ``Guard`` and ``SideEffects`` that serve kube plugins too."""
@@ -80,16 +100,41 @@ class SessionGuard:
 
     def wrap(self, family: str, function: Callable[..., Any]) -> Callable[..., Any]:
         """Return a guarded version of a callback or a method. It raises PluginError, and nothing else."""
+        if family not in _ANSWERS:
+            return self._contain(family, function)
+        call = self._contain(family, _checked(self._guard, family, function))
+        if _ANSWERS[family] is not _KEY:
+            return call
+
+        def sort_key(*arguments: Any) -> Any:
+            key = call(*arguments)
+            compares = type(key) is _COMPARISON or (type(key) is tuple and _COMPARISON in map(type, key))
+            return _GuardedKey(key, self._compare) if compares else key
+
+        return sort_key
+
+    def _compare(self, relation: Callable[[Any, Any], Any], one: Any, other: Any) -> Any:
+        """Compare two of the plugin's keys while ``session.nodes`` is its own list.
+
+        To watch the records here too would double the time of a replay with a long backlog.
+        """
+        session = self._session
+        outer_nodes, session.nodes = session.nodes, self._nodes
+        try:
+            return relation(one, other)
+        finally:
+            self._nodes, session.nodes = session.nodes, outer_nodes
+
+    def _contain(self, family: str, function: Callable[..., Any]) -> Callable[..., Any]:
         guard, session = self._guard, self._session
         if family not in self._effects:
             self._effects[family] = RecordEffects(family, session.snapshot, guard.warn)
         contained = self._effects[family].call
-        checked = _checked(guard, family, function) if family in _ANSWERS else function
 
         def call(*arguments: Any) -> Any:
             outer_nodes, session.nodes = session.nodes, self._nodes
             try:
-                return contained(checked, arguments)
+                return contained(function, arguments)
             except BaseException:
                 with guard.blaming(family):
                     raise

@@ -2,6 +2,7 @@
 
 import copy
 import pickle
+from functools import cmp_to_key
 
 import attrs
 import numpy as np
@@ -201,6 +202,27 @@ def bind_without_looking(session):
 def test_a_session_that_would_overcommit_a_node_is_an_error(on_open):
     with pytest.raises(PluginError, match=r"plugin Mine: .* pods that need more cpu than it has free"):
         play(on_open, conf("allocate", "gang"))
+
+
+@pytest.mark.parametrize("in_tuple", [False, True])
+def test_the_comparisons_of_a_sort_key_see_the_plugins_own_nodes(in_tuple):
+    lists = []
+
+    def on_open(session):
+        own_nodes = session.nodes
+
+        def compare(one, other):
+            lists.append(session.nodes is own_nodes)
+            return (one.uid < other.uid) - (one.uid > other.uid)
+
+        key = cmp_to_key(compare)
+        session.add_job_order((lambda job: (0, key(job))) if in_tuple else key)
+
+    plugins = [type("Mine", (), {"on_session_open": lambda self, session: on_open(session)})]
+    engine = cluster(None, OTHER, *job("a", cpu=4), *job("b", cpu=4), *job("c", cpu=4), plugins=plugins)
+    engine.run()
+    assert engine.bindings.keys() == {"default/b-0", "default/c-0"}
+    assert set(lists) == {True}
 
 
 def test_scores_follow_the_order_in_which_the_plugin_left_the_nodes():
