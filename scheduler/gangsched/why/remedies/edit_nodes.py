@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from itertools import count, islice
+from itertools import chain, count, islice, zip_longest
 from math import ceil
 
 import numpy as np
@@ -127,6 +127,7 @@ def _models_of_other_domains(
     """Yield a node to copy from each of a few domains other than that of ``tried``, the roomiest first.
 
     Of the domains with equal room it takes the last, because the failed group's siblings fill them from the first.
+    The others follow if tries are left, because their enclosing domains or their siblings may differ.
     """
     nodes = cluster.nodes
     rows_of: dict[tuple[str | None, ...], list[int]] = {}
@@ -134,9 +135,13 @@ def _models_of_other_domains(
         rows_of.setdefault(tuple(map(info.node.labels.get, levels)), []).append(row)
     rows_of.pop(tuple(map(tried.labels.get, levels)), None)
     slots = nodes.slots(pods[0]) * nodes.allowed(pods[0])
-    by_room = {int(slots[rows].sum()): rows for domain, rows in rows_of.items() if None not in domain}
-    for room in sorted(by_room, reverse=True)[:_MAX_OTHER_DOMAINS]:
-        yield from islice(_models(cluster, evolve(finding, domain=by_room[room]), pods), 1)
+    by_room: dict[int, list[list[int]]] = {}
+    for domain, rows in reversed(rows_of.items()):
+        if None not in domain:
+            by_room.setdefault(int(slots[rows].sum()), []).append(rows)
+    rounds = zip_longest(*(by_room[room] for room in sorted(by_room, reverse=True)))
+    for rows in islice(filter(None, chain.from_iterable(rounds)), _MAX_OTHER_DOMAINS):
+        yield from islice(_models(cluster, evolve(finding, domain=rows), pods), 1)
 
 
 def _likeness(node: Node, model: Node, amounts: Mapping[str, int], larger: Mapping[str, int]) -> str:

@@ -40,3 +40,20 @@ def test_the_fewest_nodes_go_to_a_named_rack_that_no_sibling_takes(racks, gangs,
     added = remedy("add-nodes", racks, gangs)
     assert (added.count, added.text.rpartition(" to ")[2]) == (1, f"rack {rack}")
     assert {node.labels["rack"] for node in added.change.add} == {rack}
+
+
+def test_racks_of_equal_room_are_tried_in_each_zone():
+    engine = Engine()
+    for rack, size in enumerate([1, 4, 2, 3, 2, 1]):
+        nodes = (
+            make_node(f"n{rack}-{i}").label("rack", f"r{rack}").label("zone", f"z{rack // 2}") for i in range(size)
+        )
+        engine.apply(node.capacity(gpu=8, pods=9).obj() for node in nodes)
+    engine.apply(make_composite_pod_group("app").min_group_count(2).obj())
+    engine.apply(make_composite_pod_group("pair").parent("app").min_group_count(2).topology("zone").obj())
+    for name, parent, pods in (("a", "app", 3), ("b", "pair", 4), ("c", "pair", 3)):
+        engine.apply(make_pod_group(name).parent(parent).min_count(pods).topology("rack").obj())
+        engine.apply(make_pods(pods, name).requests(gpu=8).in_group(name).obj())
+    engine.run()
+    added = next(each for each in engine.why("app").remedies if each.kind == "add-nodes")
+    assert [node.labels["rack"] for node in added.change.add] == ["r2", "r2"]
