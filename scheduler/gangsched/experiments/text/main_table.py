@@ -100,7 +100,9 @@ class MainTable:
         if not self._says_something(metric):
             return False
         if metric in EXCESS:
-            return any(figures) or (self.outcome.column == "queue" and len(self.outcome.values) > 1)
+            has_queues = self.outcome.column == "queue" and len(self.outcome.values) > 1
+            of_main_resource = next(filter(self._says_something, reversed(EXCESS)))  # CPUs count only if they are that
+            return any(figures) or (has_queues and metric == of_main_resource)
         if metric in (LOST_WORK, "cost_per_day"):
             return any(figures)
         if metric == "wait_mean":  # only evictions and failures set it apart from the time queued

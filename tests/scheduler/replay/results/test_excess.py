@@ -112,6 +112,12 @@ def test_a_sweep_without_gpus_has_the_excess_of_cpus():
     assert not any("excess_gpu_seconds" in row for row in result.runs)
 
 
+def test_jobs_without_gpus_get_no_row_that_calls_them_fair_in_gpus():
+    result = compare(one_day(cpus=48, gpus=0), "1x8gpu", policies=["fifo", "drf"], processes=1, quiet=True)
+    assert "CPU time beyond deserved" in str(result)
+    assert "GPU time beyond deserved" not in str(result)
+
+
 def test_a_folder_without_the_excess_says_so_and_meets_no_goal(tmp_path):
     for name in ("new", "old"):
         replay_trace(one_day(), "1x8gpu", policy="drf", out=tmp_path / name, quiet=True)
