@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from textwrap import TextWrapper
+from textwrap import TextWrapper, wrap
 
 from attrs import evolve, frozen
 
@@ -91,8 +91,16 @@ def _narrowed(cells: Cells, outcome: Outcome, width: int) -> Cells:
         figures = [[row[at] for at in kept[1:]] for row in cells]
         room = width - max(map(len, columns([["", *row] for row in figures], right=range(len(kept))).split("\n")))
         if room >= least_room:
-            return [[shortened(row[0], room), *own] for row, own in zip(cells, figures, strict=True)]
+            return [line for row, own in zip(cells, figures, strict=True) for line in _fitted(row[0], own, room)]
     return cells
+
+
+def _fitted(title: str, figures: list[str], room: int) -> Cells:
+    """Return the lines of a row whose title has ``room``. A metric's title wraps, and an indented name is cut."""
+    if len(title) <= room or title.startswith(" "):
+        return [[shortened(title, room), *figures]]
+    *above, last = wrap(title, room, subsequent_indent=" ")
+    return [*([line, *[""] * len(figures)] for line in above), [last, *figures]]
 
 
 def _with_hanging_marks(cells: Cells) -> Cells:

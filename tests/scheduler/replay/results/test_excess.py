@@ -118,6 +118,13 @@ def test_jobs_without_gpus_get_no_row_that_calls_them_fair_in_gpus():
     assert "GPU time beyond deserved" not in str(result)
 
 
+def test_a_narrow_table_keeps_every_word_of_the_excess():
+    result = compare(one_day(), "1x8gpu", policies=["fifo", "drf", "proportion"], processes=1, quiet=True)
+    lines = result.text(width=80).splitlines()
+    assert max(map(len, lines)) <= 80
+    assert "unfairness: GPU time beyond deserved 7.3h 3.3h" in " ".join(" ".join(lines).split())
+
+
 def test_a_folder_without_the_excess_says_so_and_meets_no_goal(tmp_path):
     for name in ("new", "old"):
         replay_trace(one_day(), "1x8gpu", policy="drf", out=tmp_path / name, quiet=True)
