@@ -280,7 +280,7 @@ DEFINITIONS = {
     "time queued": "All time between a job's arrival and its end in which it lacks its minimum number of pods, "
     "including time after an eviction or a failure. For a job that never starts, it lasts until the replay ends. Its "
     "JSON keys begin with queued.",
-    "causes": f"They split {DEFINITION}.",
+    "causes": DEFINITION,
     "completion": "The time from a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
     "Completion and slowdown leave them out.",
@@ -295,7 +295,7 @@ DEFINITIONS = {
     "away, the cost of restarts, and slowdown.",
     "node hours": "The sum of the time that each node exists, until the replay ends. A pool's node counts from the "
     "moment at which the autoscaler requests it.",
-    "cost per day": f"It has {cost.DEFINITION}.",
+    "cost per day": cost.DEFINITION,
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
     "time beyond deserved": "The GPU or CPU time that queues held beyond what they deserved, summed over the queues. "
     "The lower it is, the fairer the run was. Its JSON keys begin with excess.",

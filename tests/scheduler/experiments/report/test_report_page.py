@@ -11,6 +11,7 @@ from attrs import evolve
 
 from gangsched import GangschedError, compare
 from gangsched.experiments.comparison import Comparison
+from gangsched.experiments.judging.metrics import DEFINITIONS
 from gangsched.experiments.report import charts, page, page_details
 from gangsched.experiments.report.effect_chart import effect_chart, mark_of
 from gangsched.experiments.sweep_result import Sweep
@@ -357,3 +358,7 @@ def test_charts_name_the_extra_that_they_need(use, monkeypatch):
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     with pytest.raises(GangschedError, match='needs the "report" extra'):
         use()
+
+
+def test_no_definition_has_a_sentence_pasted_into_another():
+    assert [name for name, text in DEFINITIONS.items() if re.search(r"\.\.$|^\w+ \w+ (All|The) ", text)] == []
