@@ -27,6 +27,8 @@ from gangsched.manifests.workloads.job.status import (
     judge_job,
     reported_status,
 )
+from gangsched.manifests.workloads.job_set.failure import counter_prefix
+from gangsched.manifests.workloads.job_set.pods import completions_of_indexed_jobs
 from gangsched.manifests.workloads.lost_pods import RETRIES, number_at
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Pod
@@ -136,6 +138,23 @@ class JobEnds(Controller):
         before, after = (dig(each and each.manifest, "spec", "completions") for each in (old, new))
         if before != after:
             self._forget_high_indexes(new)
+        is_active_set = new.kind == "JobSet" and new.key not in self._workloads.ends
+        if old is not None and is_active_set and self._workloads.has_succeeded_pods(new.key):
+            self._forget_high_indexes_in_set(old, new)
+
+    def _forget_high_indexes_in_set(self, old: Expansion, new: Expansion) -> None:
+        """Forget the high indexes of each Job that shrinks in a JobSet. A Job that has ended keeps them."""
+        key, before = new.key, completions_of_indexed_jobs(old.manifest)
+        for job, completions in completions_of_indexed_jobs(new.manifest).items():
+            if completions >= before.get(job, 0):
+                continue
+            done = self._workloads.done(key)
+            if not all(done.generated_from(f"{job}-{index}-") for index in range(before[job])):
+                failed = self._workloads.forget_indexes_from(key, completions, job)
+                # An index stays failed only in a JobSet without a failurePolicy, which never restarts its Jobs.
+                self._victims.give_back(key, f"{counter_prefix(job, attempt=0)}{INDEXES_FAILED}", failed)
+                if failed and not self._has_lost_an_index(key):
+                    self._victims.effects.failed.pop(key, None)
 
     def _forget_high_indexes(self, job: Expansion) -> None:
         """The indexes that a shrunk Indexed Job has lost count no more, and run again if it grows."""

@@ -169,11 +169,14 @@ class Workloads:
             names, abandoned = ([name for name in each if name != pod.name] for each in (done, done.abandoned))
             self._succeeded[key] = Succeeded(names, abandoned)
 
-    def forget_indexes_from(self, key: str, first: int) -> int:
-        """Forget how an Indexed Job's indexes from ``first`` on have ended. Returns how many of them had failed."""
+    def forget_indexes_from(self, key: str, first: int, job: str = "") -> int:
+        """Forget how an Indexed Job's indexes from ``first`` on have ended. Returns how many of them had failed.
+
+        ``job`` is the Job's name, if it is a part of the workload ``key``.
+        """
         done = self.done(key)
         if done:
-            self._succeeded[key] = done.below_index(first)
+            self._succeeded[key] = done.below_index(first, job)
         return len(done.abandoned) - len(self.done(key).abandoned)
 
     def note_dump(self, workloads: Mapping[str, bool], pods: Iterable[Pod]) -> None:

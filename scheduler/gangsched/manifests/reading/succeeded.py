@@ -60,10 +60,14 @@ class Succeeded:
             self._indexes = {_index_in(name) for name in self.names if name not in self.abandoned}
         return self._indexes
 
-    def below_index(self, limit: int) -> Succeeded:
-        """Return a copy without the pods whose completion index is ``limit`` or more."""
-        names, abandoned = ([name for name in each if _index_in(name) < limit] for each in (self.names, self.abandoned))
-        return Succeeded(names, abandoned)
+    def below_index(self, limit: int, job: str = "") -> Succeeded:
+        """Return a copy without the pods whose completion index is ``limit`` or more. ``job`` selects one Job."""
+
+        def stays(name: str) -> bool:
+            index = _index_in(name)
+            return index < limit or (job != "" and generate_name_of(name) != f"{job}-{index}-")
+
+        return Succeeded(filter(stays, self.names), filter(stays, self.abandoned))
 
     def generated_from(self, prefix: str) -> Sequence[str]:
         if self._by_prefix is None:

@@ -55,7 +55,12 @@ def _verdict_of_own_job(loss: LostPod) -> Verdict:
     # A restart creates the Job again, with all its retries unused.
     attempt = loss.used[_RESTARTS] + loss.used[f"{job}: {_RESTARTS}"]
     dumped = None if attempt else loss.find(key_of("Job", loss.pod.namespace, job))
-    return verdict_of_job(loss, spec, dig(dumped, "status"), f"{job}, attempt {attempt}: ")
+    return verdict_of_job(loss, spec, dig(dumped, "status"), counter_prefix(job, attempt))
+
+
+def counter_prefix(job: str, attempt: int) -> str:
+    """Return how the names of one Job's counters begin among those of its JobSet."""
+    return f"{job}, attempt {attempt}: "
 
 
 def _by_failure_policy(loss: LostPod, policy: object, verdict: Verdict) -> Reaction:

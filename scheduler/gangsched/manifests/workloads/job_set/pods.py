@@ -11,10 +11,11 @@ from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.manifests.reading.fields import Raw, each, need, texts, unique
 from gangsched.manifests.reading.marks import warn_of_marks
 from gangsched.manifests.reading.names import DNS_LABEL
-from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.exclusive import exclusive
 from gangsched.manifests.workloads.group_template import warn_of_delegation
 from gangsched.manifests.workloads.job.pods import INDEX, job_pods, with_job_group
+from gangsched.manifests.workloads.lost_pods import number_at
 from gangsched.manifests.workloads.scheduling import sets_group, with_pod_group
 from gangsched.manifests.workloads.workload import Workload, with_spec
 from gangsched_framework.durations import DURATION
@@ -94,6 +95,18 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
             "scheduling",
         )
     return _group(workload, jobs, workload.meta.name, scheduling, ("spec", "scheduling"))
+
+
+def completions_of_indexed_jobs(job_set: Raw | None) -> dict[str, int]:
+    """Return the ``completions`` of each Indexed Job of a JobSet, by the Job's name."""
+    completions = {}
+    for replicated in items_at(job_set, "spec", "replicatedJobs"):
+        spec = dig(replicated, "template", "spec")
+        if dig(spec, "completionMode") != "NonIndexed":
+            prefix = f"{text_at(job_set, 'metadata', 'name')}-{text_at(replicated, 'name')}"
+            for replica in range(number_at(replicated, 1, "replicas")):
+                completions[f"{prefix}-{replica}"] = number_at(spec, number_at(spec, 1, "parallelism"), "completions")
+    return completions
 
 
 def _groups_by_role(workload: Workload, jobs: list[_Job], scheduling: Raw, roles: list[str]) -> list[ClusterObject]:
