@@ -87,6 +87,7 @@ class Rollout:
         if self._has_succeeded:
             self._leave_out_finished()
         self._warn_of_replaced_dump()
+        self._warn_of_resumed_rollout()
         self._plan.deleted += self._deleted
         record = evolve(new, objects=tuple(self._wanted.values()), successors=self._successors)
         # A stuck rollout keeps the old manifest, so that applying the new one again retries it.
@@ -210,6 +211,17 @@ class Rollout:
             if rolls_out_in_steps(new.manifest):  # the reader has no earlier template to compare
                 self._plan.warnings.append(f"{new.key}: {ROLLOUT_AT_ONCE}")
 
+    def _warn_of_resumed_rollout(self) -> None:
+        """Warn if a new strategy or partition rolls out an earlier template. The reader warns only of a new one."""
+        old, new = self._old, self._new
+        if old.manifest is None or _has_new_template(old, new) or not rolls_out_in_steps(new.manifest):
+            return
+        # A pod that does not return in its group was scaled away or regrouped.
+        returning = {(pod.name, pod.group_name) for pod in new.pods}
+        stopped = (obj for obj in self._deleted if isinstance(obj, Pod) and obj.node_name)
+        if any((pod.name, pod.group_name) in returning for pod in stopped):
+            self._plan.warnings.append(f"{new.key}: {ROLLOUT_AT_ONCE}")
+
 
 def warnings_of_resubmission(old: Expansion, new: Expansion, existing: Iterable[ClusterObject]) -> list[str]:
     """Warn if a workload is submitted again with a new template, which a cluster would roll out in steps."""
@@ -221,9 +233,13 @@ def warnings_of_resubmission(old: Expansion, new: Expansion, existing: Iterable[
         wanted = [(pod.incoming, _placement(pod)) for pod in samples]
         is_new = any((pod.incoming, _placement(pod)) not in wanted for pod in pods if pod.node_name)
     else:
-        fields = ("template", "leaderWorkerTemplate")
-        is_new = any(dig(old.manifest, "spec", name) != dig(new.manifest, "spec", name) for name in fields)
+        is_new = _has_new_template(old, new) or bool(old.successors)
     return [f"{new.key}: {ROLLOUT_AT_ONCE}"] if is_new else []
+
+
+def _has_new_template(old: Expansion, new: Expansion) -> bool:
+    fields = ("template", "leaderWorkerTemplate")
+    return any(dig(old.manifest, "spec", name) != dig(new.manifest, "spec", name) for name in fields)
 
 
 def _without_counts(value: object) -> object:

@@ -32,7 +32,12 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import ANY_FIELDS, CLASS_KINDS, GROUP_WORKLOAD, Kind, kind_names, kind_of
 from gangsched.manifests.reading.lists import flattened, is_list
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
-from gangsched.manifests.reading.own_annotations import DURATION, not_handed_on, warn_of_duration_label, warn_of_unread
+from gangsched.manifests.reading.own_annotations import (
+    DURATION,
+    warn_of_duration_label,
+    warn_of_unread,
+    warn_of_unread_on_workload,
+)
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.built_in import BUILT_IN
@@ -350,7 +355,7 @@ class Decoder:
         if kind.workload is not None and kind.expand is not None:
             objects = self._with_expansion(kind, kind.workload, manifest, meta, now, objects)
             if meta.annotations:
-                warn_of_unread(self._context, kind.scope.kind, not_handed_on(meta.annotations, objects))
+                warn_of_unread_on_workload(self._context, kind.scope.kind, meta.annotations, objects)
         return objects
 
     def _with_expansion(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 
 from gangsched.documents.errors import Step, closest, printable
 from gangsched.manifests.reading.context import Context
@@ -97,8 +97,25 @@ def warn_of_duration_label(context: Context, *path: Step) -> None:
     context.warn_once(f"annotation {DURATION} as a label", f"{where}: the duration has no effect as a label; {fix}")
 
 
-def not_handed_on(annotations: Mapping[str, str], made: Iterable[ClusterObject]) -> Mapping[str, str]:
-    """The workload's annotations, without the duration if one of the groups in ``made`` already carries it."""
-    if any(isinstance(obj, Group) and DURATION in obj.annotations for obj in made):
-        return {key: text for key, text in annotations.items() if key != DURATION}
-    return annotations
+def warn_of_unread_on_workload(
+    context: Context, kind: str, annotations: Mapping[str, str], made: Sequence[ClusterObject]
+) -> None:
+    """Like ``warn_of_unread``, for a workload that has ``made`` these objects. It hands its duration to its groups."""
+    if DURATION in annotations:
+        is_handed_on = any(isinstance(obj, Group) and DURATION in obj.annotations for obj in made)
+        joined = "" if is_handed_on else _joined_group(made)
+        if joined:
+            where = path_text(("metadata", "annotations", DURATION))
+            fix = "set it on the root of its tree, on that group if it has no parent, or on the pods"
+            text = f"{where}: the annotation has no effect, because the pods join PodGroup/{joined}; {fix}"
+            context.warn_once(f"annotation {DURATION} beside a group", text)
+        if is_handed_on or joined:
+            annotations = {key: text for key, text in annotations.items() if key != DURATION}
+    warn_of_unread(context, kind, annotations)
+
+
+def _joined_group(made: Sequence[ClusterObject]) -> str:
+    """Return the name of a PodGroup that a workload's pods name, but that it has not made itself, or ''."""
+    own = {obj.name for obj in made if isinstance(obj, Group)}
+    names = (obj.group_name for obj in made if isinstance(obj, Pod))
+    return next((name for name in names if name and name not in own), "")

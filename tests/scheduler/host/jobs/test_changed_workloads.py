@@ -83,6 +83,17 @@ def test_whatif_warns_of_a_rollout(is_dumped, version, spec, warns):
     assert warns_of_steps(engine.whatif(add=[versioned(version, replicas=3, **spec)])) == warns
 
 
+@pytest.mark.parametrize(("version", "warns"), [("2", True), ("1", False)])
+@pytest.mark.parametrize("held_by", [ON_DELETE, {"updateStrategy": {"rollingUpdate": {"partition": 2}}}])
+def test_a_rollout_warns_when_a_new_strategy_lets_it_begin(version, warns, held_by):
+    engine = then(ran(node("n"), versioned("1", **held_by)), versioned(version, **held_by))
+    if held_by is ON_DELETE:
+        assert not warns_of_steps(engine)
+        assert warns_of_steps(engine.whatif(add=[versioned(version)])) == warns
+    then(engine, versioned(version))
+    assert any(line.startswith("StatefulSet/default/a: the steps of a rollout") for line in engine.warnings) == warns
+
+
 def test_a_rollout_of_a_leader_worker_set_warns():
     def serving(gpus, replicas):
         spec = {"replicas": replicas, "leaderWorkerTemplate": {"workerTemplate": template(gpus)}}
@@ -119,3 +130,43 @@ def test_a_lost_index_counts_for_no_success_policy(finished, state):
     engine.finish(indexes(engine)[finished])
     engine.finish(indexes(then(engine, indexed(3, **policy)))[0])
     assert engine.job_state("job/j") == state
+
+
+def job_set(size, **spec):
+    def replicated(name, count):
+        each = {
+            "parallelism": count,
+            "completions": count,
+            "completionMode": "Indexed",
+            "template": template(0),
+            **spec,
+        }
+        return {"name": name, "template": {"spec": each}}
+
+    jobs = [replicated("a", size), replicated("b", 4)]
+    return obj("jobset.x-k8s.io/v1alpha2", "JobSet", "s", spec={"replicatedJobs": jobs})
+
+
+def pods_in_set(engine):
+    """The pods by their Job and index, such as a3."""
+    return {name.split("-")[1] + name.split("-")[3]: f"pod/{name}" for name in uids(engine)}
+
+
+@pytest.mark.parametrize("end", ["finish", "evict"])
+def test_only_the_job_that_shrinks_in_a_job_set_runs_its_high_index_again(end):
+    engine = ran(node("n"), job_set(4, backoffLimitPerIndex=0))
+    getattr(engine, end)(pods_in_set(engine)["a3"])
+    for name in ("a0", "b3"):
+        engine.finish(pods_in_set(engine)[name])
+    then(then(engine, job_set(2, backoffLimitPerIndex=0)), job_set(4, backoffLimitPerIndex=0))
+    assert sorted(pods_in_set(engine)) == ["a1", "a2", "a3", "b0", "b1", "b2"]
+    for name in pods_in_set(engine).values():
+        engine.finish(name)
+    assert engine.job_state("jobset/s") == "complete"
+
+
+def test_a_finished_job_of_a_job_set_does_not_run_again():
+    engine = ran(node("n"), job_set(2))
+    for name in ("a0", "a1"):
+        engine.finish(pods_in_set(engine)[name])
+    assert sorted(pods_in_set(then(then(engine, job_set(1)), job_set(2)))) == ["b0", "b1", "b2", "b3"]

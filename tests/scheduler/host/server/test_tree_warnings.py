@@ -30,6 +30,13 @@ def test_a_duration_below_the_root(child, name, of_root, warns):
     assert [line.startswith(text) for line in engine.warnings] == [True] * warns
 
 
+@pytest.mark.parametrize("order", [1, -1], ids=["groups first", "Job first"])
+def test_a_duration_on_a_job_that_joins_a_child_group(order):
+    joining = job("j", 1, template(schedulingGroup={"podGroupName": "g"}), scheduling=None)
+    (line,) = ran(*[composite("r", 1), group("g", 1, "r"), marked(joining, **lasting(5))][::order]).warnings
+    assert "the annotation has no effect, because the pods join PodGroup/g; set it on the root of its tree" in line
+
+
 @pytest.mark.parametrize("meta", [lasting(5), AS_LABEL])
 def test_a_duration_on_the_job_of_a_job_set(meta):
     replicated = {"name": "w", "template": {"metadata": meta, "spec": {"template": template()}}}
