@@ -114,7 +114,7 @@ STATE = _keys(
             " restarted explanations caveats timeouts removals"
         ),
         clock=_keys(
-            "enabled resumes restart_cost checkpoint slowdowns due",
+            "enabled resumes restart_cost checkpoint slowdowns failed_parts due",
             works=[
                 _keys(
                     "root duration members running done setup since rate end slowdown speed began stopped_at broken_at "
@@ -123,13 +123,18 @@ STATE = _keys(
             ],
         ),
         records=_keys(
-            "count",
+            "count edited_trees",
             jobs=[
                 _keys(
                     "number queue priority duration arrived started has_minimum end is_end_final pods running lost "
                     "last_success last_removal last_cancellation queued_again queued_since below_full_size "
                     "below_full_size_since",
-                    members=[_keys("key group is_deleted has_failed parent children_with_minimum pods succeeded")],
+                    members=[
+                        _keys(
+                            "key group is_deleted has_failed failed_children parent children_with_minimum "
+                            "pods succeeded"
+                        )
+                    ],
                 )
             ],
         ),

@@ -586,6 +586,7 @@ class ApiServer:
         self._core.world.gpu_times.forget_workload(key)
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
+        self.lifecycle.clock.workload_deleted(key)
         self.lifecycle.observers.call(Observer.workload_deleted, key)
 
     def _applied_workload_of(self, obj: Pod | Group) -> str:

@@ -187,6 +187,7 @@ class Lifecycle:
         if not is_new:
             self.clock.recount_job_of(group.key)  # its minimum may have changed
         elif self.clock.enabled and (pods or not isinstance(group, PodGroup)):
+            self.clock.forget_ended_job(group.key)
             self._time_earlier_pods(group)
 
     def _time_earlier_pods(self, group: Group) -> None:
@@ -232,6 +233,14 @@ class Lifecycle:
         """Fail the pod's Job at its deadline. The workload that has created the Job restarts it, or fails too."""
         self.loops.progressed()
         self._carry_out(self.victims.outcome_of_job_deadline(pod))
+
+    def fail_edited_trees(self) -> None:
+        """Fail the trees that need a failed child after this instant's edits. One that runs as a whole stops."""
+        for job in self.records.fail_edited_trees():
+            self.observers.call(Observer.tree_failed, job)
+            root = job.root.key
+            if self.clock.runs_as_a_whole(root) and (pods := self.jobs.by_job().pods(str(root))):
+                self._carry_out(Outcome(lost=list(pods), ends_job=True, ended_roots=[root]))
 
     def end_workload(self, key: str, ending: Ending) -> None:
         """End the workload by one of its own rules, and remove the pods and groups that it has left."""
@@ -439,12 +448,20 @@ class Lifecycle:
             self.observers.call(Observer.replaced, old, new)
             self._create(self.clock.as_resumed(new))
         for pod in outcome.lost:
-            self._end_pod(pod, PodEnd.JOB_ENDED if outcome.ends_job else PodEnd.LOST)
+            self._end_lost_pod(pod, ends_job=outcome.ends_job)
             self.observers.call(Observer.lost, pod)
         if outcome.ends_job and not outcome.had_failed:
             self.observers.call(Observer.failed, outcome.lost)
         for root in (*outcome.ended_roots, *(failed_trees if outcome.ended_roots else ())):
             self._remove_groups(root)
+
+    def _end_lost_pod(self, pod: Pod, *, ends_job: bool) -> None:
+        """End a pod that is not replaced. If a spare Job fails, its tree loses the pod as it would a bare one."""
+        job = self.records.of_pod(pod) if ends_job else None
+        tree_goes_on = job is not None and bool(job.root.children) and not job.is_end_final
+        self._end_pod(pod, PodEnd.JOB_ENDED if ends_job and not tree_goes_on else PodEnd.LOST)
+        if tree_goes_on and pod.workload is not None:
+            self.clock.note_failed_part(pod.key, workload_key(pod))
 
     def _with_rest_of_failed_trees(self, outcome: Outcome) -> Outcome:
         """Add the other pods of each failed tree that runs as a whole. They would hold their nodes for ever."""

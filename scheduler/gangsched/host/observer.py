@@ -75,6 +75,9 @@ class Observer:
     def workload_failed(self, key: str) -> None:
         """The workload ``Kind/namespace/name`` has failed without losing a pod."""
 
+    def tree_failed(self, job: SubmittedJob) -> None:
+        """A raised minimum or a deleted child has failed the tree, because another child had failed before."""
+
     def unneeded(self, pod: Pod) -> None:
         """The pod was still waiting when its job ended."""
 

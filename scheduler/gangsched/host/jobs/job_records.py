@@ -12,7 +12,7 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from attrs import fields
 
 from gangsched.host.jobs.index import JobIndex
-from gangsched.host.jobs.submitted_job import JobEnd, JobOutcome, Member, Span, SubmittedJob
+from gangsched.host.jobs.submitted_job import POD_LOST, JobEnd, JobOutcome, Member, Span, SubmittedJob
 from gangsched.host.observer import Observer, Observers
 from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.job_rules import queue_of
@@ -37,6 +37,8 @@ class JobRecords(Observer):
         self._members: dict[EntityKey, Member] = {}
         self._member_of_pod: dict[str, Member] = {}
         self._changed: dict[Member, None] = {}
+        self.edited_trees: dict[SubmittedJob, None] = {}
+        """The trees with a failed child that an edit in this instant may have left unable to reach their minimum."""
 
     def switch_on(self) -> None:
         """Start to keep records. The jobs that exist already arrive now."""
@@ -99,6 +101,23 @@ class JobRecords(Observer):
         self.end(failed.values(), "failed", reason)
         return list(failed)
 
+    def fail_edited_trees(self) -> list[SubmittedJob]:
+        """Fail and return the trees that need a failed child after this instant's edits."""
+        self.settle()
+        edited, self.edited_trees = self.edited_trees, {}
+        failed = []
+        for job in edited:
+            is_over = job.is_end_final or (job.end is not None and job.end.outcome != "failed")
+            if not (is_over or job.root.is_deleted or job.root.can_reach_minimum()):
+                self._end(job, "failed", POD_LOST)
+                failed.append(job)
+        return failed
+
+    def _note_edit(self, job: SubmittedJob) -> None:
+        """Call this before a tree's minimum changes or a child goes. A new child may still come in this instant."""
+        if job.lost and job not in self.edited_trees and job.root.has_failed_part() and job.root.can_reach_minimum():
+            self.edited_trees[job] = None
+
     def complete(self, pods: Sequence[Pod], reason: str) -> list[EntityKey]:
         """End the jobs of a workload that has succeeded with these pods left. Returns the roots of those jobs.
 
@@ -132,8 +151,11 @@ class JobRecords(Observer):
 
     def deleted(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
+            if (member := self._member_of_pod.get(obj.key)) is not None and member.is_deleted:
+                self._note_edit(member.job)  # a deleted child counts until its last pod goes
             self._remove_early(obj.key)
         elif isinstance(obj, Group) and (member := self._members.get(obj.key)) is not None:
+            self._note_edit(member.job)
             member.is_deleted = True
             self._changed[member] = None
 
@@ -237,6 +259,8 @@ class JobRecords(Observer):
         if is_created_again and member.parent is None and (isinstance(group, PodGroup) or not member.job.pods):
             self._submit_again(member, group)
             return
+        if member.group is not None and group.required > member.group.required:
+            self._note_edit(member.job)
         member.group, member.is_deleted = group, False
         self._changed[member] = None
         if member.job.arrived is None and isinstance(group, PodGroup):
@@ -267,6 +291,7 @@ class JobRecords(Observer):
         if part is job:  # the parents form a cycle
             return
         child.parent, parent.children[child.key] = parent, child
+        parent.failed_children.pop(child.key, None)
         for member in child.walk():
             member.job = job
         job.pods += part.pods
@@ -328,6 +353,8 @@ class JobRecords(Observer):
             member.succeeded.clear()
             if member.parent is not None:
                 del member.parent.children[member.key]
+                if member.has_failed_part():
+                    member.parent.failed_children[member.key] = None
             member = member.parent
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
@@ -337,7 +364,8 @@ class JobRecords(Observer):
             return None
         self.settle()
         jobs = sorted((each.job for each in self._members.values() if each.parent is None), key=lambda job: job.number)
-        return {"count": self._count, "jobs": [_exported(job) for job in jobs]}
+        edited = [job.number for job in self.edited_trees]
+        return {"count": self._count, "jobs": [_exported(job) for job in jobs], "edited_trees": edited}
 
     def restore_state(self, state: State) -> None:
         self._listen()
@@ -349,6 +377,8 @@ class JobRecords(Observer):
             job.queued_again = [Span(*span) for span in saved["queued_again"]]
             for member in saved["members"]:
                 self._restore_member(job, member)
+            if job.number in state.get("edited_trees", ()):
+                self.edited_trees[job] = None
 
     def restore_successes(self, pods: Iterable[Pod]) -> None:
         """Count the pods that a checkpoint of 0.7.0 or earlier lists as succeeded in the clock's state."""
@@ -361,6 +391,7 @@ class JobRecords(Observer):
     def _restore_member(self, job: SubmittedJob, saved: State) -> None:
         member = self._members[saved["key"]] = Member(saved["key"], job, saved["group"], saved["is_deleted"])
         member.has_failed = saved.get("has_failed", False)
+        member.failed_children = dict.fromkeys(saved.get("failed_children", ()))
         member.children_with_minimum = dict.fromkeys(saved["children_with_minimum"])
         member.pods, member.succeeded = ({pod.key: pod for pod in saved[name]} for name in ("pods", "succeeded"))
         member.running = sum(bool(pod.node_name) for pod in saved["pods"])
@@ -397,6 +428,7 @@ def _exported(job: SubmittedJob) -> State:
             "group": member.group,
             "is_deleted": member.is_deleted,
             "has_failed": member.has_failed,
+            "failed_children": list(member.failed_children),
             "parent": member.parent and member.parent.key,
             "children_with_minimum": list(member.children_with_minimum),
             "pods": list(member.pods.values()),

@@ -53,6 +53,8 @@ class Member:
     children: dict[EntityKey, Member] = field(factory=dict)
     children_with_minimum: dict[EntityKey, None] = field(factory=dict)
     """A child that has succeeded stays here after its deletion."""
+    failed_children: dict[EntityKey, None] = field(factory=dict)
+    """The children that are gone after a failure in them. A new child of the name takes that back."""
     pods: dict[str, Pod] = field(factory=dict)
     """The pods that wait or run, with those that admission holds."""
     running: int = 0
@@ -99,6 +101,10 @@ class Member:
             return not self.has_failed
         able = sum(child.can_reach_minimum() for child in self.children.values())
         return able + self.dropped_children() >= self.group.required
+
+    def has_failed_part(self) -> bool:
+        """Return whether it has failed, or a group below it has, even one that is gone."""
+        return any(member.has_failed or member.failed_children for member in self.walk())
 
     def dropped_children(self) -> int:
         """Count the children that have succeeded, and of which nothing is left."""
@@ -222,6 +228,8 @@ class SubmittedJob:
         """Return whether a job in which no pod runs has succeeded. An optional child that waits does not matter."""
         if self.started is None or self.last_success < self.last_cancellation:
             return False
+        if not self.pods and self.time_of("succeeded") is not None:  # a minimum that is raised now comes too late
+            return True
         if not self.has_minimum:  # it was scaled down, and the rest has succeeded
             return not self.pods and not self.lost and self.last_success >= self.last_removal
         return not self.pods or not any(member.pods and member.succeeded for member in self.root.walk())

@@ -116,6 +116,7 @@ class Clock:
         self._work_of: dict[str, Work] = {}  # by the key of each member
         self._changed: dict[Work, None] = {}
         self._broken: dict[Work, None] = {}  # the work that has a `broken_at`
+        self._failed_parts: dict[str, list[str]] = {}  # the keys of the members that failed with each workload
         # A heap of (end time, key in `_works`, ''). The end of a grace period is (time, victim's key, victim's uid).
         self._due: list[tuple[int, str, str]] = []
 
@@ -138,6 +139,7 @@ class Clock:
     def switch_off(self) -> None:
         self.enabled = False
         self._works, self._work_of, self._changed, self._broken, self._due = {}, {}, {}, {}, []
+        self._failed_parts = {}
 
     # --- pods ---------------------------------------------------------------------------------------------------------
 
@@ -215,6 +217,22 @@ class Clock:
             del self._works[work.root or key]
             self._changed.pop(work, None)
             self._tell(work, 0 if work.broken_at is None else self._interrupt(work))
+
+    def note_failed_part(self, key: str, workload: str) -> None:
+        """The pod has failed with its workload, and its tree goes on. It stays a member while that workload exists."""
+        if self.job_of(key) is not None:
+            self._failed_parts.setdefault(workload, []).append(key)
+
+    def workload_deleted(self, workload: str) -> None:
+        for key in self._failed_parts.pop(workload, ()):
+            if self._records.group_of(key) is None:  # else another pod has taken its name
+                self.forget(key)
+
+    def forget_ended_job(self, root: EntityKey) -> None:
+        """Drop the work of a job that has only lost pods left, so that a new job of the name does not inherit it."""
+        if (work := self._works.get(root)) is not None and not any(map(self._records.group_of, work.members)):
+            for key in list(work.members):
+                self.forget(key)
 
     def _tell(self, work: Work, progress_lost: int = 0) -> None:
         for listener in self.on_settled:
@@ -456,6 +474,7 @@ class Clock:
                 asdict(_copy(work), recurse=False) | {"speed": work.speed.as_integer_ratio()}
                 for work in self._works.values()
             ],
+            "failed_parts": {workload: keys.copy() for workload, keys in self._failed_parts.items()},
             "due": sorted(entry for entry in set(self._due) if self._stands(*entry)),
         }
 
@@ -468,6 +487,7 @@ class Clock:
             self._work_of.update(dict.fromkeys(work.members, work))
             if work.broken_at is not None:
                 self._broken[work] = None
+        self._failed_parts = {workload: list(keys) for workload, keys in state.get("failed_parts", {}).items()}
         self._due = list(state["due"])
 
 

@@ -56,6 +56,7 @@ class Driver:
         """Move the clock. Timers fire on the way, but no cycle runs."""
         engine = self._engine
         engine.lifecycle.reconcile()
+        self._end_edits()
         while (end := engine.lifecycle.next_due()) is not None and end <= time:
             engine.core.advance(max(0, end - engine.core.now))
             engine.api_server.end_due_work()
@@ -65,6 +66,7 @@ class Driver:
         """Play every instant up to ``time``, and call ``events`` in the one at ``time``."""
         engine = self._engine
         if engine.core.now < time:
+            self._end_edits()
             engine.run_ready()
         while (due := engine.next_due()) is not None and due < time:
             self.play_instant(due)
@@ -86,11 +88,19 @@ class Driver:
         if events is not None:
             events()
         engine.lifecycle.reconcile()
+        self._end_edits()
         engine.core.flush()
+
+    def _end_edits(self) -> None:
+        """Judge the edited trees. That waits until now, because the order of an instant's requests must not matter."""
+        lifecycle = self._engine.lifecycle
+        if lifecycle.records.edited_trees:
+            self._engine.api_server.request(lifecycle.fail_edited_trees)
 
     def run(self, max_cycles: int | None) -> list[CycleReport]:
         """Run until nothing more can change, or ``max_cycles`` have run."""
         reports: list[CycleReport] = []
+        self._end_edits()
         if self._engine.lifecycle.clock.enabled:
             self._run_to_the_end(reports, max_cycles)
         else:

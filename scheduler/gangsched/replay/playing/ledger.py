@@ -428,6 +428,9 @@ class Ledger:
     def workload_failed(self, key: str) -> None:
         self._count_failure((key, self._workloads.get(key)))
 
+    def tree_failed(self, job: SubmittedJob) -> None:
+        self._count_failure(self.late_parts.get(job, job))
+
     def _count_failure(self, job: Hashable) -> None:
         if job not in self._failed:
             self._failed.add(job)

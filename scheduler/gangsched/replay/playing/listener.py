@@ -8,7 +8,7 @@ from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused, SkippedRetries
 from gangsched.engine.model.results import NEXT_TURN
 from gangsched.host.api_server import ApiServer
-from gangsched.host.jobs.submitted_job import Member
+from gangsched.host.jobs.submitted_job import Member, SubmittedJob
 from gangsched.host.observer import Observer
 from gangsched.replay.playing.check import check_bindings, members_bind_alone
 from gangsched.replay.playing.decision_log import DecisionHash, OutcomeLog
@@ -132,6 +132,9 @@ class Listener(Observer):
 
     def failed(self, pods: Sequence[Pod]) -> None:
         self._ledger.job_failed(pod.key for pod in pods)
+
+    def tree_failed(self, job: SubmittedJob) -> None:
+        self._ledger.tree_failed(job)
 
     def unneeded(self, pod: Pod) -> None:
         self._ledger.pod_unneeded(pod.key)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import Engine, replay_trace
 from gangsched_framework.durations import SECOND
 from tests.scheduler.host.running import at, lasting, started
 from tests.scheduler.replay.traces import composite, group, node, pod
@@ -59,10 +59,77 @@ def test_a_failure_takes_its_parent_along(minimum, end):
     assert tree_after(composite("r", minimum), child_job("ok", "r", 100), *below) == end
 
 
-def test_a_tree_that_runs_as_a_whole_keeps_its_progress():
-    root = composite("r", 1)
-    root["metadata"] |= lasting(100)
-    assert tree_after(root, child_job("ok", "r"), failing("a", 30)) == ("succeeded", 100, 0)
+def root_of(minimum, is_timed=True):
+    root = composite("r", minimum)
+    root["metadata"] |= lasting(100) if is_timed else {}
+    return root
+
+
+@pytest.mark.parametrize(
+    "spare", [[failing("a", 30)], [group("g", 1, "r"), pod("p", "1", "g", activeDeadlineSeconds=30)]]
+)
+def test_a_tree_that_runs_as_a_whole_keeps_its_progress_and_goes_on_at_half_its_rate(spare):
+    assert tree_after(root_of(1), child_job("ok", "r"), *spare) == ("succeeded", 170, 0)
+
+
+@pytest.mark.parametrize("again", [[], [{"t": 50, "add": child_job("a", "r")}]])
+def test_a_failed_job_that_is_deleted_slows_its_tree_no_more(again):
+    later = [{"t": 50, "delete": "job/a"}, *again]
+    assert tree_after(root_of(1), child_job("ok", "r"), failing("a", 30), later=later) == ("succeeded", 110, 0)
+
+
+def test_a_new_tree_of_the_name_does_not_inherit_failed_pods():
+    engine = at(started(node("n"), workload(1), root_of(1), failing("a", 30), failing("b", 40)), 50)
+    engine.apply(root_of(1), child_job("ok", "r"))
+    assert at(engine, 50).api_server.progress.next_due() == 150 * SECOND
+
+
+def with_failed_spare(is_timed, minimum=1, *others):
+    jobs = [child_job(name, "r", 0 if is_timed else 100) for name in ("ok", *others)]
+    return root_of(minimum, is_timed), *jobs, failing("a", 30)
+
+
+@pytest.mark.parametrize("is_timed", [False, True])
+def test_a_tree_fails_once_when_an_edit_makes_it_need_a_failed_child(is_timed):
+    raised = [{"t": 50, "update": root_of(2, is_timed)}]
+    assert tree_after(*with_failed_spare(is_timed), later=raised) == ("failed", 50, 1)
+    assert tree_after(*with_failed_spare(is_timed), failing("b", 20), later=raised) == ("failed", 50, 1)
+    deleted = [{"t": 50, "delete": "job/other"}]
+    assert tree_after(*with_failed_spare(is_timed, 2, "other"), later=deleted) == ("failed", 50, 1)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(("is_timed", "end"), [(False, 100), (True, 140)])
+def test_a_new_child_may_come_with_the_raised_minimum(is_timed, end, order):
+    later = [{"t": 50, "update": root_of(2, is_timed)}, {"t": 50, "add": child_job("new", "r", 0 if is_timed else 9)}]
+    assert tree_after(*with_failed_spare(is_timed), later=later[::order]) == ("succeeded", end, 0)
+
+
+@pytest.mark.parametrize("has_new_child", [False, True])
+@pytest.mark.parametrize("go_on", [lambda engine: at(engine, 60), lambda engine: engine.advance(10), Engine.run])
+def test_an_engine_judges_the_edits_of_an_instant_together(has_new_child, go_on, tmp_path):
+    engine = at(started(node("n"), workload(1), with_failed_spare(True)), 50).fork()
+    engine.apply(root_of(2))
+    engine.run_ready()
+    engine.save(tmp_path / "saved")
+    engine = Engine.load(tmp_path / "saved")
+    record = record_of_root(engine)
+    if has_new_child:
+        engine.apply(child_job("new", "r"))
+    go_on(engine)
+    assert record.time_of("failed") == (None if has_new_child else 50 * SECOND)
+    assert has_new_child or not engine.cluster.pods
+
+
+def test_a_tree_whose_failed_child_has_returned_waits_for_further_children():
+    later = [{"t": 40, "delete": "job/a"}, {"t": 40, "add": child_job("a", "r", 60)}]
+    later += [{"t": 45, "update": root_of(3, False)}, {"t": 60, "add": child_job("new", "r", 9)}]
+    assert tree_after(*with_failed_spare(False), later=later) == ("succeeded", 100, 0)
+
+
+def test_a_tree_that_has_succeeded_ignores_a_raised_minimum():
+    later = [{"t": 150, "update": root_of(2, False)}]
+    assert tree_after(*with_failed_spare(False), later=later) == ("succeeded", 100, 0)
 
 
 def test_a_child_whose_pods_come_later_can_still_do_the_work():
