@@ -356,7 +356,8 @@ def test_a_run_folder_keeps_them_and_one_without_them_opens(tmp_path):
     result = compare(runs={"new": tmp_path / "new", "old": tmp_path / "old"})
     assert [each.cause_bins for each in result.runs] == [run.causes, []]
     assert len({row["start"] for row in run.causes}) == 1785  # 7,140 s in bins of 4 s
-    assert "fragmentation 1.0 (8.0) -" in " ".join(result.text().split())
+    hours_of_fragmentation = [line.split()[1:] for line in result.text(wide=True).splitlines() if "  frag" in line]
+    assert hours_of_fragmentation == [["1.0", "-"], ["8.0", "-"]]  # of the jobs, and of the idle GPUs
     assert "old has no causes" in gangsched("compare", str(tmp_path / "old"), "--causes").stderr
 
     (tmp_path / "new/causes.csv").write_text("start,end,cause,job_seconds,idle_gpu_seconds\n0,,order,1,1\n")
