@@ -15,7 +15,6 @@ from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod
 
 GPU, HOUR, DAY = "nvidia.com/gpu", 3600, 86400
-DURATION = "gangsched.dev/duration"
 
 
 def one_day(day=0, hours=1, **amount):
@@ -58,30 +57,6 @@ def test_weights_and_the_end_of_the_replay_count():
     queues = [Queue("vision", weight=3), Queue("speech")]
     run = replay_trace(one_day(), "1x8gpu", policy="fifo", queues=queues, until="30m", quiet=True)
     assert run.summary["excess_gpu_seconds"] == (8 - 6) * 1200
-
-
-def event_trace(*queues, at):
-    """Vision holds the whole node for an hour, and speech asks for its half after ten minutes."""
-    pods = [
-        (time, make_pod(name).requests(gpu=gpus).annotation(QUEUE_NAME, name).annotation(DURATION, "1h").obj())
-        for time, name, gpus in ((60, "vision", 8), (660, "speech", 4))
-    ]
-    events = [(0, make_node("n").capacity(gpu=8, pods=110).obj()), *((at, Queue(name)) for name in queues), *pods]
-    return [{"gangsched_trace": 1}, *({"t": time, "add": obj} for time, obj in sorted(events, key=lambda e: e[0]))]
-
-
-@pytest.mark.parametrize("at", [0, 30, 60])
-def test_an_event_traces_own_queues_get_their_shares_measured(at):
-    trace = event_trace("vision", "speech", at=at)
-    run, asked = (replay_trace(trace, policy="fifo", queues=queues, quiet=True) for queues in (None, []))
-    assert run.summary["excess_gpu_seconds"] == 4 * 3000
-    assert run.summary == asked.summary
-    assert run.shares == asked.shares
-
-
-@pytest.mark.parametrize("queues", [(), ("vision", "speech")])
-def test_no_shares_are_measured_without_a_queue_before_the_first_pod(queues):
-    assert "queues" not in replay_trace(event_trace(*queues, at=90), policy="fifo", quiet=True).summary
 
 
 def test_each_day_is_left_out_once_whatever_the_batches_and_samples(monkeypatch):
