@@ -8,6 +8,7 @@ from benchmarks.switches import OFF
 from gangsched import Engine
 from gangsched.engine.accel.placements.board_search import BoardSearch
 from gangsched.engine.kube.placement_algorithm import PlacementSearch
+from gangsched.engine.model.decisions import Evict
 from gangsched_framework.api import GPU, error
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
@@ -100,8 +101,11 @@ def job(draw, name, keys=("block", "rack", HOST), parent="", priority=0):
         yield from pods.in_group(name).priority(priority).annotation("gangsched.dev/duration", duration).obj()
 
 
-def history(seed, **options):
-    """Every report, while jobs arrive and end and nodes change. Some jobs repeat, so that cached results are used."""
+def history(seed, crowded=False, **options):
+    """Every report, while jobs arrive and end and nodes change. Some jobs repeat, so that cached results are used.
+
+    With ``crowded``, a third queue first borrows nearly all the GPUs.
+    """
     draw, reports = Random(seed), []
     engine = Engine(finish_by_duration=True, on_warning=lambda _: None, **options)
     engine.on_report.append(lambda report: reports.append(spelled(report)))
@@ -109,6 +113,9 @@ def history(seed, **options):
     engine.apply(Queue("a", weight=1), Queue("b", weight=4))
     for number in draw.sample(range(18), 8):
         engine.apply(make_pod(f"old{number}").requests(cpu=draw.randint(1, 6), gpu=2).node(f"n{number:02}").obj())
+    if crowded:
+        engine.apply(Queue("c"), make_pods(30, "borrower").requests(gpu=4, cpu=1).annotation(QUEUE_NAME, "c").obj())
+        engine.run_ready()
     for step in range(10):
         engine.apply(job(Random(f"{seed} {draw.randrange(5)}"), f"job{step}", priority=draw.choice((0, 0, 0, 0, 5))))
         if draw.random() < 0.1:
@@ -122,6 +129,7 @@ def assert_same_without_best_first(seed, **options):
     found = history(seed, **options)
     with OFF["boards"]():
         assert found == history(seed, **options)
+    return found
 
 
 @pytest.mark.quick(seeds=(0,))
@@ -139,6 +147,14 @@ def test_any_weights_and_resources(seed):
 @pytest.mark.parametrize("policy", ["drf", "proportion", "easy"])
 def test_turns_queue_limits_and_backfill(policy, seed):
     assert_same_without_best_first(seed, policy=policy)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("policy", ["drf", "proportion"])
+def test_reclaim(policy, seed):
+    reports = assert_same_without_best_first(seed, crowded=True, policy=policy, plugins=["Reclaim"])
+    assert any(isinstance(each, Evict) and each.reclaims_for for report in reports for each in report["decisions"])
 
 
 @pytest.mark.parametrize("seed", seeds(1, 20))
