@@ -40,6 +40,15 @@ class Anchor(NamedTuple):
 
     group: EntityKey
     topology_key: str
+    running: int
+    """The number of those pods. What is known of an anchor no longer holds once another pod has joined."""
+
+    @staticmethod
+    def of(info: PodGroupInfo, forest: Forest) -> Anchor | None:
+        """Return the group as an anchor; None if it has no topology constraint or no running pods."""
+        key = info.group.topology_key
+        running = sum(forest.scheduled_count(leaf.key) for leaf in info.leaves()) if key else 0
+        return Anchor(info.key, key, running) if running else None
 
 
 @frozen(cache_hash=True)
@@ -58,11 +67,9 @@ class NextStep:
             waiting.setdefault(pod.group_key, []).append(pod)
 
         def options_in(info: PodGroupInfo, anchor: Anchor | None) -> Iterator[tuple[Part, Anchor | None]]:
-            leaves = [leaf.key for leaf in info.leaves()]
-            if info.group.topology_key and any(map(forest.scheduled_count, leaves)):
-                anchor = Anchor(info.key, info.group.topology_key)
+            anchor = Anchor.of(info, forest) or anchor
             if missing_pods(info, forest):
-                own = [pod for leaf in leaves for pod in waiting.get(leaf, ())]
+                own = [pod for leaf in info.leaves() for pod in waiting.get(leaf.key, ())]
                 yield Part.of(minimum_of(info, own, forest)), anchor
             elif info.is_leaf:
                 for pod in {pod.spec: pod for pod in waiting.get(info.key, ())}.values():

@@ -50,6 +50,10 @@ class SlotCount:
                 return True
         return False
 
+    def is_in_one_domain(self, anchor: Anchor) -> bool:
+        """Return whether the anchor's running pods lie in exactly one domain."""
+        return self._around(anchor) is not None
+
     def _around(self, anchor: Anchor) -> SlotCount | None:
         """The count for the domain of the anchor's running pods. None if they are not in exactly one domain."""
         key, table, forest = anchor.topology_key, self._nodes.table, self._nodes.forest

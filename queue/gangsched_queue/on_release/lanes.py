@@ -15,7 +15,7 @@ import numpy as np
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.backfill import JobShape, shape_of_job
 from gangsched_framework.fair_order import FairOrder, Key
-from gangsched_framework.next_step import NextStep
+from gangsched_framework.next_step import Anchor, NextStep
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
 from gangsched_queue.fair.least_request import least_request_of, missing_of
@@ -44,6 +44,8 @@ class Traits(NamedTuple):
     """Set if a retry is in vain while this lacks space (``steps``)."""
     step_request: Vector = ()
     """Set if a retry is in vain while the queue's limit refuses this."""
+    anchors: tuple[Anchor, ...] = ()
+    """``step`` and ``step_request`` hold only while the running pods of each of these groups lie in one domain."""
 
     @staticmethod
     def of(entity: Entity, forest: Forest, fair: FairOrder | None) -> Traits:

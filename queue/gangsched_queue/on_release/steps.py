@@ -12,7 +12,7 @@ from typing import Protocol
 from gangsched_framework.backfill import JobShape
 from gangsched_framework.fair_order import FairOrder
 from gangsched_framework.infos import QueuedPodInfo
-from gangsched_framework.next_step import NextStep
+from gangsched_framework.next_step import Anchor, NextStep
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
 from gangsched_queue.on_release.lanes import Traits
@@ -33,6 +33,7 @@ class StepTest(Protocol):
     @property
     def exact_limits(self) -> Set[str]: ...
     def lacks_space_for(self, step: NextStep, shape: JobShape) -> bool: ...
+    def is_split(self, anchor: Anchor, shape: JobShape) -> bool: ...
     def is_only_rejected(self, shape: JobShape) -> bool: ...
 
 
@@ -40,12 +41,14 @@ def with_step(traits: Traits, entity: Entity, forest: Forest, fair: FairOrder | 
     """Return the traits of a rejected job with ``step`` or ``step_request``, where they say more than the others."""
     if isinstance(entity, QueuedPodInfo) or traits.shape.scheduler_name not in test.profiles_with_steps:
         return traits
-    step = NextStep.of(forest.tree(entity.key), entity.pods, forest)
+    tree = forest.tree(entity.key)
+    step = NextStep.of(tree, entity.pods, forest)
     if step is None:
         return traits
+    anchors = tuple(anchor for info in tree.walk() if (anchor := Anchor.of(info, forest)) is not None)
     rejectors = {plugin for info in entity.members() for plugin in info.unschedulable_plugins} - _OF_MINIMUMS
     if fair is None or rejectors.isdisjoint(plugin.name for plugin in fair.plugins):
-        return traits._replace(step=step)
+        return traits._replace(step=step, anchors=anchors)
     if rejectors <= test.exact_limits:
-        return traits._replace(step_request=step.least_request(fair.accounts.vector))
+        return traits._replace(step_request=step.least_request(fair.accounts.vector), anchors=anchors)
     return traits

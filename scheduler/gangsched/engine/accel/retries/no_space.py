@@ -6,7 +6,7 @@ from gangsched.engine.accel.retries.space_for_priority import Slots, SpaceForPri
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape
 from gangsched_framework.framework import Framework
-from gangsched_framework.next_step import NextStep
+from gangsched_framework.next_step import Anchor, NextStep
 from gangsched_framework.registry import Registry
 
 _MAX_PRIORITIES = 256
@@ -87,6 +87,14 @@ class NoSpace:
             return False
         space.refresh()
         return not space.now.may_take(step) and self.is_only_rejected(shape)
+
+    def is_split(self, anchor: Anchor, shape: JobShape) -> bool:
+        """Return whether the anchor's running pods may lie in two domains or in none, which is an Error in a cycle."""
+        space = self._spaces.get(shape.scheduler_name)
+        if space is None:
+            return True
+        space.refresh()
+        return not space.now.is_in_one_domain(anchor)
 
     def is_only_rejected(self, shape: JobShape) -> bool:
         """Return whether an attempt that binds nothing is sure to preempt nothing, and to end without an Error."""

@@ -181,6 +181,49 @@ def test_a_job_is_tried_when_the_other_obstacle_takes_over_so_that_its_reason_st
     assert "deserved" not in messages(engine)
 
 
+def tree_with_a_waiting_child(**options):
+    """The child x runs in one rack. The larger pod of y fits no node, and under proportion not the queue's 10 GPUs."""
+    engine = cluster(4, 4, 3, 3, 3, 3, **options)
+    engine.apply(RIVAL, make_composite_pod_group("job").annotation(QUEUE, "a").min_group_count(1).obj())
+    engine.apply(make_pod_group("x").parent("job").topology("rack").min_count(2).obj(), pods("x", 2, 4))
+    engine.apply(make_pod_group("y").parent("job").min_count(2).obj(), pods("y", 1, 1), pods("y", 1, 4))
+    cycles_at_a_release(engine)
+    assert ("job" in cycles_at_a_release(engine)) == ("accelerators" in options)
+    return engine
+
+
+WAYS_TO_SKIP = pytest.mark.parametrize(
+    "options",
+    [{}, {"policy": "proportion"}, {"policy": "drf", "plugins": ["Reclaim"]}, {"accelerators": False}],
+    ids=str,
+)
+
+
+@WAYS_TO_SKIP
+@pytest.mark.parametrize(
+    "change",
+    [make_node("n1").capacity(gpu=4, pods=110).label("rack", "r9"), make_pod("late").in_group("x").node("n3")],
+    ids=["a node changes its rack", "a pod joins in another rack"],
+)
+def test_a_tree_with_a_child_in_two_racks_gets_its_error_although_its_next_step_cannot_fit(change, options):
+    engine = tree_with_a_waiting_child(**options)
+    engine.apply(change.obj())
+    assert any("more than 1 domain" in report.root.message for report in engine.run_ready() if report.root)
+
+
+@WAYS_TO_SKIP
+@pytest.mark.parametrize(
+    "change",
+    [make_pod_group("y").parent("job").min_count(1), make_pod("late").in_group("y").node("n3")],
+    ids=["a lower minimum", "a bound pod joins"],
+)
+def test_a_started_tree_is_tried_at_once_when_its_child_lacks_less(change, options):
+    engine = tree_with_a_waiting_child(**options)
+    engine.apply(change.obj())
+    engine.run_ready()
+    assert "default/y-of-1-0" in engine.bindings
+
+
 def test_under_backoff_a_replay_runs_fewer_retries_and_counts_them_all(monkeypatch):
     nodes = [node(f"n{at}", 8, rack=f"r{at // 2}") for at in range(4)]
     events = job(0, gang("large", [8, 8, 8], key="rack"), 10)
