@@ -44,7 +44,7 @@ def legend(table: MainTable, cells: Cells) -> list[str]:
     """Return the sentences that explain the marks of a table, and count the rows that it leaves out."""
     outcome, sentences = table.outcome, []
     if any(cell.endswith(CLEAR) for row in cells[1:] for cell in row[1:]):
-        sentences.append(f"{CLEAR} Clearly differs from {outcome.labels[0]}, so other days would agree.")
+        sentences.append(f"{CLEAR} Clearly differs from {outcome.labels[0]}: other days would agree on the direction.")
     headings = {cell.strip() for cell in cells[0]}
     rows = len(outcome.named_values) - len(table.values())
     runs = sum(label.strip() not in headings for label in outcome.labels)
