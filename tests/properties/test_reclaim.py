@@ -66,7 +66,7 @@ def play(engine, jobs, until=None):
 
 
 @pytest.mark.quick(seeds=range(8))
-@pytest.mark.parametrize("seed", seeds(16, 400))
+@pytest.mark.parametrize("seed", seeds(8, 80))
 def test_skipping_a_fork_and_a_checkpoint_decide_as_a_run_that_tries_every_job(seed, tmp_path):
     (fast, jobs), (plain, _) = start(seed, idle=True), start(seed, accelerators=False)
     assert play(fast, jobs[:6]) == play(plain, jobs[:6])

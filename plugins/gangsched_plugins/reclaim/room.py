@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from heapq import heappop, heappush
 from itertools import groupby
+from math import inf
 
 from attrs import define, field, frozen
 
-from gangsched_framework.accounting.vectors import Vector, minus, plus, stored_amounts
+from gangsched_framework.accounting.vectors import Vector, above, minus, plus, stored_amounts
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import Pod
@@ -44,10 +45,10 @@ class Nodes:
 
     def lack(self, node: str, request: Vector, room: Room) -> float:
         """Return the part of the request that the node has no room for, summed over the resources."""
-        free = minus(plus(self._free_on(node), room.victims.freed.get(node, ())), room.taken.get(node, ()))
+        free = minus(plus(self.free_on(node), room.victims.freed.get(node, ())), room.taken.get(node, ()))
         return sum((wanted - has) / wanted for wanted, has in zip(request, free, strict=False) if has < wanted > 0)
 
-    def _free_on(self, name: str) -> Vector:
+    def free_on(self, name: str) -> Vector:
         """What the node has left once the nominated pods of other jobs have come."""
         if name not in self._free:
             accounts, node = self.handle.accounts, self.handle.snapshot.node(name)
@@ -95,11 +96,19 @@ class RoomMaker:
 
     def proposals(self, tree: PodGroupInfo | None, plan: Sequence[Pod]) -> Iterator[Victims]:
         """Yield victims that leave room for the plan. ``tree`` is None for a pod without a group."""
-        if self._backtracks and len(plan) > _MOST_PODS_TO_BACKTRACK:
-            return
         names = [node.name for node in self.nodes.handle.snapshot.all_nodes]
+        if (self._backtracks and len(plan) > _MOST_PODS_TO_BACKTRACK) or self._exceeds_totals(plan, names):
+            return
         rooms = self._for_pods(plan, names, Room()) if tree is None else self._for_group(tree, plan, names, Room())
         yield from (room.victims for room in rooms)
+
+    def _exceeds_totals(self, plan: Sequence[Pod], names: Sequence[str]) -> bool:
+        """Whether the plan requests more than is free on all nodes together, plus all that the givers may lose."""
+        accounts = self.nodes.handle.accounts
+        free = total_of(above(self.nodes.free_on(name), ()) for name in names)
+        lacking = zip(accounts.names, minus(total_of(map(accounts.vector, plan)), free), strict=False)
+        bounds = [self.claim.most_to_lose(giver) for giver in self.claim.givers]
+        return any(amount > sum(most.get(resource, inf) for most in bounds) for resource, amount in lacking)
 
     # --- groups -------------------------------------------------------------------------------------------------------
 

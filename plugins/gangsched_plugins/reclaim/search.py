@@ -26,8 +26,8 @@ from gangsched_plugins.reclaim.victims import NO_VICTIMS, Candidates, Running, V
 Nominations = Mapping[str, str]
 """The node of each pod, by ``namespace/name``."""
 
-_MOST_STEPS = 2000
-"""How many victims the backtracking may weigh for one plan."""
+_MOST_STEPS = 3000
+"""How many victims the backtracking may weigh, for all plans together."""
 _MOST_TRIALS = 48
 """How many proposals the scheduling algorithm checks, once without broken jobs and once with them."""
 _FEW = 16
@@ -139,8 +139,9 @@ class Search:
 
         for _, claim in self._plans:
             yield with_all_others(NO_VICTIMS, claim)
+        steps = _MOST_STEPS // len(self._plans)
         for plan, claim in self._plans:
-            maker = RoomMaker(self._nodes, candidates, claim, self._least_harm, may_break, _MOST_STEPS)
+            maker = RoomMaker(self._nodes, candidates, claim, self._least_harm, may_break, steps)
             distinct = {victims.gone: victims for victims in maker.proposals(tree, plan)}
             for victims in distinct.values():
                 yield victims
