@@ -101,7 +101,7 @@ def test_a_job_waits_for_terminating_pods_instead_of_evicting_more():
 
 @pytest.mark.slow
 def test_a_large_gang_reclaims_in_few_cycles():
-    first = [*(node(f"n{n:02}", 8) for n in range(32)), *QUEUES, *owned(gang("old", "a", 256, 1))]
-    engine, reports = reclaim(first, gang("new", "b", 256, 1))
-    assert by_job(engine.bindings) == {"old": 128, "new": 128}
-    assert sum(bool(evicted([report])) for report in reports) < 50
+    first = [*(node(f"n{n:02}", 8) for n in range(12)), *QUEUES, *owned(gang("old", "a", 96, 1))]
+    engine, reports = reclaim(first, gang("new", "b", 96, 1))
+    assert by_job(engine.bindings) == {"old": 48, "new": 48}
+    assert sum(bool(evicted([report])) for report in reports) < 32

@@ -44,7 +44,7 @@ def take_turn(
     """Cut a successful walk down to one turn. ``whole`` is its result, and its pods are assumed since ``mark``.
 
     A job without a rival keeps all of them. With ``for_victims``, the job is about to evict pods for this turn. It then
-    gets the shortest turn, whether or not another job waits.
+    gets only one turn, whether or not another job waits.
     """
     transaction = algorithm.transaction
     snapshot, order, tree = transaction.snapshot, transaction.framework.fair_order, whole.info
@@ -53,7 +53,7 @@ def take_turn(
     job = order.accounts.jobs.get(tree.key)
     if job is None:
         return whole
-    contest = Contest(job, order)
+    contest = Contest(job, order, for_victims)
     if not (for_victims or contest.has_rival()) or snapshot.mark() - mark <= contest.turn_size:
         return whole
 
@@ -77,8 +77,9 @@ def take_turn(
 class Contest:
     """A job among the other jobs that have waiting pods, by the amounts from before its cycle."""
 
-    def __init__(self, job: JobAccount, order: FairOrder) -> None:
+    def __init__(self, job: JobAccount, order: FairOrder, for_victims: bool = False) -> None:
         self._job = job
+        self._for_victims = for_victims
         self._order = order
         self._accounts = accounts = order.accounts
         self._pods_at = accounts.names.index(PODS)
@@ -100,6 +101,8 @@ class Contest:
         contended: Vector = reduce(plus, (tenant.allocated for tenant in self._contending), ())
         wanted = minus(job.request, job.allocated)
         ratios = [spare / held for spare, held, asked in zip(free, contended, wanted, strict=False) if asked and held]
+        if self._for_victims:  # nothing is free yet, and the plugin's own rules keep the job within its share
+            ratios = []
         running = job.pods - self._waiting(job)
         return max(1, int(running * min([_MOST_GROWTH, *ratios])))
 
