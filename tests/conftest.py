@@ -34,6 +34,12 @@ gc.set_threshold(100_000)
 SECONDS_FOR_A_SLOW_TEST = 3600
 
 
+def pytest_configure(config):
+    """Under xdist, pytest-benchmark times nothing. It warns of that unless it is told to."""
+    if hasattr(config, "workerinput") or getattr(config.option, "numprocesses", None):
+        config.option.benchmark_disable = True
+
+
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(items):
     """Give slow tests their time limit, and choose those that CI runs, so that few test functions go unrun."""

@@ -27,7 +27,7 @@ def test_the_short_name_of_the_builders_does_not_read_as_no_free_gpus():
     running = make_pod("p").requests(gpu=3).node("n").obj()
     (node,) = make_snapshot([make_node("n").capacity(gpu=8, pods=2).obj()], [running]).nodes
     assert [node.free(name) for name in ("nvidia.com/gpu", "amd.com/gpu", "cpu", "pods")] == [5, 0, 0, 1]
-    with pytest.raises(GangschedError, match="use its full name"):
+    with pytest.raises(GangschedError, match="use its full name"), pytest.warns(match="no resource is named"):
         node.free("gpu")
 
 

@@ -12,7 +12,7 @@ SHARES_NUMBERS = [
     *(f"PF{n}" for n in range(1, 11)),
     *(f"E{n}" for n in (*range(1, 20), *range(20, 23), *range(46, 91))),
 ]
-NOT_OURS = ["E18", "E51", "E83", "E84", "E88"]
+NOT_OURS = ["E18", "E19", "E51", "E83", "E84", "E88"]
 """Of actions and sessions of Volcano's that are not here."""
 
 

@@ -166,7 +166,7 @@ def test_volcano_groups_the_pods_of_a_batch_job(two_completions):
     assert [group[key] for key in ("name", "pods", "minimum", "recorded_wait", "finished")] == ["j", 2, 1, 49, 16]
     comparison = compare(two_completions, policies=["kube", "volcano"])
     assert not comparison.warnings
-    assert "volcano: The replay's mean wait is 0s, 100 % below the recorded 49s." in comparison.text()
+    assert "volcano: The replay's mean wait is 0s, 100 % below the recorded 49s." in comparison.text(wide=True)
 
 
 def test_a_volcano_job_arrives_before_its_admission_and_restarts_as_one_piece_of_work(record):
