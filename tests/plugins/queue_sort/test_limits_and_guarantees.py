@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched_framework.objects import QUEUE_NAME
-from gangsched_framework.testing import make_pod
+from gangsched_framework.testing import make_pod, make_pod_group
 from tests.plugins.queue_sort.elastic import by_job, composite, gang, node, play, queue, sorted_by, victims
 
 RETRIES = ["backoff", "on-release"]
@@ -97,3 +97,17 @@ def test_a_queue_below_its_guarantee_of_gpus_may_lose_pods_without_gpus():
     config = sorted_by("Priority", "Proportion", without_pre_filter="Proportion")
     engine, reports = play(start, gang("urgent", "b", 1, 1, priority=9, cpu=32), config=config)
     assert (victims(reports), by_job(engine.bindings)["urgent"]) == ({"low": 1}, 1)
+
+
+def test_a_terminating_pod_does_not_cost_its_group_the_guarantee():
+    group = make_pod_group("low").min_count(1).disruption("all").annotation(QUEUE_NAME, "a").obj()
+    pods = [make_pod(f"low-{number}").requests(gpu=2).in_group("low").node("n") for number in range(4)]
+    start = [node("n", 8), queue("a", guarantee=6), queue("b"), group, pods[0].terminating().obj()]
+    config = sorted_by("Priority", "Proportion", without_pre_filter="Proportion")
+    _, reports = play([*start, *(pod.obj() for pod in pods[1:])], urgent("b", 4, as_gang=True), config=config)
+    assert reports
+    assert not victims(reports)
+
+
+def test_on_release_an_elastic_gang_whose_minimum_exceeds_the_limit_is_not_tried():
+    assert play([node("n", 8), queue("a", capability=2), *gang("g", "a", 4, 3)], policy="proportion")[1] == []

@@ -5,8 +5,10 @@ from itertools import takewhile
 
 import pytest
 
+from gangsched.config import load_config
 from tests.claim_manifests import manifest
 from tests.locate import ROOT
+from tests.plugins.queue_sort.elastic import sorted_by
 from tests.scheduler.live.objects import nodes, pod
 from tests.scheduler.live.scripted import SteppedHost
 
@@ -36,3 +38,15 @@ def test_groups_that_are_their_own_ancestors_stop_no_other_pod(parents):
     live.remove("member")
     live.put(pod("later"))
     assert live.settle(2) == {"loose": "n1", "later": "n1"}
+
+
+def test_a_pod_that_waits_for_its_jobs_next_turn_is_no_failed_attempt():
+    groups = [
+        manifest("scheduling.k8s.io/v1alpha3", "PodGroup", name, spec={"schedulingPolicy": {"gang": {"minCount": 1}}})
+        for name in "ab"
+    ]
+    members = [pod(f"{name}{number}", schedulingGroup={"podGroupName": name}) for name in "ab" for number in range(2)]
+    live = SteppedHost(*nodes(4), *groups, *members, config=load_config(sorted_by("DRF")))
+    assert list(live.settle(2)) == ["a0", "b0", "a1", "b1"]
+    assert not live.metric("scheduler_schedule_attempts_total", result="unschedulable", profile="gangsched")
+    assert live.metric("scheduler_schedule_attempts_total", result="scheduled", profile="gangsched") == 4

@@ -238,3 +238,24 @@ def test_the_table_names_the_limit_that_denies_a_job_its_next_turn():
     assert limit.endswith("would exceed deserved 4")
     assert [group.message for group in view.entities[0].groups if group.key.name == "a-r2"] == [limit]
     assert [pod.message for pod in view.pods if pod.key == "default/a-r2-0"] == [limit]
+
+
+def test_a_resource_that_a_job_no_longer_waits_for_does_not_shorten_its_turns():
+    tree = [*composite("a", "a", 1), *gang("a-gpus", "a", 8, 8), *gang("a-small", "a", 64, 1, cpu="100m")]
+    engine, reports = play([node("n0", 8), *QUEUES, *tree, *gang("b", "b", 1, 1, gpu=9)], policy="drf")
+    assert by_job(engine.bindings) == {"a": 72}
+    assert len(reports) < 40
+
+
+def test_a_group_that_already_runs_in_its_rack_grows_by_single_pods():
+    group, first, *others = gang("a", "a", 8, 1, in_rack=True)
+    _, reports = play(
+        [node("n0", 8), *QUEUES, group, first.bound_to("n0"), *others, *gang("b", "b", 8, 1)], policy="drf"
+    )
+    assert {sum(bool(verdict.node) for verdict in report.pods.values()) for report in reports} == {0, 1}
+
+
+def test_a_reclaimer_that_opens_a_rack_evicts_for_its_minimum_alone():
+    start = [node("n0", 8), *QUEUES, *gang("b", "b", 8, 1)]
+    _, reports = play(start, gang("a", "a", 8, 1, in_rack=True), policy="drf", plugins=["Reclaim"])
+    assert next(count for report in reports if (count := victims([report]))) == {"b": 1}
