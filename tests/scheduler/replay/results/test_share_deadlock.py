@@ -53,6 +53,10 @@ def test_a_job_above_its_queues_capability_is_not_named(full_engine):
     assert played(RIVALS, queues=queues, full_engine=full_engine) == ("b", 0)
 
 
+def test_a_job_of_a_closed_queue_is_not_named():
+    assert played(RIVALS, queues=[Queue("vision", state="Closed"), Queue("speech")]) == ("b", 0)
+
+
 @on_both_paths
 @pytest.mark.parametrize("until, named", [("30m", None), ("2h", "a and 1 other job")])
 def test_nothing_is_named_while_a_job_will_still_end(until, named, full_engine):

@@ -144,6 +144,18 @@ def test_victims_that_do_not_return(urgent, end):
     assert tree_after(composite("r", 1), *leaves, later=later, evicted="lost") == end
 
 
+def test_a_failed_child_that_gets_a_new_pod_counts_again():
+    leaves = group("g", 1, "r"), pod("p", "1", "g", activeDeadlineSeconds=10), failing("a", 30)
+    later = [{"t": 20, "add": pod("again", "1", "g", "100s")}]
+    assert tree_after(composite("r", 1), *leaves, later=later) == ("succeeded", 120, 0)
+
+
+def test_a_child_that_has_succeeded_and_is_gone_still_counts():
+    children = child_job("early", "r", 10), child_job("ok", "r", 100), failing("a", 30)
+    later = [{"t": 20, "delete": "job/early"}]
+    assert tree_after(composite("r", 2), *children, later=later) == ("succeeded", 100, 0)
+
+
 def record_of_root(engine):
     return engine.api_server.job_records.member(ROOT).job
 
