@@ -1,6 +1,7 @@
 """The plugin among the others: its configuration, its nominations, its retries and what it reports."""
 
 import pytest
+from attrs import evolve
 
 from gangsched import Engine, Evict, GangschedError, RecordEvent, SetCondition, replay_trace
 from tests.plugins.queue_sort.elastic import by_job, decisions, gang, node, play, queue, sorted_by, victims
@@ -91,6 +92,26 @@ def test_a_nominated_job_gives_up_its_nodes_if_its_share_shrinks(retry):
     engine.apply(queue("b", capability=1))
     engine.run_until(120 * SECOND)
     assert (nominated(engine), by_job(engine.bindings)["old"]) == ({}, 7)
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@pytest.mark.parametrize("policy", ["drf", "proportion"])
+@pytest.mark.parametrize("is_gone", [False, True], ids=["closed", "gone"])
+@pytest.mark.parametrize("new", [gang("new", "b", 1, 1), [single("new", "b").obj()]], ids=["gang", "pod"])
+def test_a_nominated_job_gives_up_its_nodes_while_its_queue_takes_no_jobs(new, is_gone, policy, retry):
+    engine = slow_to_stop(*TWO_QUEUES, *BORROWER, policy=policy, retry=retry)
+    engine.apply(new)
+    engine.run_ready()
+    assert nominated(engine) == {"new": 1}
+    if is_gone:
+        engine.delete("queue/b")
+    else:
+        engine.apply(evolve(queue("b"), state="Closed"))
+    engine.run_until(100 * SECOND)
+    assert (nominated(engine), by_job(engine.bindings)["new"]) == ({}, 0)
+    engine.apply(queue("b"))
+    engine.run_until(200 * SECOND)
+    assert by_job(engine.bindings) == {"old": 7, "new": 1}
 
 
 # --- beside DefaultPreemption -----------------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from attrs import define, field
 
@@ -17,7 +17,9 @@ from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import Accelerator
 from gangsched.engine.placing.transaction import Transaction
+from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.framework import Framework
+from gangsched_framework.objects import Pod
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_queue.scheduling_queue import SchedulingQueue
 
@@ -53,3 +55,15 @@ class CycleContext:
         self.trees = {
             name: PodGroupAlgorithm(transaction, self.groups) for name, transaction in self.transactions.items()
         }
+
+    def refusal_of_nominated(self, pods: Sequence[Pod]) -> str:
+        """Return why the queue of these pods takes no jobs, if one of them has a nomination. Otherwise return ``''``.
+
+        With Reclaim, such a job is popped even if its queue is closed or gone, but only to give up its nominations.
+        """
+        nominated = next((pod for pod in pods if pod.status.nominated_node_name), None)
+        if nominated is None:
+            return ""
+        order = self.frameworks[nominated.scheduler_name].fair_order
+        job = None if order is None else order.accounts.job_of(nominated.key)
+        return "" if job is None else queue_refusal(job.tenant.name, job.tenant.queue)
