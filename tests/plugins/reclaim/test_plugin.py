@@ -1,5 +1,7 @@
 """The plugin among the others: its configuration, its nominations, its retries and what it reports."""
 
+import csv
+
 import pytest
 from attrs import evolve
 
@@ -181,6 +183,16 @@ def test_a_replay_counts_what_the_victims_lose(fate, lost, end):
     summary = replay_trace(rows, **options).summary
     assert (summary["gpu_seconds"]["lost"], summary["end_seconds"]) == (lost, end + (50 if lost else 0))
     assert summary["excess_gpu_seconds"] == 0
+
+
+def test_a_replays_table_tells_a_reclaim_from_a_preemption(tmp_path):
+    rows = [{"submit": 0, "duration": 1000, "gpus": 4, "queue": "a"} for _ in range(2)]
+    rows.append({"submit": 100, "duration": 50, "gpus": 4, "queue": "b"})
+    rows.append({"submit": 200, "duration": 50, "gpus": 4, "queue": "a", "priority": 9})
+    run = replay_trace(rows, "1x8gpu", config=sorted_by("QueueDRF"), plugins=["Reclaim"], out=tmp_path, quiet=True)
+    assert [(row["by_queue"], row["reclaims_for"]) for row in run.evictions] == [("b", "b"), ("a", None)]
+    stored = csv.reader((tmp_path / "evictions.csv").read_text().splitlines())
+    assert [row[-1] for row in stored] == ["reclaims_for", "b", ""]
 
 
 def test_a_nominated_gang_binds_its_turn_before_it_asks_for_more():

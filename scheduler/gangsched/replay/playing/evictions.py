@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Literal
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
@@ -45,6 +45,8 @@ class Victim:
     """``kind/namespace/name`` of the preemptor, or of whatever else evicted the pod, such as a drained node."""
     preemptor: PodRecord | None = field(default=None, kw_only=True)
     """A pod of the job that ``by`` names, if it names one."""
+    reclaims_for: str = field(default="", kw_only=True)
+    """The preemptor's queue if the plugin Reclaim chose the victim, or else ''."""
 
     @property
     def lost(self) -> int:
@@ -72,6 +74,7 @@ class Evictions(Observer):
     restart_cost: int = field(default=0, kw_only=True)
     meter: GpuMeter = field(init=False)
     _losses: dict[str, Loss] = field(init=False, factory=dict)  # of each pod's latest eviction
+    _earlier: int = field(init=False, default=0)  # how many victims there were when the last cycle ended
 
     def __attrs_post_init__(self) -> None:
         self.meter = GpuMeter(self.engine, self.ledger)
@@ -106,8 +109,14 @@ class Evictions(Observer):
             self._losses.pop(pod.key, None)
 
     def cycle_ended(self, report: CycleReport) -> None:
-        if self.victims:
-            self.count += any(isinstance(decision, Evict) for decision in report.decisions)
+        if not self.victims:
+            return
+        queues = {each.pod: each.reclaims_for for each in report.decisions if isinstance(each, Evict)}
+        self.count += bool(queues)
+        for at in range(self._earlier, len(self.victims)):
+            if queue := queues.get(self.victims[at].record.pod.key):
+                self.victims[at] = evolve(self.victims[at], reclaims_for=queue)
+        self._earlier = len(self.victims)
 
     def suspended(self, victims: Sequence[Pod]) -> None:
         self.count += 1

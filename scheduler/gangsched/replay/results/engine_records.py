@@ -133,7 +133,7 @@ def _evictions(result: ReplayResult, owners: _Owners) -> Iterator[Eviction]:
     for victim in result.evictions.victims:
         run = victim.record
         by_job = None if victim.preemptor is None else owners.of(victim.preemptor)
-        yield Eviction(victim.time, run.pod.key, run.node, owners.of(run), victim.by, by_job)
+        yield Eviction(victim.time, run.pod.key, run.node, owners.of(run), victim.by, by_job, victim.reclaims_for)
 
 
 def _pool_deadlocks(result: ReplayResult) -> Sequence[Deadlock]:

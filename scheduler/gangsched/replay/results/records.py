@@ -130,6 +130,7 @@ class Eviction(NamedTuple):
     job: JobRecord
     by: str
     by_job: JobRecord | None
+    reclaims_for: str = ""
 
 
 @frozen

@@ -30,7 +30,7 @@ SHARE_COLUMNS = ("time", "queue", "resource", "allocated", "deserved", "share")
 _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priority", "wait", "completion"})
 LOST = "lost_gpu_seconds"
 """The column for the GPU time that a job, or one run of a pod, has lost."""
-EVICTION_COLUMNS = ("time", "pod", "node", "job", "id", "queue", "by", "by_id", "by_queue")
+EVICTION_COLUMNS = ("time", "pod", "node", "job", "id", "queue", "by", "by_id", "by_queue", "reclaims_for")
 CAPACITY_COLUMNS = ("time", "gpus", "cpus")
 _SECONDS = r"([0-9]{1,20}(?:\.[0-9]+)?(?:e-[0-9]+)?)"
 _SPAN = re.compile(rf"{_SECONDS}\.\.{_SECONDS}")
@@ -213,8 +213,8 @@ def eviction_rows(records: Records) -> Iterator[Row]:
     def id_and_queue(job: JobRecord | None) -> tuple[str | None, str | None]:
         return (None, None) if job is None else (identities[job.tree or job], job.queue)
 
-    for time, pod, node, job, by, by_job in records.evictions:
-        cells = seconds(time), pod, node, job.key, *id_and_queue(job), by, *id_and_queue(by_job)
+    for time, pod, node, job, by, by_job, reclaims_for in records.evictions:
+        cells = seconds(time), pod, node, job.key, *id_and_queue(job), by, *id_and_queue(by_job), reclaims_for or None
         yield dict(zip(EVICTION_COLUMNS, cells, strict=True))
 
 

@@ -202,9 +202,9 @@ def test_the_folder_says_who_evicted_whom():
     run = played(*added(0, tree(1, child("a", 4))), add(10, URGENT))
     by = "pod/default/urgent"
     row = dict(time=10, pod="default/a-0", node="n", job="default/a", id=ROOT, queue="lab")
-    assert run.evictions == [row | dict(by=by, by_id=by, by_queue="default")]
+    assert run.evictions == [row | dict(by=by, by_id=by, by_queue="default", reclaims_for=None)]
     assert list(csv.DictReader(Path("run/evictions.csv").read_text().splitlines())) == [
-        run.evictions[0] | {"time": "10"}
+        run.evictions[0] | {"time": "10", "reclaims_for": ""}
     ]
 
 
