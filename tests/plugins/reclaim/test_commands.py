@@ -39,6 +39,8 @@ def test_schedule_refuses_the_plugin_before_it_reads_a_kubeconfig(tmp_path):
     [
         (("{weight: 1}", "{weight: 1, reclaimable: false}"), "no reclaimable queue is above", "allow-reclaim"),
         (("minGroupCount: 1", "minGroupCount: 2"), "Reclaim finds no victims that make room", "add"),
+        (("  nodeName:", "  schedulerName: other\n  nodeName:"), "It spares pods with the schedulerName other.", "add"),
+        (("{name: research}", "{name: research}\nstatus: {state: Closed}"), "its queue would still refuse it", "open"),
     ],
 )
 def test_why_says_what_keeps_a_job_from_reclaiming(edit, reason, remedy, tmp_path):

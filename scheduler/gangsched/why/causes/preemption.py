@@ -13,7 +13,7 @@ from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import counted, listed
 from gangsched_framework.accounting.vectors import Vector, plus
-from gangsched_framework.fair_order import FairOrder
+from gangsched_framework.fair_order import FairOrder, queue_refusal
 from gangsched_framework.objects import Pod
 from gangsched_framework.reclaim import ReclaimPlugin
 from gangsched_framework.volcano import Diagnosis
@@ -50,7 +50,7 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     if nominated := sorted({each.status.nominated_node_name for each in goal.pending} - {""}):
         return f"it is already nominated to {listed(nominated)}, and waits for the victims to end"
     if framework.reclaim is not None and framework.fair_order is not None:
-        return _with_reclaim(framework.reclaim, framework.fair_order, cluster.queue_of(pod), finding.needed)
+        return _with_reclaim(cluster, framework.reclaim, framework.fair_order, cluster.queue_of(pod), finding.needed)
     # The reasons below are those of DefaultPreemption. Another plugin need not choose its victims by priority.
     if others := [each.name for each in plugins if each.name not in ("DefaultPreemption", "DynamicResources")]:
         return f"no victims were chosen for it by {listed(others)}"
@@ -74,14 +74,20 @@ def _guarded_queues(order: FairOrder | None, own: str, priority: int) -> list[st
     return sorted({queue for tenant in outranked for queue in guaranteed(tenant.name)} - set(guaranteed(own)))
 
 
-def _with_reclaim(reclaim: ReclaimPlugin, order: FairOrder, queue: str, needed: Iterable[Pod]) -> str:
+def _with_reclaim(cluster: Cluster, reclaim: ReclaimPlugin, order: FairOrder, queue: str, needed: Iterable[Pod]) -> str:
+    if queue_refusal(queue, order.account(queue).queue):
+        return "its queue would still refuse it after any evictions"
     request: Vector = reduce(plus, map(order.accounts.vector, needed), ())
     if not reclaim.has_claim(queue, request):
         return f"queue {queue} would exceed its share, or no reclaimable queue is above its own"
-    return (
+    reason = (
         "Reclaim finds no victims that make room and leave the other queues their shares, guarantees and "
         "disruption budgets"
     )
+    foreign = (pod for pod in cluster.view.pods.values() if pod.scheduler_name not in cluster.view.profiles)
+    if spared := sorted({pod.scheduler_name for pod in foreign if pod.node_name and cluster.queue_of(pod) != queue}):
+        reason += f". It spares pods with the schedulerName {listed(spared)}"
+    return reason
 
 
 def _in_session(cluster: Cluster, diagnosis: Diagnosis, pod: Pod) -> str:
