@@ -1,6 +1,7 @@
 """The concept pages and the reference of the schedulers print what they show."""
 
 import runpy
+import shutil
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,8 @@ def empty_folder(tmp_path, monkeypatch):
     ],
 )
 def test_the_transcripts_of_a_page(page):
+    Path("examples").mkdir()
+    shutil.copy(ROOT / "examples/reclaim.yaml", "examples")  # the section on Reclaim runs in a checkout
     steps = list(follow(f"docs/{page}.md"))
     assert steps
     for step in steps:
