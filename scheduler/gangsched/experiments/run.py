@@ -220,8 +220,9 @@ def _check_keys(summary: Row) -> None:
     _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
     _ = dict(summary["utilisation"]), summary["waiting_seconds"]["count"], summary["completion_seconds"]["count"]
     of_run(summary, [])
-    for split in (summary["causes"], *summary["causes_by_queue"].values()) if "causes" in summary else ():
-        _ = [float(share[key]) for share in split.values() for key in SHARE_KEYS]
+    if "causes" in summary:
+        for split in (summary["causes"], *summary["causes_by_queue"].values()):
+            _ = [float(share[key]) for share in split.values() for key in SHARE_KEYS]
     "".join(summary.get("warnings", ()))
     if summary.get("recorded"):
         _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]

@@ -412,8 +412,9 @@ class ApiServer:
         workloads, entries, plan, read = self.workloads, batch.entries, batch.plan, batch.read
         self._note_dump()
         self._remove(plan.deleted)
-        for key in read.latest if batch.is_resubmission else ():
-            self._forget_workload(key)
+        if batch.is_resubmission:
+            for key in read.latest:
+                self._forget_workload(key)
         for record in plan.records.values():
             self.job_ends.note_scaling(record)
         workloads.applied.update(plan.records)

@@ -173,9 +173,10 @@ class ClusterView:
             pods = by_workload.pods(name)
             groups = self._group_views.of_job(self._index, name, pods)
             views[name] = JobView(name, self._index.queue_of(pods[0]), tuple(pods), groups)
-        for name in names if self._index.gates else ():  # a gate's queues change without a change to any pod
-            if (queue := self._index.queue_of(views[name].pods[0])) != views[name].queue:
-                views[name] = evolve(views[name], queue=queue)
+        if self._index.gates:  # a gate's queues change without a change to any pod
+            for name in names:
+                if (queue := self._index.queue_of(views[name].pods[0])) != views[name].queue:
+                    views[name] = evolve(views[name], queue=queue)
         return MappingProxyType({name: views[name] for name in names})
 
     @property

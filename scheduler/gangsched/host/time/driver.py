@@ -161,10 +161,12 @@ class Driver:
         loop has cut the cycles short.
         """
         engine = self._engine
+        # A rejected job returns to the queue for ever, so an empty queue cannot end the loop. It ends when each job has
+        # failed on the cluster as it is. Any progress makes those failures stale, and clears the record.
         tried, waiting = Tried(waits=1), engine.core.waiting_pods
-        in_front: set[EntityKey | None] = set()
+        in_front: set[EntityKey | None] = set()  # tried jobs that must be popped again, to reach the untried ones
         evictions: dict[tuple[int, str], int] = {}
-        retried_at = 0
+        retried_at = 0  # how many jobs had been tried when those were last popped again
         engine.lifecycle.reconcile()
         if wait:  # a pod whose retry was skipped would count as untried, and the clock would move on for it
             engine.core.retries.try_every_pod()

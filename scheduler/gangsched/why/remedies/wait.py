@@ -37,10 +37,11 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
         return
     count, remedy = found
     chosen = jobs[:count]
-    for job in chosen[:-1] if prover.small and count <= _MAX_PRUNED else ():
-        others = [each for each in chosen if each is not job]
-        if prover.proved(_ended(others), cluster.engine):
-            chosen = others
+    if prover.small and count <= _MAX_PRUNED:
+        for job in chosen[:-1]:
+            others = [each for each in chosen if each is not job]
+            if prover.proved(_ended(others), cluster.engine):
+                chosen = others
     # The search above ended the jobs after the scheduler had placed all it can. Prove that the remedy also works if
     # they end before that, unless both orders start from the same state.
     proved = remedy if prover.alone and not prover.small else prover.proved(_ended(chosen))
