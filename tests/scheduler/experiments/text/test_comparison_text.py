@@ -283,8 +283,8 @@ def test_the_text_has_the_verdict_then_one_table_and_then_what_the_table_does_no
         "main cause of time queued          order 100%   order 100%",
     ]
     assert notes.splitlines() == [
-        "* Clearly differs from a: other days would agree on the direction. -o wide",
-        "  shows every figure.",
+        "* Clearly differs from a: other days would agree on the",
+        "  direction. -o wide shows every figure.",
         "Goal queued_p90<=1m is MISSED under b in 1 of 1 rows: x (1m 30s).",
         "Loser.",
         "Doubt.",
