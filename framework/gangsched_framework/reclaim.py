@@ -6,17 +6,15 @@ To *reclaim* is to evict pods of a queue that is above its share, for a job of a
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from attrs import frozen
 
 from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.backfill import JobShape
 from gangsched_framework.interface import Plugin
 from gangsched_framework.objects import Pod, Queue
-
-if TYPE_CHECKING:
-    from gangsched_framework.backfill import JobShape
 
 
 @frozen(eq=False)

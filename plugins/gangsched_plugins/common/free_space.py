@@ -15,11 +15,9 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.minimums import Minimum, Ways, least_request, ways_to
 from gangsched_framework.objects import Pod
 from gangsched_plugins import names
+from gangsched_plugins.common.slot_count import Column as Column
 from gangsched_plugins.common.slot_count import SlotCount
-
-Column = NDArray[np.int64]
-Space = Callable[[str], Column]
-"""Resource name -> the amount available on each row of the node table."""
+from gangsched_plugins.common.slot_count import Space as Space
 
 _NODE_RULES = (names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY)
 _UNLIMITED = 1 << 62

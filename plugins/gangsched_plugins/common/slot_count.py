@@ -3,19 +3,37 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Hashable
+from typing import Protocol
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gangsched_framework.backfill import JobShape, Need
 from gangsched_framework.columns import Mask
+from gangsched_framework.minimums import Minimum
 from gangsched_framework.next_step import Anchor, NextStep, Part
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.node_table import NodeTable
 
-if TYPE_CHECKING:
-    from gangsched_plugins.common.free_space import Column, FreeSpace, Space
+Column = NDArray[np.int64]
+Space = Callable[[str], Column]
+"""Resource name -> the amount available on each row of the node table."""
 
 _ANY_NUMBER = 1 << 62
+
+
+class Nodes(Protocol):
+    """What a count needs of ``FreeSpace``."""
+
+    @property
+    def table(self) -> NodeTable: ...
+    @property
+    def forest(self) -> Forest: ...
+    def slots(self, need: Need, space: Space) -> Column: ...
+    def domains(self, topology_key: str) -> tuple[NDArray[np.int32], Mask]: ...
+    def shapes_of(self, choice: Minimum) -> tuple[list[JobShape], bool]: ...
+    def has_a_way(self, shape: JobShape, is_met: Callable[[Need], bool]) -> bool: ...
 
 
 class SlotCount:
@@ -24,7 +42,7 @@ class SlotCount:
     Every answer is an upper bound: False means that a cycle is sure to fail, and True promises nothing.
     """
 
-    def __init__(self, nodes: FreeSpace, space: Space, within: Mask | None = None) -> None:
+    def __init__(self, nodes: Nodes, space: Space, within: Mask | None = None) -> None:
         self._nodes, self._space, self._within = nodes, space, within
         self._totals: dict[Hashable, int] = {}
         self._by_domain: dict[Hashable, Column] = {}

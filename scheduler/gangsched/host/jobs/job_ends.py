@@ -27,6 +27,7 @@ from gangsched.manifests.workloads.job.status import (
     judge_job,
     reported_status,
 )
+from gangsched.manifests.workloads.job_set import JobSet
 from gangsched.manifests.workloads.job_set.failure import counter_prefix
 from gangsched.manifests.workloads.job_set.pods import completions_of_indexed_jobs
 from gangsched.manifests.workloads.lost_pods import RETRIES, number_at
@@ -138,7 +139,7 @@ class JobEnds(Controller):
         before, after = (dig(each and each.manifest, "spec", "completions") for each in (old, new))
         if before != after:
             self._forget_high_indexes(new)
-        is_active_set = new.kind == "JobSet" and new.key not in self._workloads.ends
+        is_active_set = new.kind == JobSet.kind and new.key not in self._workloads.ends
         if old is not None and is_active_set and self._workloads.has_succeeded_pods(new.key):
             self._forget_high_indexes_in_set(old, new)
 
