@@ -52,6 +52,7 @@ def run_here(run_elsewhere, command, **options):
 
 def run_program(case, monkeypatch):
     monkeypatch.syspath_prepend(Path.cwd())
+    monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)  # else a program's own pytest would time no benchmark
     monkeypatch.setattr(subprocess, "run", partial(run_here, subprocess.run))
     try:
         runpy.run_path(str(Path.cwd() / case["python"]), run_name="__main__")

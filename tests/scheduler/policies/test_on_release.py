@@ -93,7 +93,8 @@ def test_strict_fifo_sets_aside_a_job_that_no_node_will_take(stuck):
 
 
 def use_the_oracle(engine):
-    engine._build(engine.config, Settings(oracle=True, retry="on-release"), engine.registry)
+    settings = Settings(oracle=True, retry="on-release", groups=engine.config.group_scheduling)
+    engine._build(engine.config, settings, engine.registry)
 
 
 @pytest.mark.quick(every=3)
