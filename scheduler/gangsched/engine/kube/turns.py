@@ -10,7 +10,7 @@ it is reverted, and a second walk places one turn in the same domains.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import cached_property, reduce
 from math import inf
 
@@ -60,8 +60,8 @@ def take_turn(
     steps = snapshot.steps_since(mark)
     transaction.revert(mark)
     transaction.trace.add("again", tree.key, "for one turn, which is the minimum or else the next pods")
-    opening = frozenset() if for_victims else frozenset(_opening_domains(tree, snapshot))
-    turn = Turn(snapshot, contest, _rows_by_group(whole, snapshot), opening)
+    may_open = {} if for_victims else _without_domain(tree, snapshot)
+    turn = Turn(snapshot, contest, _rows_by_group(whole, snapshot), may_open)
     result = algorithm.walk(_running_first(tree, snapshot), leaves, PodGroupCycleState(), turn)
     if result.ok:
         return result
@@ -135,20 +135,26 @@ class Contest:
 class Turn(Extent):
     """The extent of one turn, which starts at the snapshot's present mark.
 
-    ``rows`` holds the nodes that each group got at its full size. The groups in ``opening`` get their topology domain
-    in this turn. They go on up to their part of the cluster, because other jobs would be packed into that domain.
+    ``rows`` holds the nodes that each group got at its full size. The groups in ``may_open`` get their topology domain
+    in this turn. One that chooses among several goes on up to its part of the cluster, with the groups below it,
+    because other jobs would be packed into its domain although they could use another.
     """
 
     asks_where_to_end = True
 
     def __init__(
-        self, snapshot: Snapshot, contest: Contest, rows: dict[EntityKey, set[int]], opening: frozenset[EntityKey]
+        self,
+        snapshot: Snapshot,
+        contest: Contest,
+        rows: dict[EntityKey, set[int]],
+        may_open: dict[EntityKey, PodGroupInfo],
     ) -> None:
         super().__init__(stops_at_minimum=True)
         self._snapshot = snapshot
         self._contest = contest
         self._rows = rows
-        self._opening = opening
+        self._may_open = may_open
+        self._opening: set[EntityKey] = set()
         self._last_mark = snapshot.mark() + contest.turn_size
 
     def second_pass(self) -> Extent:
@@ -160,6 +166,8 @@ class Turn(Extent):
         return not (group in self._opening and self._contest.is_below_part())
 
     def among(self, group: EntityKey, placements: tuple[Placement, ...]) -> tuple[Placement, ...]:
+        if group in self._may_open:  # the walk asks only if there are several placements
+            self._opening.update(each.key for each in self._may_open[group].walk())
         rows = self._rows.get(group)
         if not rows:
             return placements
@@ -172,13 +180,10 @@ def _rows_by_group(whole: GroupResult, snapshot: Snapshot) -> dict[EntityKey, se
     return {key: {row_of[pod.node] for pod in result.placed()} for key, result in whole.by_key().items()}
 
 
-def _opening_domains(group: PodGroupInfo, snapshot: Snapshot) -> Iterator[EntityKey]:
-    """Yield each group that has a topology constraint and no running pod, and the groups below it."""
-    if group.group.topology_key and not _has_running_pod(group, snapshot):
-        yield from (each.key for each in group.walk())
-        return
-    for child in group.children:
-        yield from _opening_domains(child, snapshot)
+def _without_domain(tree: PodGroupInfo, snapshot: Snapshot) -> dict[EntityKey, PodGroupInfo]:
+    """Return the groups that have a topology constraint and no running pod."""
+    constrained = (group for group in tree.walk() if group.group.topology_key)
+    return {group.key: group for group in constrained if not _has_running_pod(group, snapshot)}
 
 
 def _running_first(group: PodGroupInfo, snapshot: Snapshot) -> PodGroupInfo:

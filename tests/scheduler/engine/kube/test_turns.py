@@ -23,6 +23,7 @@ from tests.plugins.queue_sort.elastic import (
 )
 
 QUEUES = [queue("a"), queue("b")]
+ONE_USEFUL_RACK = [node("n0", 4), node("n1", 4), node("no-gpus", 0, "r1")]
 TWO_GANGS = [node("n0", 8), *QUEUES, *gang("a", "a", 8, 1), *gang("b", "b", 8, 1)]
 
 
@@ -111,10 +112,15 @@ def test_a_group_chooses_its_rack_for_its_full_size():
 )
 def test_a_group_that_opens_a_rack_takes_its_part_at_once(queues, other, first):
     jobs = [*gang("a", "a", 8, 1, in_rack=True), *gang("b", other, 8, 1, in_rack=True)]
-    engine, _ = first_cycle([node("n0", 4), node("n1", 4), *queues, *jobs])
+    engine, _ = first_cycle([*ONE_USEFUL_RACK, *queues, *jobs])
     assert by_job(engine.bindings) == {"a": first}
     engine.run()
     assert by_job(engine.bindings) == {"a": first, "b": 8 - first}
+
+
+def test_the_only_rack_gives_a_group_no_longer_turn():
+    engine, _ = first_cycle([node("n0", 8), *QUEUES, *gang("a", "a", 8, 1, in_rack=True), *gang("b", "b", 8, 1)])
+    assert by_job(engine.bindings) == {"a": 1}
 
 
 def in_hierarchy(name, weight):
@@ -131,7 +137,7 @@ def in_hierarchy(name, weight):
 )
 def test_the_part_of_a_group_that_opens_a_rack_follows_the_sort(sort, queues):
     jobs = [*gang("a", "a", 8, 1, in_rack=True), *gang("b", "b", 8, 1, in_rack=True)]
-    engine, _ = play([node("n0", 4), node("n1", 4), *queues, *jobs], config=sorted_by(sort))
+    engine, _ = play([*ONE_USEFUL_RACK, *queues, *jobs], config=sorted_by(sort))
     assert by_job(engine.bindings) == {"a": 2, "b": 6}
 
 
@@ -250,12 +256,12 @@ def test_a_resource_that_a_job_no_longer_waits_for_does_not_shorten_its_turns():
 def test_a_group_that_already_runs_in_its_rack_grows_by_single_pods():
     group, first, *others = gang("a", "a", 8, 1, in_rack=True)
     _, reports = play(
-        [node("n0", 8), *QUEUES, group, first.bound_to("n0"), *others, *gang("b", "b", 8, 1)], policy="drf"
+        [*ONE_USEFUL_RACK, *QUEUES, group, first.bound_to("n0"), *others, *gang("b", "b", 8, 1)], policy="drf"
     )
     assert {sum(bool(verdict.node) for verdict in report.pods.values()) for report in reports} == {0, 1}
 
 
 def test_a_reclaimer_that_opens_a_rack_evicts_for_its_minimum_alone():
-    start = [node("n0", 8), *QUEUES, *gang("b", "b", 8, 1)]
+    start = [*ONE_USEFUL_RACK, *QUEUES, *gang("b", "b", 8, 1)]
     _, reports = play(start, gang("a", "a", 8, 1, in_rack=True), policy="drf", plugins=["Reclaim"])
     assert next(count for report in reports if (count := victims([report]))) == {"b": 1}
