@@ -24,8 +24,9 @@ class RecordEffects(SideEffects):
     """Also contains what one callback does to the records of tasks, jobs, queues and nodes.
 
     Items that a call adds to or removes from a record's list or dict are restored when it returns, because the actions
-    cannot run without them. A changed field or order holds for the session, since a plugin may rely on it. The next
-    session must then read the ``stale_jobs`` again, or everything if ``spoils_cache`` is true.
+    cannot run without them. A changed field or order, or a removal from ``queue.waiting``, holds for the session, since
+    a plugin may rely on it. The next session must then read the ``stale_jobs`` again, or everything if ``spoils_cache``
+    is true.
     """
 
     def __init__(self, method: str, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
@@ -76,6 +77,9 @@ class RecordEffects(SideEffects):
         if isinstance(container, list) and sorted(map(id, container)) == sorted(map(id, before)):
             self._note_write("reordered a job's tasks or subgroups", container[0].job)
             return
+        if isinstance(container, _WaitingJobs) and container.items() <= before.items():
+            self._note_write("removed jobs from queue.waiting", None)
+            return
         container.clear()
         (container.extend if isinstance(container, list) else container.update)(before)
         self._warn_of_change("tasks, jobs or queues", "the engine undid that")
@@ -112,6 +116,12 @@ class _Dict(WatchedDict[Any]):
     __slots__ = ()
 
     before_change = _report_items
+
+
+class _WaitingJobs(_Dict):
+    """``QueueInfo.waiting``, which the actions can do without."""
+
+    __slots__ = ()
 
 
 def _watched_dict(items: dict[Any, Any]) -> dict[Any, Any]:
@@ -170,7 +180,7 @@ class WatchedCache(SessionCache):
             cluster.queues = _watched_dict(cluster.queues)
             for queue in cluster.queues.values():
                 if type(queue) is QueueInfo:
-                    queue.jobs, queue.waiting = _watched_dict(queue.jobs), _watched_dict(queue.waiting)
+                    queue.jobs, queue.waiting = _watched_dict(queue.jobs), _WaitingJobs(queue.waiting)
                     _watch(queue)
         if cluster.nodes and type(cluster.nodes[0]) is NodeInfo:  # they are all made at once
             _watch(*cluster.nodes)

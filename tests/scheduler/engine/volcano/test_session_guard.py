@@ -75,7 +75,7 @@ def pop_a_task(session):
 
 def forget_the_jobs(session):
     session.jobs.clear()
-    session.queues["a"].waiting.clear()
+    session.queues["a"].jobs.clear()
 
 
 def leave_a_trial(session):
@@ -123,6 +123,23 @@ def test_a_written_field_holds_for_its_session_and_no_longer():
     assert len(seen) > 2
     assert all(seen)
     assert "on_session_open changed NodeInfo.future_idle" in engine.warnings[0]
+
+
+def test_a_job_removed_from_its_queue_waits_for_that_session_and_no_longer():
+    paused = {"a"}
+
+    def pause(self, session):
+        for name in paused:
+            session.queues[name].waiting.clear()
+
+    engine = cluster(None, OTHER, *job("first"), plugins=[type("Mine", (), {"on_session_open": pause})])
+    engine.run()
+    assert not engine.bindings
+    assert "on_session_open removed jobs from queue.waiting" in engine.warnings[0]
+    paused.clear()
+    engine.apply(*job("second"))
+    engine.run()
+    assert len(engine.bindings) == 2
 
 
 def test_a_changed_priority_ends_with_its_session_and_keeps_the_other_records():
