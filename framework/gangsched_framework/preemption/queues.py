@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import reduce
 
 from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.guarantees import keeps_guarantee
 from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.fair_order import FairOrder, GuaranteePlugin
 from gangsched_framework.handle import PluginRunner
@@ -54,11 +55,6 @@ class KeepsGuarantees:
             spare = {} if job is None else self._sort.beyond_guarantees(job.tenant.name)
             request: Vector = reduce(plus, map(accounts.vector, counted), ())
             with_unit = {queue: plus(taken.get(queue, ()), request) for queue in spare if queue not in exempt}
-            if all(_is_within(lost, spare[queue]) for queue, lost in with_unit.items()):
+            if all(keeps_guarantee(lost, spare[queue]) for queue, lost in with_unit.items()):
                 taken |= with_unit
                 yield unit
-
-
-def _is_within(lost: Vector, spare: Sequence[float]) -> bool:
-    """A queue that is below its guarantee of one resource may still lose pods that do not use that resource."""
-    return all(amount <= most for amount, most in zip(lost, spare, strict=False) if amount)

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.vectors import Vector, written_amounts
+from gangsched_framework.accounting.guarantees import beyond_guarantee
+from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.amount_text import natural_number
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.volcano.reasons import natural
@@ -47,9 +48,7 @@ class Book:
         account = self.accounts.tenants.get(tenant)
         if account is None or account.queue is None or not account.queue.guarantee:
             return {}
-        guarantee = written_amounts(account.queue.guarantee)
-        held = zip(self.accounts.names, self.padded(account.allocated), strict=True)
-        return {tenant: [amount - guarantee.get(name, 0) for name, amount in held]}
+        return {tenant: beyond_guarantee(account.queue, account.allocated, self.accounts.names)}
 
     def jobs_holding(self) -> dict[EntityKey, None]:
         """Jobs with anything allocated."""

@@ -9,7 +9,8 @@ from itertools import zip_longest
 from math import inf
 
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.vectors import Vector, plus, written_amounts
+from gangsched_framework.accounting.guarantees import beyond_guarantee, keeps_guarantee
+from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.reclaim import Entitlement, EntitlingSortPlugin
 from gangsched_framework.resources import PODS
 from gangsched_plugins.fairshare.amounts import EPSILON
@@ -102,8 +103,7 @@ class Claim(ABC):
     def _keeps_guarantee(self, giver: Entitlement, lost: Vector) -> bool:
         if not giver.queue.guarantee:
             return True
-        guarantee, names = written_amounts(giver.queue.guarantee), self._shares.resources
-        return all(held - loss >= guarantee.get(names[at], 0) for at, held, _, loss in _rows(giver, lost) if loss)
+        return keeps_guarantee(lost, beyond_guarantee(giver.queue, giver.held, self._shares.resources))
 
     @property
     @abstractmethod
