@@ -141,28 +141,36 @@ def add_members(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
 
 def remove_topology(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     """Remove a topology constraint from as few groups as will do: first from the failed group or an ancestor."""
-
-    def removed_from(groups: Sequence[Group]) -> Remedy | None:
-        edited = [evolve(_group_as_given(prover, group.key), topology_key="") for group in groups]
-        change = Change(patch=tuple((group, {"spec": {"schedulingConstraints": None}}) for group in edited))
-        text = f"remove the topology constraint {groups[0].topology_key} from {listed(each.name for each in groups)}"
-        return prover.proved(Remedy("remove-topology", text, change))
-
     failed = cluster.constrained_groups(finding)
     for group in failed:
-        yield removed_from([group])
+        yield _without_constraints([group], prover)
     # Several children may fail, of which the finding names only the first.
     waiting = [each for each in prover.goal.job.groups if cluster.jobs.pending(cluster.jobs.below(each.key))]
     for label in dict.fromkeys(group.topology_key for group in waiting if group.topology_key):
         groups = [group for group in waiting if group.topology_key == label]
         if len(groups) == 1 and groups[0] in failed:
             continue
-        remedy = removed_from(groups)
-        for spared in groups[:_MAX_SPARED]:
-            others = [group for group in groups if group is not spared]
-            if remedy and others and not prover.effort.ends_search() and (smaller := removed_from(others)):
-                remedy, groups = smaller, others
-        yield remedy
+        yield _without_fewest_constraints(groups, prover)
+
+
+def _without_constraints(groups: Sequence[Group], prover: Prover) -> Remedy | None:
+    """Return the remedy that removes the topology constraint from all these groups, if it starts the job."""
+    edited = [evolve(_group_as_given(prover, group.key), topology_key="") for group in groups]
+    change = Change(patch=tuple((group, {"spec": {"schedulingConstraints": None}}) for group in edited))
+    text = f"remove the topology constraint {groups[0].topology_key} from {listed(each.name for each in groups)}"
+    return prover.proved(Remedy("remove-topology", text, change))
+
+
+def _without_fewest_constraints(groups: Sequence[Group], prover: Prover) -> Remedy | None:
+    """Remove the constraint from all the groups, and then give it back to each one that fits with it."""
+    remedy = _without_constraints(groups, prover)
+    if remedy is None:
+        return None
+    for spared in groups[:_MAX_SPARED]:
+        others = [group for group in groups if group is not spared]
+        if others and not prover.effort.ends_search() and (smaller := _without_constraints(others, prover)):
+            remedy, groups = smaller, others
+    return remedy
 
 
 # --- pods -----------------------------------------------------------------------------------------------------------
