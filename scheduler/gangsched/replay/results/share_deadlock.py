@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
 
 from gangsched.api import Engine
 from gangsched.engine.model.share_deadlock import deadlock_text
 from gangsched.replay.results.causes.model import History, Shape
 from gangsched.replay.results.records import JobRecord, Records
-from gangsched_framework.accounting.shares import Natural, QueueShare
 from gangsched_framework.resources import CPU, PODS
 from gangsched_plugins.names import PROPORTION
+
+if TYPE_CHECKING:
+    from gangsched_framework.accounting.shares import Natural, QueueShare
 
 _REMEDY = "use --policy drf, or replace the preset by a configuration that disables Proportion under preFilter"
 _TOLERANCE = 1e-4
