@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from attrs import evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
-from gangsched.config.idle_plugins import idle_behind_kueue, replaced_by_preset
+from gangsched.config.idle_plugins import idle_behind_kueue, limits_restored_by_preset, replaced_by_preset
 from gangsched.config.load import ConfigSource
 from gangsched.config.model import Overrides
 from gangsched.config.plugin_arguments import PluginArguments, argument_texts, with_arguments
@@ -48,7 +48,8 @@ def effective_config(
     _check_reclaim(config, registry)
     given = Overrides(policy, retry, check_choices(group_scheduling or {}), argument_texts(plugin_args))
     config = with_default_evaluation(override(config, given.group_scheduling), registry)
-    idle = [*replaced_by_preset(as_written, config, registry), *doubts_about_turns(config, registry)]
+    idle = [*replaced_by_preset(as_written, config, registry), *limits_restored_by_preset(as_written, config)]
+    idle += doubts_about_turns(config, registry)
     idle += idle_behind_kueue(config, registry) if config.queues_in_kueue else ()
     if idle:
         config = evolve(config, warnings=tuple(dict.fromkeys((*config.warnings, *idle))))

@@ -1,12 +1,13 @@
-"""Warns about a user's plugin that has no effect under the chosen policy preset, whatever the input is."""
+"""Warns about a user's plugin or setting that has no effect under the chosen policy preset, whatever the input is."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gangsched.config.model import SchedulerConfig
+from gangsched.config.model import Profile, SchedulerConfig
 from gangsched_framework.registry import Registry
 
+_NO_PRESET = "leave the policy out, and set retry: on-release in the configuration"
 _DECIDED_BY_KUEUE = {
     "queueSort": "its queue order applies only to the pods of admitted jobs, because Kueue admits jobs by priority and "
     "age; to order the waiting jobs, use a policy without Kueue, such as fifo",
@@ -48,5 +49,17 @@ def replaced_by_preset(before: SchedulerConfig, after: SchedulerConfig, registry
     for point in ("queueSort", "backfill"):
         for name in users_plugins_at(point, before, registry):
             if name not in users_plugins_at(point, after, registry):
-                fix = "leave the policy out, and set retry: on-release in the configuration"
-                yield f'plugin "{name}" is never called at {point}, because the policy replaces it; {fix}'
+                yield f'plugin "{name}" is never called at {point}, because the policy replaces it; {_NO_PRESET}'
+
+
+def limits_restored_by_preset(before: SchedulerConfig, after: SchedulerConfig) -> Iterator[str]:
+    """Yield a warning for each fair sort whose limit the configuration drops, and the policy preset enables again."""
+    for written, effective in zip(before.profiles, after.profiles, strict=True):
+        sorts, checks = (_names_at(written, point) for point in ("queueSort", "preFilter"))
+        for name in _names_at(effective, "preFilter"):
+            if name in sorts and name not in checks:
+                yield f'plugin "{name}" keeps its limit, because the policy enables it at preFilter again; {_NO_PRESET}'
+
+
+def _names_at(profile: Profile, point: str) -> list[str]:
+    return [ref.name for ref in profile.points.get(point, ())]

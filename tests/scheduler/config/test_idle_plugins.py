@@ -112,3 +112,16 @@ def test_a_preset_says_that_it_replaces_an_installed_queue_order(monkeypatch):
     assert Engine(config).warnings == []
     with pytest.warns(GangschedWarning, match="never called at queueSort, because the policy replaces it"):
         Engine(config, policy="fifo")
+
+
+def test_a_preset_says_that_it_restores_a_limit_which_the_configuration_drops():
+    def config(**points):
+        plugins = {"multiPoint": {"enabled": [{"name": "Proportion"}], "disabled": [{"name": "PrioritySort"}]}}
+        head = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+        return head | {"profiles": [{"plugins": plugins | points}]}
+
+    without_limit = config(preFilter={"disabled": [{"name": "Proportion"}]})
+    assert Engine(without_limit).warnings == Engine(without_limit, policy="drf").warnings == []
+    assert Engine(config(), policy="proportion").warnings == []
+    with pytest.warns(GangschedWarning, match='"Proportion" keeps its limit, because the policy enables it'):
+        Engine(without_limit, policy="proportion")
