@@ -80,7 +80,10 @@ class Restarting:
 def life(seed: int) -> tuple[Restarting, list[CycleReport]]:
     """Workloads come one after the other, more than fit; all cycles until nothing changes any more."""
     rng = Random(f"ends:{seed}")
-    engine = Engine(evolve(default_config(), group_scheduling=draw_groups(rng)))
+    groups = draw_groups(rng)
+    if groups.evaluation == "turns":  # they need a fair sort
+        groups = evolve(groups, evaluation="greedy")
+    engine = Engine(evolve(default_config(), group_scheduling=groups))
     restarting = Restarting(engine)
     engine.apply(*nodes(rng))
     reports: list[CycleReport] = []
