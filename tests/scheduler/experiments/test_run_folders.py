@@ -281,10 +281,13 @@ def test_a_folder_of_0_1_0_tells_its_stuck_jobs_from_those_that_still_run():
 # --- where the replay ends --------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    "until, not_judged",
-    [(30, ["jobs that arrive after 30s are left out, because --until ends the replay there"]), (5000, []), (None, [])],
+CUT = (
+    "jobs that arrive after 30s are left out, because --until ends the replay there; a job that still waits counts as "
+    "one that never starts"
 )
+
+
+@pytest.mark.parametrize("until, not_judged", [(30, [CUT]), (5000, []), (None, [])])
 def test_a_folder_says_that_until_left_jobs_out(until, not_judged):
     live, stored = both([LOW, LATE], "1x8gpu", until=until, policy="fifo")
     assert stored.not_judged == live.not_judged == not_judged

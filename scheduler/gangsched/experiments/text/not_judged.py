@@ -43,7 +43,7 @@ def _of_trace(run: Run) -> Iterator[str]:
     if run.cut is not None:
         yield (
             f"jobs that arrive after {shown(seconds(run.cut), 'seconds')} are left out, because --until ends the "
-            "replay there"
+            "replay there; a job that still waits counts as one that never starts"
         )
 
 
