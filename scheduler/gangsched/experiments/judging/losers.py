@@ -36,6 +36,16 @@ class Loser(NamedTuple):
         before, after = self.times[metric]
         return after - before
 
+    @property
+    def only_at_tail(self) -> bool:
+        """Whether its p90 or maximum grows while its mean does not. The mean may even fall."""
+        return HEADLINE not in self.times
+
+    def listed_name(self) -> str:
+        """Name it in a list of losers. A table that shows its mean would otherwise seem to contradict the list."""
+        name = value_text(self.value)
+        return f"{name} (only at the tail)" if self.only_at_tail else name
+
 
 @frozen(slots=False)
 class RowChanges:
@@ -75,7 +85,7 @@ class RowChanges:
             return ""
         outcome, worst = self._outcome, self._losers[index][0]
         clear = self._clear_metrics(index, worst)
-        how = "most" if HEADLINE in worst.times else "only at the tail"  # its mean may even fall
+        how = "only at the tail" if worst.only_at_tail else "most"
         text = f"Under {outcome.labels[index]}, {outcome.row_name(worst.value)} loses {how}"
         # The table has one statistic of each row, which needs no repeating.
         if unseen := [name for name in clear or worst.times if name != outcome.row_metric]:
@@ -85,7 +95,7 @@ class RowChanges:
             text += f" ({_STATISTICS[metric]}{whose}: {before} to {after})"
         if outcome.seed_count:
             text += ", and clearly so" if clear else ", but not clearly"
-        if others := [value_text(each.value) for each in self.sure_losers(index) if each is not worst]:
+        if others := [each.listed_name() for each in self.sure_losers(index) if each is not worst]:
             text += f". Time queued also {'clearly ' * bool(outcome.seed_count)}grows for {listed(others)}"
         return f"{text}."
 

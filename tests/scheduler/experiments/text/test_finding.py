@@ -305,6 +305,12 @@ def test_only_the_clear_losers_of_the_same_run_are_named_beside_the_worst():
     ]
 
 
+def test_a_further_loser_whose_mean_falls_is_said_to_lose_only_at_the_tail():
+    before, after = run(worst=100, mean=100, tail=100), run(worst=400, mean=200, tail=times(50, 100, 150))
+    (sentence,) = containing("also grows", before, after)
+    assert sentence.endswith("Time queued also grows for mean, tail (only at the tail).")
+
+
 @pytest.mark.parametrize(
     "in_a_resample, remark",
     [
