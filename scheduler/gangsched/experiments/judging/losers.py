@@ -87,6 +87,8 @@ class RowChanges:
         clear = self._clear_metrics(index, worst)
         how = "only at the tail" if worst.only_at_tail else "most"
         text = f"Under {outcome.labels[index]}, {outcome.row_name(worst.value)} loses {how}"
+        if not worst.only_at_tail and any(outcome.pair(index, value).newly_unserved for value in outcome.named_values):
+            text += " among those whose jobs are still served"  # the others may lose far more
         # The table has one statistic of each row, which needs no repeating.
         if unseen := [name for name in clear or worst.times if name != outcome.row_metric]:
             metric = max(unseen, key=worst.rise)

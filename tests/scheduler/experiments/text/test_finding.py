@@ -305,6 +305,13 @@ def test_only_the_clear_losers_of_the_same_run_are_named_beside_the_worst():
     ]
 
 
+def test_the_worst_loser_is_not_ranked_above_a_row_whose_jobs_no_longer_start():
+    after = run(unserved(1), x=20, starved=unserved(1, mean=9000))
+    assert containing("loses", run(x=10, starved=10), after) == [
+        "Under b, queue x loses most among those whose jobs are still served (p90: 10s to 20s)."
+    ]
+
+
 def test_a_further_loser_whose_mean_falls_is_said_to_lose_only_at_the_tail():
     before, after = run(worst=100, mean=100, tail=100), run(worst=400, mean=200, tail=times(50, 100, 150))
     (sentence,) = containing("also grows", before, after)
