@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 
 from attrs import evolve, frozen
 
-from gangsched.documents.columns import fitted_columns
+from gangsched.documents.columns import counted, fitted_columns
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.why.answers.autoscaling import by_evidence
@@ -48,6 +48,8 @@ class Effect:
     """Why an eviction ends its workload for good, or ''."""
     restart: str = ""
     """Why its workload restarts more pods than the victims, or ''."""
+    lost_anyway: int = 0
+    """How many of the victims lose their node without the change too. ``before`` does not count them."""
 
     def document(self) -> dict[str, Any]:
         counts = {"boundBefore": self.before, "bound": self.after, "pods": self.pods}
@@ -67,7 +69,7 @@ class Effect:
             notes.append(self.failure)
         elif self.answer is not None:
             notes.append(self.answer.brief)
-        elif self.evicted and self.after >= self.before:
+        elif self.evicted and self.after >= self.before + self.lost_anyway:
             notes.append(self._recovery())
         effect = "gets fewer pods" if self.kind == "displaced" and self.after else _EFFECTS[self.kind]
         return (
@@ -80,14 +82,16 @@ class Effect:
     def _loss(self) -> str:
         """Return how many of the job's bound pods are evicted, and by what. A job of one pod needs no count."""
         lost, reasons = len(self.evicted), listed(dict.fromkeys(self.evicted.values()))
-        if max(lost, self.before, self.pods) == 1:
+        if max(lost, self.before + self.lost_anyway, self.pods) == 1:
             return f"by {reasons}"
+        if self.lost_anyway:
+            return f"{counted(lost, 'pod')} evicted by {reasons} ({self.lost_anyway:,} also without the change)"
         total = max(lost, self.before)  # a victim may have got its node only with the change
         return f"{lost:,} of {total:,} {'pod' if total == 1 else 'pods'} evicted by {reasons}"
 
     def _recovery(self) -> str:
         """Return how a job gets its pods back. It restarts only if none of its pods goes on."""
-        if self.restart or len(self.evicted) >= self.before:
+        if self.restart or len(self.evicted) >= self.before + self.lost_anyway:
             return "restarts on other nodes"
         return "replaces only that pod" if len(self.evicted) == 1 else "replaces only those pods"
 
@@ -121,7 +125,8 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
         elif not (kind := _kind(after - before, waits=name in answers, is_gone=is_gone, was_victim=was_victim)):
             continue
         pods = len((new.get(name) or old[name]).pods) or (len(keys) if failure else 0)
-        effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure, restart))
+        anyway = _lost_count(unchanged, evicted)
+        effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure, restart, anyway))
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
 
 
@@ -195,6 +200,12 @@ def _pod_keys(*jobs: Job | None) -> dict[str, None]:
 def _bound(engine: Simulator, job: Job | None) -> int:
     pods = (engine.core.pod(pod.key) for pod in (job.pods if job else ()))
     return sum(pod is not None and bool(pod.node_name) for pod in pods)
+
+
+def _lost_count(engine: Simulator, keys: Iterable[str]) -> int:
+    """Count the pods among ``keys`` that the engine has evicted, and that have no node again."""
+    victims = (engine.core.pod(key) for key in keys if key in engine.evicted)
+    return sum(pod is None or not pod.node_name for pod in victims)
 
 
 def effects_document(effects: list[Effect]) -> dict[str, Any]:

@@ -151,6 +151,16 @@ def test_a_victim_is_spared_by_a_new_node_and_evicted_by_a_new_pod(tmp_path):
     ]
 
 
+def test_a_drained_pod_that_would_be_preempted_anyway_is_not_said_to_restart(tmp_path):
+    group = obj("scheduling.k8s.io/v1beta1", "PodGroup", "g", spec={"schedulingPolicy": {"gang": {"minCount": 1}}})
+    members = [running_on(f"g-{at}", on=at, schedulingGroup={"podGroupName": "g"}) for at in "ab"]
+    urgent = pod("urgent", priorityClassName="high", nodeSelector={"kubernetes.io/hostname": "a"})
+    cluster = [node("a"), node("b"), priority_class("high", 9), group, *members, urgent]
+    assert lines(tmp_path, cluster, "--drain", "a")[2] == (
+        "podgroup/default/g evicted 1 → 1/1 1 pod evicted by drain of a (1 also without the change)"
+    )
+
+
 def test_a_job_that_fails_without_the_change_too_is_not_blamed_on_it(tmp_path):
     cluster = [
         node("a"),
