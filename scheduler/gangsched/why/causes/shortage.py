@@ -178,7 +178,10 @@ class Shortage:
         free = nodes.free(name).sum()
         if self.short:
             whole, lacks = amount(name, nodes.allocatable(name).sum()), number(name, self.total[name] - free)
-            return "capacity", f"{self._fit()} The cluster has {number(name, free)} of {whole} free, {lacks} too few."
+            text = f"{self._fit()} The cluster has {number(name, free)} of {whole} free, {lacks} too few."
+            if cordoned := self._free_behind_cordons():
+                text += f" Cordoned nodes have {number(name, cordoned)} of the free ones."
+            return "capacity", text
         if not self.left or not nodes.pack(self.shapes, rules=False):
             return None
         each, slots = requests_of(self.pod.spec)[name], nodes.slots(self.pod)
@@ -193,6 +196,11 @@ class Shortage:
         else:
             but = f"{who} {number(name, each)}"
         return "fragmentation", f"{self._fit()} {amount(name, free)} are free, but {but}."
+
+    def _free_behind_cordons(self) -> float:
+        """Return how much of the scarce resource is free on the nodes that a cordon closes to the pod."""
+        cordons = (mask for rule, mask in self.nodes.exclusions(self.pod).items() if rule.kind == "cordon")
+        return float(sum(self.nodes.free(self.resource)[mask].sum() for mask in cordons))
 
     def _excluded(self) -> Verdict | None:
         if not self.left:

@@ -152,6 +152,15 @@ def test_of_two_short_resources_the_one_with_the_smaller_free_share_is_named():
     assert brief == "capacity: needs 2 pods of 20 CPUs; 0 fit. The cluster has 20 of 64 CPUs free, 20 too few."
 
 
+def test_a_shortage_says_how_much_of_what_is_free_lies_on_cordoned_nodes():
+    cordoned = node("b")
+    cordoned["spec"] = {"unschedulable": True}
+    assert diagnosis(*busy("a", 6), cordoned, *gang(4, 4, 4))[0] == (
+        "capacity: needs 3 pods of 4 GPUs; 0 fit. The cluster has 10 of 16 GPUs free, 2 too few."
+        " Cordoned nodes have 8 of the free ones."
+    )
+
+
 def test_a_pod_without_devices_counts_in_the_total_of_its_gang():
     assert diagnosis(node("a"), *gang(0, 8, 8)) == [
         "capacity: needs 3 pods with 16 GPUs in all; 2 fit. The cluster has 8 of 8 GPUs free, 8 too few."
