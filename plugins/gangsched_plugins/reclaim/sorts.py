@@ -24,6 +24,6 @@ def sorts_with_shares(plugins: Sequence[Any]) -> list[EntitlingSortPlugin]:
         raise ConfigurationError(
             f"plugin Reclaim cannot tell a queue's share under the queueSort {found}; use --policy proportion, drf "
             "or hdrf, or enable Proportion, Capacity, QueueDRF or HDRF under queueSort, with nothing beside it but "
-            "Priority, Gang and DRF"
+            "Priority, Gang and DRF. Volcano's sessions have their own action, reclaim"
         )
     return sorts

@@ -34,6 +34,10 @@ def test_two_gangs_above_their_shares_are_named_and_drf_starts_them(full_engine)
     assert played(RIVALS, policy="drf", full_engine=full_engine) == (None, 2)
 
 
+def test_a_job_whose_name_is_a_number_is_called_a_job():
+    assert played([gang("3", "vision"), gang("4", "speech")]) == ("job 3 and 1 other job", 0)
+
+
 @on_both_paths
 @pytest.mark.parametrize(
     "jobs, nodes, named",
