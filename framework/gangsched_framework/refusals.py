@@ -41,7 +41,10 @@ GENERATED_BY = "gangsched.dev/generated-by"
 
 def deciding_category(categories: Collection[Category]) -> Category:
     """Return the category that counts when plugins of these categories refuse one job. ``fit`` yields to all others."""
-    return next((each for each in _PRECEDENCE if each in categories), "fit")
+    for category in _PRECEDENCE:
+        if category in categories:
+            return category
+    return "fit"
 
 
 def category_of(plugin: object) -> Category:

@@ -47,7 +47,7 @@ def _min_rounds(request: pytest.FixtureRequest) -> int:
     """Return the rounds that pytest-benchmark is asked for. As in its own fixture, the marker outranks the flag."""
     marker = request.node.get_closest_marker("benchmark")
     of_marker = marker.kwargs.get("min_rounds") if marker else None
-    return int(of_marker or request.config.getoption("benchmark_min_rounds"))
+    return int(of_marker or request.config.option.benchmark_min_rounds)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

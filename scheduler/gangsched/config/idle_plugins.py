@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gangsched.config.model import Profile, SchedulerConfig
+from gangsched.config.model import SchedulerConfig
+from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 
 _NO_PRESET = "leave the policy out, and set retry: on-release in the configuration"

@@ -63,7 +63,7 @@ _ANSWERS: dict[str, Answer] = {
     "best_node": ("None or one of the scored nodes", lambda answer, scores: answer is None or answer in scores),
 }
 
-_COMPARISON = type(cmp_to_key(operator.sub))
+_COMPARISON = type(cmp_to_key(lambda _one, _other: 0))
 """The type of the sort keys that call a plugin's function each time that they are compared."""
 
 

@@ -107,9 +107,10 @@ class RecordEffects(SideEffects):
                 yield from (node.node, task.pod)
 
 
-def _report_items(container: Any, watcher: Watcher | None) -> None:
+def _report_items(self: Any, watcher: Watcher | None) -> None:
+    """The method ``before_change`` of a watched list or dict."""
     if isinstance(watcher, RecordEffects):
-        watcher.before_change_of_items(container)
+        watcher.before_change_of_items(self)
 
 
 class _Dict(WatchedDict[Any]):
@@ -124,8 +125,8 @@ class _WaitingJobs(_Dict):
     __slots__ = ()
 
 
-def _watched_dict(items: dict[Any, Any]) -> dict[Any, Any]:
-    return _Dict(items)
+def _watched_dict(items: dict[Any, Any], kind: type[_Dict] = _Dict) -> dict[Any, Any]:
+    return kind(items)
 
 
 class _List(list[Any]):
@@ -180,7 +181,7 @@ class WatchedCache(SessionCache):
             cluster.queues = _watched_dict(cluster.queues)
             for queue in cluster.queues.values():
                 if type(queue) is QueueInfo:
-                    queue.jobs, queue.waiting = _watched_dict(queue.jobs), _WaitingJobs(queue.waiting)
+                    queue.jobs, queue.waiting = _watched_dict(queue.jobs), _watched_dict(queue.waiting, _WaitingJobs)
                     _watch(queue)
         if cluster.nodes and type(cluster.nodes[0]) is NodeInfo:  # they are all made at once
             _watch(*cluster.nodes)

@@ -54,7 +54,7 @@ def _held_deserved_excess(queue: QueueSummary, resource: _Resource, end: int) ->
 
 def _waits(queue: QueueSummary, percents: tuple[int, ...]) -> list[str]:
     waiting = queue.waiting
-    by_percent = dict(zip(PERCENTS, waiting.percentiles, strict=True))
+    by_percent: dict[int, int] = dict(zip(PERCENTS, waiting.percentiles, strict=True))
     times = [waiting.mean, *(by_percent[percent] for percent in percents)]
     return [grouped(waiting.count), *(duration(time) if waiting.count else "-" for time in times)]
 
