@@ -73,6 +73,7 @@ class Session(Callbacks):
         self.kube_plugin = kube_plugin
         self.tracing = handle.tracing
         self.explaining = explaining or self.tracing
+        self.hides_jobs = False  # True if a user's plugin has removed jobs from a queue's ``waiting``
         self.action = "session"
         self.changed = {job: Diagnosis() for job in changed}
         self.version = self.moves = 0

@@ -33,6 +33,7 @@ class SessionPlugins:
                 self.guards[option.name].begin(session)
                 session.begin_plugin(option, tier, self.guards[option.name].wrap)
                 self._call(option.name, "on_session_open", session)
+                session.hides_jobs |= self.guards[option.name].hides_jobs
             else:
                 session.begin_plugin(option, tier)
                 self.by_name[option.name].on_session_open(session)

@@ -143,6 +143,11 @@ class SessionGuard:
 
         return call
 
+    @property
+    def hides_jobs(self) -> bool:
+        """Whether the plugin has removed jobs from a ``QueueInfo.waiting`` for this session."""
+        return any(effects.hides_jobs for effects in self._effects.values())
+
     def forget_changes(self, cache: SessionCache) -> None:
         """Make the cache read again the records in which the plugin has left a change during this session."""
         for effects in self._effects.values():

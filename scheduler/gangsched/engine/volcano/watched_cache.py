@@ -24,9 +24,9 @@ class RecordEffects(SideEffects):
     """Also contains what one callback does to the records of tasks, jobs, queues and nodes.
 
     Items that a call adds to or removes from a record's list or dict are restored when it returns, because the actions
-    cannot run without them. A changed field or order, or a removal from ``queue.waiting``, holds for the session, since
-    a plugin may rely on it. The next session must then read the ``stale_jobs`` again, or everything if ``spoils_cache``
-    is true.
+    cannot run without them. A changed field or order holds for the session, since a plugin may rely on it. So does a
+    removal from ``queue.waiting`` before the first action (``hides_jobs``). The next session must then read the
+    ``stale_jobs`` again, or everything if ``spoils_cache`` is true.
     """
 
     def __init__(self, method: str, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
@@ -36,7 +36,7 @@ class RecordEffects(SideEffects):
         self.begin_session()
 
     def begin_session(self) -> None:
-        self.spoils_cache = False
+        self.spoils_cache = self.hides_jobs = False
         self.stale_jobs: dict[EntityKey, None] = {}
         self.statements: dict[Statement, None] = {}
 
@@ -77,8 +77,13 @@ class RecordEffects(SideEffects):
         if isinstance(container, list) and sorted(map(id, container)) == sorted(map(id, before)):
             self._note_write("reordered a job's tasks or subgroups", container[0].job)
             return
-        if isinstance(container, _WaitingJobs) and container.items() <= before.items():
-            self._note_write("removed jobs from queue.waiting", None)
+        only_removes_waiting = isinstance(container, _WaitingJobs) and container.items() <= before.items()
+        if only_removes_waiting and self._method == "on_session_open":
+            self.spoils_cache = self.hides_jobs = True
+            self._warn(
+                "on_session_open removed jobs from queue.waiting, so they wait without a reason and sessions are slow; "
+                "refuse a job with session.add_job_valid instead"
+            )
             return
         container.clear()
         (container.extend if isinstance(container, list) else container.update)(before)

@@ -142,6 +142,27 @@ def test_a_job_removed_from_its_queue_waits_for_that_session_and_no_longer():
     assert len(engine.bindings) == 2
 
 
+def hide_held(session):
+    for queue in session.queues.values():
+        for key in [key for key in queue.waiting if key.name == "held"]:
+            del queue.waiting[key]
+
+
+@pytest.mark.parametrize(
+    ("on_open", "bound", "text"),
+    [
+        (hide_held, ["other"], "refuse a job with session.add_job_valid"),
+        (lambda session: session.add_job_valid(lambda _: hide_held(session)), ["held", "other"], "engine undid that"),
+    ],
+)
+def test_only_on_session_open_may_remove_one_of_several_waiting_jobs(on_open, bound, text):
+    plugins = [type("Mine", (), {"on_session_open": lambda self, session: on_open(session)})]
+    engine = cluster(None, OTHER, *job("held"), *job("other"), plugins=plugins)
+    engine.run()
+    assert sorted(engine.bindings) == [f"default/{name}-0" for name in bound]
+    assert [text in each for each in engine.warnings] == [True]
+
+
 def test_a_changed_priority_ends_with_its_session_and_keeps_the_other_records():
     priorities, nodes = [], set()
 
