@@ -7,6 +7,7 @@ hide that the cluster is too small.
 from __future__ import annotations
 
 from collections import Counter
+from itertools import compress
 
 from gangsched.why.causes.hypernodes import with_sub_groups
 from gangsched.why.causes.requests import handled_elsewhere
@@ -179,8 +180,8 @@ class Shortage:
         if self.short:
             whole, lacks = amount(name, nodes.allocatable(name).sum()), number(name, self.total[name] - free)
             text = f"{self._fit()} The cluster has {number(name, free)} of {whole} free, {lacks} too few."
-            if cordoned := self._free_behind_cordons():
-                text += f" Cordoned nodes have {number(name, cordoned)} of the free ones."
+            if cordoned := sum(compress(nodes.free(name), (info.node.unschedulable for info in nodes.infos))):
+                text += f" What is free includes {amount(name, cordoned)} on cordoned nodes."
             return "capacity", text
         if not self.left or not nodes.pack(self.shapes, rules=False):
             return None
@@ -196,11 +197,6 @@ class Shortage:
         else:
             but = f"{who} {number(name, each)}"
         return "fragmentation", f"{self._fit()} {amount(name, free)} are free, but {but}."
-
-    def _free_behind_cordons(self) -> float:
-        """Return how much of the scarce resource is free on the nodes that a cordon closes to the pod."""
-        cordons = (mask for rule, mask in self.nodes.exclusions(self.pod).items() if rule.kind == "cordon")
-        return float(sum(self.nodes.free(self.resource)[mask].sum() for mask in cordons))
 
     def _excluded(self) -> Verdict | None:
         if not self.left:

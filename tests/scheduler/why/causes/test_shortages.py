@@ -157,7 +157,7 @@ def test_a_shortage_says_how_much_of_what_is_free_lies_on_cordoned_nodes():
     cordoned["spec"] = {"unschedulable": True}
     assert diagnosis(*busy("a", 6), cordoned, *gang(4, 4, 4))[0] == (
         "capacity: needs 3 pods of 4 GPUs; 0 fit. The cluster has 10 of 16 GPUs free, 2 too few."
-        " Cordoned nodes have 8 of the free ones."
+        " What is free includes 8 GPUs on cordoned nodes."
     )
 
 
