@@ -294,6 +294,13 @@ def test_a_folder_says_that_until_left_jobs_out(until, not_judged):
     assert (stored.runs[0].options["until"], stored.runs[0].options["grace"]) == (until, None)
 
 
+def test_a_job_that_waits_at_until_gets_a_caveat_even_if_no_job_arrives_later():
+    jobs = [{"submit": 0, "duration": 100, "gpus": 8}] * 2
+    (caveat,) = compare(jobs, nodes="1x8gpu", until=50, policies=["fifo"]).not_judged
+    assert caveat == "when --until ends the replay, a job that still waits counts as one that never starts"
+    assert compare(jobs, nodes="1x8gpu", until=150, policies=["fifo"]).not_judged == []
+
+
 def test_a_replay_without_jobs_can_be_compared_by_any_column():
     both([LATE], "1x8gpu", until=10)
     result = compare(runs="run", by="user")

@@ -16,6 +16,7 @@ from gangsched.traces.lists.workload_list import CANNOT_SHOW, FORMAT
 from gangsched.traces.times import seconds
 
 HEADING = "Not judged"
+_STILL_WAITS = "a job that still waits counts as one that never starts"
 _NO_GAPS = ("deadlock", FIRST_WAIT_ONLY.partition(";")[0])  # older run folders end that warning in other words
 """The warnings that begin so are about jobs that were judged. Those of a deadlock miss the goals."""
 
@@ -43,8 +44,10 @@ def _of_trace(run: Run) -> Iterator[str]:
     if run.cut is not None:
         yield (
             f"jobs that arrive after {shown(seconds(run.cut), 'seconds')} are left out, because --until ends the "
-            "replay there; a job that still waits counts as one that never starts"
+            f"replay there; {_STILL_WAITS}"
         )
+    elif run.options.get("until") is not None and run.metrics["never_placed"]:
+        yield f"when --until ends the replay, {_STILL_WAITS}"
 
 
 def of_all_runs(labels: Sequence[str], of_each: Sequence[Sequence[str]]) -> list[str]:
