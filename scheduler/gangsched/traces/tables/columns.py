@@ -52,7 +52,7 @@ _SOUNDS_LIKE = {
     "pods": f"{_MEMBER}(e?s($|req|alloc|use|need|total|per|min|max)|s?(num|count|cnt))"
     f"|(^n|^n[bor]|num|numof|numberof|count){_MEMBER}|^nnum"
     "|(^|gang|world|group|job)(size|width)$|^count$|parallelism|^scalefactor$",
-    "gpus": "gpu|gres(?!s)|accelerator|^(n|num)?[abhpv][12]00s?$",  # the last names a model, as in num_a100
+    "gpus": "gpu|gres(?!s)|accelerator|^(n|num)?([abhv][12]00|l40|t4)s?(count|req)?$",  # as in num_a100
     "cpu": "cpu|(?<!s)core|processor|procs|slots",
     "memory": "mem(?!ber)",
 }

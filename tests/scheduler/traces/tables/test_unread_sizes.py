@@ -41,7 +41,7 @@ def options_in(warning):
         ({"gpus": 8, "scale_factor": 4}, "pods=scale_factor", 4, 8),
         ({"gpus": 8, "workers, total": 4}, "pods=workers total", 4, 8),
         ({"gpus": 8, "nodes_req": 2}, "nodes=nodes_req", 2, 8),
-        *(({"cpu": 6, name: 8}, f"gpus={name}", 1, 8) for name in ("gpu_demand", "a100s", "num_H100")),
+        *(({"cpu": 6, name: 8}, f"gpus={name}", 1, 8) for name in ("gpu_demand", "a100s", "num_H100", "t4_count")),
         ({"cpu": 6, "GPUs wanted": 2, "gpu_util": 90}, "gpus=GPUs wanted", 1, 2),
         ({"cpu": 6, "gpus_per_task": 2, "num_tasks": 3}, "pods=num_tasks,gpus_per_pod=gpus_per_task", 3, 6),
         ({"gpus": 1, "mem_req": "16Gi"}, "memory=mem_req", 1, 1),
