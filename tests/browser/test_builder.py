@@ -86,6 +86,7 @@ def test_build_the_rollback_tree_by_clicks_and_step_through_it(page):
     expect(item(page, "node-1")).to_contain_text("CPU 2/4")
 
 
+@pytest.mark.slow
 def test_apply_a_remedy_go_on_remove_and_undo(page):
     click(page, "Result")
     page.get_by_role("button", name="Apply: add 1 node").click()
@@ -98,6 +99,7 @@ def test_apply_a_remedy_go_on_remove_and_undo(page):
     expect(caption(page)).to_have_text("Result: 6 of 7 pods bound")
 
 
+@pytest.mark.slow
 def test_import_and_export(page):
     click(page, "Import YAML")
     enter(page, "YAML to import", "kind: [")
@@ -134,6 +136,7 @@ def test_markup_stays_text_and_a_shared_address_holds_every_edit(page):
     expect(item(other, "workers")).to_contain_text("needs 1 pod")
 
 
+@pytest.mark.slow
 def test_an_address_of_version_1_opens_and_a_cut_one_says_so(page, address):
     page.goto(address + VERSION_1)
     expect(caption(page)).to_have_text("Start with 1 node, 1 group")
@@ -143,6 +146,7 @@ def test_an_address_of_version_1_opens_and_a_cut_one_says_so(page, address):
     expect(page.locator("#notes")).to_contain_text("damaged or cut off")
 
 
+@pytest.mark.slow
 def test_fairness_follows_the_form_on_a_narrow_screen(page):
     page.set_viewport_size({"width": 390, "height": 800})
     click(page, "Three teams")

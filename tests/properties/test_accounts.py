@@ -166,6 +166,7 @@ def test_a_job_that_has_lost_its_pods_starts_anew_for_another_tenant(read: bool)
     assert books.accounts.jobs[EntityKey("podgroup/default/g1")].tenant.name == "b"
 
 
+@pytest.mark.slow
 def test_what_has_gone_is_forgotten_though_nobody_reads() -> None:
     world = World(Forest(), ("default-scheduler",))
     accounts = world.keep_accounts(make_snapshot([], []))

@@ -25,6 +25,7 @@ def test_columns_and_the_oracle_agree_under_tiers(name: str) -> None:
         tell_fair_world(2, 0, 80, name, oracle=True)
 
 
+@pytest.mark.slow
 def test_a_limit_asked_once_a_job_answers_as_one_asked_pod_by_pod(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[str] = []
     status, clears = TenantGate.status, TenantGate.clears

@@ -51,7 +51,7 @@ class Ranked(Story):
         self.seen.update(type(each).__name__ for each in report.decisions)
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(without=["few"])
 @pytest.mark.parametrize("few_groups", [0, 16], ids=["rounded", "exact"])
 @pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 80), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_the_bound_changes_no_decision(seeds, few_groups, tmp_path, monkeypatch):

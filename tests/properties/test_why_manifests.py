@@ -91,7 +91,7 @@ def check_remedies(seed, scheduler, seen):
             assert caused == remedy["evicts"], (seed, name, remedy["text"])
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(without=["few"])
 @both
 @sizes
 def test_a_remedy_made_in_the_manifests_starts_the_job_with_the_evictions_it_names(scheduler, seeds):
@@ -116,7 +116,7 @@ def check_forecasts(seed, scheduler, trace, seen):
             seen[seconds is not None] += 1
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(without=["few"])
 @both
 @sizes
 def test_the_forecast_is_the_start_in_a_replay_without_arrivals(scheduler, seeds, tmp_path):

@@ -139,10 +139,11 @@ def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():
     "flag, says",
     [
         ("--benchmark-only", "groups/s; a cycle in us: p50"),
-        pytest.param("--benchmark-skip", "1 skipped", marks=pytest.mark.slow),
-        pytest.param("-pno:benchmark", "pip install pytest-benchmark", marks=pytest.mark.slow),
+        ("--benchmark-skip", "1 skipped"),
+        ("-pno:benchmark", "pip install pytest-benchmark"),
     ],
 )
+@pytest.mark.slow
 def test_pytest_benchmark_takes_the_test_for_a_benchmark(tmp_path, monkeypatch, flag, says):
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
     test = "def test_it(gangsched_benchmark):\n    gangsched_benchmark(case='GangScheduling/2Nodes_1x2', rounds=1)\n"

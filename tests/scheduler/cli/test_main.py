@@ -103,6 +103,7 @@ def test_a_users_error_is_one_line_and_exit_code_2(args: tuple[str, ...], want: 
     assert result.stdout == ""
 
 
+@pytest.mark.slow
 def test_a_process_leaves_with_the_exit_code() -> None:
     assert started("--version").returncode == 0
     assert started("run", "-f", "examples/walkthrough").returncode == 1

@@ -358,6 +358,7 @@ def decisions_hash(python: str, seed: str, arguments=(SLICE, *PHILLY)) -> tuple[
     return json.loads(answer.stdout)["decisions_hash"], answer.stdout
 
 
+@pytest.mark.slow
 def test_two_hash_seeds_give_the_same_replay_of_trees():
     trees = ("examples/training-and-inference.jsonl.gz", "--policy", "drf", "--until", "24h")
     assert decisions_hash(sys.executable, "0", trees) == decisions_hash(sys.executable, "1", trees)

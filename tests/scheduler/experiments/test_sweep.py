@@ -61,6 +61,7 @@ def test_load_scales_arrivals_and_a_seed_resamples_jobs():
     assert drawn == [("first", 0, 100), ("large", 0.5, 50), ("huge", 1.5, 10), ("huge", 1.5, 10)]
 
 
+@pytest.mark.slow
 def test_every_run_of_the_grid_equals_its_replay():
     line = "sweep jobs.csv --policy sjf --nodes 1x8gpu --nodes 2x8gpu --load 1,2,2.0 --seeds 2"
     document = gangsched_json(*line.split())

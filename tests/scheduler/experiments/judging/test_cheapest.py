@@ -233,6 +233,7 @@ def test_a_verdict_on_kueue_s_history_says_that_it_leaves_the_quotas_out():
         assert any(text.startswith("Kueue's quotas") for text in result.not_judged) == says_so
 
 
+@pytest.mark.slow
 def test_the_command_exits_with_1_if_no_setting_meets_the_goal_and_says_what_was_not_judged():
     words = ["sweep", three_at_once(), "--nodes", BASE, "--add-nodes", "0..1x8gpu,model=A100", "--price", "A100=1"]
     words += ["--policy", "fifo", "--until", "20h", "--require", "queued_max<=1m", "--report", "page.html"]

@@ -17,6 +17,7 @@ from gangsched.experiments.judging.samples import mean, percentile, total, witho
 from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
 from gangsched.experiments.text.finding import finding
 from gangsched_framework.durations import SECOND
+from tests.budget import in_ci
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.experiments.traces import DAY, native, pod, week
 
@@ -78,8 +79,7 @@ def ends(effect):
     return [effect[key] for key in ("ci_low", "ci_high", "estimate", "on_trace")]
 
 
-@pytest.mark.quick(every=2)
-@pytest.mark.parametrize("seeds", [2, 5])  # with two, the resamples give the wider interval
+@pytest.mark.parametrize("seeds", [in_ci(2), in_ci(5)])  # with two, the resamples give the wider interval
 def test_the_interval_is_that_of_scipy_on_the_single_runs(seeds, tmp_path):
     policies = ["strict-fifo", "sjf"]
     result = compare(week(), "1x8gpu", policies=policies, seeds=seeds, by="queue", quiet=True)
@@ -229,6 +229,7 @@ def test_the_winner_beats_each_other_run_and_its_price_is_named():
     assert finding(outcome(a, b, b), None)["winner"] is None
 
 
+@pytest.mark.slow
 def test_a_sweep_of_one_policy_compares_its_clusters():
     asked = dict(seeds=2, resample="days", processes=1, quiet=True)
     by_axis = sweep(week(jobs=60), ["1x8gpu", "2x8gpu"], policies="fifo", **asked).effects

@@ -310,6 +310,7 @@ def test_seeds_on_enough_days_reorder_them_unless_another_resample_is_asked_for(
         ]
 
 
+@pytest.mark.quick(without=["sweep"])
 @pytest.mark.parametrize("is_terminal, counts", [(False, [3, 6, 8]), (True, [1, 2, 3, 4, 5, 6, 7, 8])])
 @pytest.mark.parametrize("experiment, seeds", [(compare, 7), (sweep, 8)])
 def test_only_a_terminal_gets_a_line_for_each_run(experiment, seeds, is_terminal, counts, capsys, monkeypatch):
