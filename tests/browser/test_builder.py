@@ -120,6 +120,7 @@ def test_import_and_export(page):
     assert engine.bindings == {"default/pg1-pod-0": "node-1", "default/pg1-pod-1": "node-2"}
 
 
+@pytest.mark.slow
 def test_markup_stays_text_and_a_shared_address_holds_every_edit(page):
     choose(page, "pg3")
     enter(page, "Minimum pods", "1")

@@ -120,6 +120,7 @@ def test_a_command_does_not_import_what_it_does_not_use(args: str, unused: str) 
     assert unused not in imports
 
 
+@pytest.mark.slow
 def test_a_terminal_that_lacks_a_sign_gets_its_escape() -> None:
     told = started("run", "-f", "examples/walkthrough", "--trace", PYTHONIOENCODING="latin-1")
     assert (told.returncode, told.stderr) == (1, "")
@@ -135,6 +136,7 @@ def test_a_closed_standard_input_is_an_error_in_one_line(args: str) -> None:
     assert answer.stderr == "<stdin>: standard input cannot be read: it is closed\n"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="there is no /dev/full")
 def test_output_that_cannot_be_written_is_an_error_in_one_line() -> None:
     command = f"{sys.executable} -m gangsched config view > /dev/full"

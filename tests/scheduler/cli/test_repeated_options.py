@@ -38,6 +38,7 @@ def test_a_later_assignment_overrides_an_earlier_one():
     assert both == gangsched_json("config", "view", option, "preCheck=false,childOrder=creation")
 
 
+@pytest.mark.slow
 def test_looking_for_repeats_keeps_the_short_help_option():
     # click builds a command's help option once, so only a new process shows its names.
     line = [sys.executable, "-m", "gangsched", "top", "-h"]

@@ -202,6 +202,7 @@ def test_a_bad_line_of_standard_input_is_named(text: str, want: str) -> None:
     assert result.stderr.startswith(want)
 
 
+@pytest.mark.slow
 def test_an_event_is_played_before_the_next_one_is_sent(tmp_path: Path) -> None:
     """A trace may come from a program that is still running."""
     lines = Path(small(tmp_path)).read_text(encoding="utf-8").splitlines(keepends=True)

@@ -93,6 +93,7 @@ def test_a_folder_with_other_arrivals_gets_a_warning():
     assert "not replay the same trace" in compare("jobs.csv", "1x8gpu", runs="run", load=0.5).warnings[0]
 
 
+@pytest.mark.slow
 def test_a_slice_that_starts_late_gets_a_warning_and_fills_its_charts():
     Path("late.csv").write_text("submit,duration,gpus\n864000,3000,8\n864001,100,8\n")
     line = ("late.csv", "--nodes", "1x8gpu", "--policy", "fifo")
@@ -192,6 +193,7 @@ def test_the_series_of_the_report():
     assert (started[0], started[-1]) == (0.25, 0.75)
 
 
+@pytest.mark.slow
 def test_the_report_of_a_replay_has_the_causes_of_why():
     line = ("replay", "jobs.csv", "--nodes", "1x8gpu", "--policy", "fifo", "--why", "large", "--report", "new/r.html")
     (cause,) = gangsched_json(*line)["why"][0]["causes"]

@@ -41,6 +41,7 @@ def test_an_answer_of_why_shows_as_its_text_and_not_as_the_objects_of_its_remedi
     assert "Change(" not in repr(answer.remedies)
 
 
+@pytest.mark.slow
 def test_each_chart_of_the_report_is_a_figure():
     result = compare(JOBS[:2], "1x8gpu", policy="fifo", causes=True, quiet=True)
     assert all(isinstance(result.chart(name), Figure) for name in CHARTS)

@@ -75,6 +75,7 @@ def test_every_run_of_the_grid_equals_its_replay():
     assert gangsched(*line.split(), "-o", "csv").stdout.startswith("trace,policy,nodes,load,metric,n,mean,ci_low,")
 
 
+@pytest.mark.slow
 def test_an_interrupted_sweep_resumes(monkeypatch):
     def interrupt(line):
         if line.startswith("[2/"):
@@ -90,6 +91,7 @@ def test_an_interrupted_sweep_resumes(monkeypatch):
     assert (resumed.reused, repaired.reused, repaired.runs) == (2, 2, resumed.runs)
 
 
+@pytest.mark.slow
 def test_the_cache_follows_the_content_of_every_input():
     def run():
         result = sweep("jobs.csv", "2x8gpu", policies="fifo+mine.py:Closes", cache="cache")

@@ -245,6 +245,7 @@ def test_a_repair_time_without_drawn_outages_gets_a_warning():
     assert warning.startswith("--repair has no effect without --mtbf")
 
 
+@pytest.mark.slow
 def test_a_seed_draws_other_outages_for_a_native_trace(tmp_path):
     spec = {"containers": [{"name": "main", "image": "trainer"}]}
     metadata = {"name": "a", "annotations": {"gangsched.dev/duration": "10h"}}

@@ -125,6 +125,7 @@ def test_a_gang_is_sent_only_to_a_scheduler_that_reads_its_group():
     assert [remedy.text for remedy in answer.remedies] == ["set schedulerName to volcano"]
 
 
+@pytest.mark.slow
 def test_a_configuration_may_serve_only_the_job_that_whatif_adds(tmp_path):
     (tmp_path / "nodes.json").write_text(as_list([node("n")]))
     (tmp_path / "job.json").write_text(as_list([vcjob("j", 1)]))
@@ -132,6 +133,7 @@ def test_a_configuration_may_serve_only_the_job_that_whatif_adds(tmp_path):
     assert stderr(tmp_path, "whatif -f nodes.json -c conf.json --fit job.json") == ""
 
 
+@pytest.mark.slow
 def test_a_replay_names_the_admission_rules_that_it_skips(tmp_path):
     listed = obj("v1", "Pod", "p", spec=template(1, 2)["spec"])
     bounds = obj("v1", "LimitRange", "l", spec={"limits": [{"type": "Container", "max": {"cpu": 1}}]})

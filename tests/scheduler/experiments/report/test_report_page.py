@@ -223,6 +223,7 @@ def sections_of(result, *command):
     return {title: lines for title, *lines in sections}, re.findall('aria-label="([^"]*)"><svg', text)
 
 
+@pytest.mark.slow
 def test_the_details_of_a_report(monkeypatch):
     monkeypatch.setattr(charts, "MOST_JOBS", 2)
     jobs = job("x", 0, 0, 100), job("y", 60, 600, 900), job("z", 90, None, pods=2, gpus=16, why="too large")

@@ -48,6 +48,7 @@ def test_a_sweep_shows_the_resource_that_the_jobs_ask_for(result):
     assert row.split()[-3:] == ["1.33", "50.0%", "0"]
 
 
+@pytest.mark.slow
 def test_the_report_opens_with_its_finding_and_marks_no_winner_of_one_run(result):
     result.write_report("r.html")
     page = Path("r.html").read_text(encoding="utf-8")

@@ -241,6 +241,7 @@ def test_sweep_takes_each_table_that_compare_takes(trace, nodes):
     assert run["decisions_hash"] == compare(trace, nodes, policies="fifo").table[0]["decisions_hash"]
 
 
+@pytest.mark.slow
 def test_several_tables_are_numbered_or_named():
     runs = sweep([FRAME, "jobs.csv", ROWS[:2]], {"one": CLUSTERS[0], "two": "2x8gpu"}, policies="fifo").runs
     assert [(run["trace"], run["jobs"]) for run in runs[::2]] == [("<trace 1>", 2), ("jobs.csv", 4), ("<trace 3>", 1)]
