@@ -70,7 +70,7 @@ _INTERNAL = (
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out", "report_new_outcomes"),
     *("floor", "hit_floor", "resource_names", "search_key", "amounts_text", "in_bytes", "quantity"),
     *("is_past_deadline", "skips_indexes", "restarted", "overrides", "choice"),
-    *("with_phase", "is_dated", "index_keys", "since_1_38", "workload_name", "successors"),
+    *("with_phase", "is_dated", "index_keys", "since_1_38", "workload_name", "successors", "prefers_double_run"),
     *(
         "before_1_37",
         "requires_equal_priority",

@@ -56,6 +56,8 @@ class Profile:
     percentage_of_nodes_to_score: int = 100
     percentage_of_placements_to_score: int = 100
     not_modelled: tuple[str, ...] = ()
+    prefers_double_run: bool = False
+    """Internal: this profile's trees use ``doubleRun`` where the others use ``greedy``. Only a stand-in sets it."""
 
     def plugin_names(self) -> tuple[str, ...]:
         """Every plugin named at some point, in order of first appearance."""

@@ -17,10 +17,14 @@ _WITH_TURNS: tuple[Evaluation, str] = ("turns", "fair sort")
 """The two defaults, each with its origin. A preset or a plugin may change the default later."""
 
 
+def has_default_evaluation(config: SchedulerConfig) -> bool:
+    """Return whether the user has left the evaluation unset, both in the file and in the options."""
+    return (config.group_scheduling.evaluation, config.origins.get(_PATH)) in (_WITHOUT_TURNS, _WITH_TURNS)
+
+
 def with_default_evaluation(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:
     """Let jobs take turns under a fair sort without backfill, unless the user has chosen an evaluation."""
-    present = config.group_scheduling.evaluation, config.origins.get(_PATH)
-    if present not in (_WITHOUT_TURNS, _WITH_TURNS):
+    if not has_default_evaluation(config):
         return config
     takes_turns = _has_fair_sort(config, registry) and not _has_backfill(config)
     evaluation, origin = _WITH_TURNS if takes_turns else _WITHOUT_TURNS
