@@ -13,7 +13,7 @@ from unittest.mock import patch
 from attrs import evolve
 
 from gangsched.config import SchedulerConfig
-from gangsched.engine.accel.placements.ranking import Ranking
+from gangsched.engine.accel.placements.ranking import PlacementRanking
 from gangsched.engine.accel.retries import plugin_key
 from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.gang_failure import GangFailure
@@ -87,7 +87,7 @@ OFF: dict[str, Switch] = {
     "plans": _setting(plans=False),
     "scan": _setting(scan=False),
     "boards": _setting(boards=False),
-    "best first": _replacing((Ranking, "of", _always(None))),
+    "best first": _replacing((PlacementRanking, "of", _always(None))),
     "memo": _setting(memo=False),
     "column watch": _replacing((Memo, "_watched", _always(None))),
     "ignored scores": _replacing((plugin_key, "are_interchangeable", _always(False))),

@@ -3,14 +3,15 @@
 from random import Random
 
 import pytest
+from attrs import evolve
 
 from benchmarks.switches import OFF
 from gangsched import Engine
 from gangsched.engine.accel.placements.board_search import BoardSearch
 from gangsched.engine.kube.placement_algorithm import PlacementSearch
 from gangsched.engine.model.decisions import Evict
-from gangsched_framework.api import GPU, error
-from gangsched_framework.objects import QUEUE_NAME, Queue
+from gangsched_framework.api import GPU, error, unresolvable
+from gangsched_framework.objects import QUEUE_NAME, Pod, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 from gangsched_plugins.node_resources_fit.plugin import NodeResourcesFit
 from tests.budget import seeds
@@ -50,6 +51,54 @@ class BrokenNode:
 
     def filter(self, state, pod, node):
         return error("broken") if node.name == "n07" else None
+
+
+class Pack:
+    stateless = True
+
+    def score(self, state, pod, node):
+        return 100 // (1 + max(0, node.free(GPU)))
+
+
+class Healthy:
+    stateless = True
+
+    def filter(self, state, pod, node):
+        return unresolvable("unhealthy") if node.name.endswith("7") else None
+
+
+class OddJobsOnOddNodes:
+    """It tells apart pods that are alike to all in-tree plugins."""
+
+    stateless = True
+
+    def filter(self, state, pod, node):
+        is_odd_job = pod.labels.get("job", "").endswith(("1", "3", "5"))
+        return unresolvable("an even node") if is_odd_job and int(node.name[-1]) % 2 == 0 else None
+
+
+class NotesForPreBind:
+    stateless = True
+
+    def filter(self, state, pod, node):
+        state.write("passed", True)
+
+    def pre_bind(self, state, pod, node_name):
+        return None if state.read("passed") else error("the cycle state is lost")
+
+
+class RefusesEveryNinthCall:
+    """It declares nothing, so it must get every call."""
+
+    calls = 0
+
+    def filter(self, state, pod, node):
+        self.calls += 1
+        return None if self.calls % 9 else unresolvable("the ninth call")
+
+
+PLUGINS = [Pack, Healthy, OddJobsOnOddNodes, NotesForPreBind, RefusesEveryNinthCall]
+DOUBLE_RUN = {"evaluation": "doubleRun"}
 
 
 def configuration(resources, scorers, strategy="LeastAllocated"):
@@ -101,10 +150,20 @@ def job(draw, name, keys=("block", "rack", HOST), parent="", priority=0):
         yield from pods.in_group(name).priority(priority).annotation("gangsched.dev/duration", duration).obj()
 
 
-def history(seed, crowded=False, **options):
+def nominated_to(node_name, pod):
+    return evolve(pod, status=evolve(pod.status, nominated_node_name=node_name))
+
+
+def with_nominations(draw, objects):
+    for each in objects:
+        is_chosen = isinstance(each, Pod) and draw.random() < 0.3
+        yield nominated_to(f"n{draw.randrange(18):02}", each) if is_chosen else each
+
+
+def history(seed, crowded=False, nominated=False, **options):
     """Every report, while jobs arrive and end and nodes change. Some jobs repeat, so that cached results are used.
 
-    With ``crowded``, a third queue first borrows nearly all the GPUs.
+    With ``crowded``, a third queue first borrows nearly all the GPUs. With ``nominated``, some pods arrive nominated.
     """
     draw, reports = Random(seed), []
     engine = Engine(finish_by_duration=True, on_warning=lambda _: None, **options)
@@ -117,7 +176,8 @@ def history(seed, crowded=False, **options):
         engine.apply(Queue("c"), make_pods(30, "borrower").requests(gpu=4, cpu=1).annotation(QUEUE_NAME, "c").obj())
         engine.run_ready()
     for step in range(10):
-        engine.apply(job(Random(f"{seed} {draw.randrange(5)}"), f"job{step}", priority=draw.choice((0, 0, 0, 0, 5))))
+        objects = job(Random(f"{seed} {draw.randrange(5)}"), f"job{step}", priority=draw.choice((0, 0, 0, 0, 5)))
+        engine.apply(with_nominations(draw, objects) if nominated else objects)
         if draw.random() < 0.1:
             engine.apply(node(draw, draw.randrange(18)))
         engine.run_until(engine.now + draw.choice((0, 0, 1, 3)) * SECOND)
@@ -158,15 +218,32 @@ def test_reclaim(policy, seed):
 
 
 @pytest.mark.parametrize("seed", seeds(1, 20))
-@pytest.mark.parametrize("plugin", [Emptiest, InvertedFit, BrokenNode])
+@pytest.mark.parametrize("plugin", [Emptiest, InvertedFit, *PLUGINS])
 def test_users_plugins(plugin, seed):
     assert_same_without_best_first(seed, plugins=[plugin])
 
 
+@pytest.mark.parametrize("seed", seeds(4, 60))
+def test_nominated_pods(seed):
+    assert_same_without_best_first(seed, nominated=True, policy=(None, "proportion")[seed % 2])
+
+
+@pytest.mark.parametrize("seed", seeds(8, 150))
+def test_the_first_pass_of_double_run(seed):
+    draw = Random(f"options {seed}")
+    options = draw.choice(({}, {}, {"policy": "proportion"}, {"config": configuration({GPU: 1}, {FIT: 7, COUNT: 1})}))
+    plugins = draw.sample([*PLUGINS, Emptiest], draw.choice((0, 0, 1)))
+    nominated = draw.random() < 0.2
+    assert_same_without_best_first(seed, nominated=nominated, plugins=plugins, group_scheduling=DOUBLE_RUN, **options)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
-def test_the_engine_without_any_accelerator_agrees(seed):
-    assert history(seed) == history(seed, accelerators=False)
+@pytest.mark.parametrize(
+    "options", [{}, dict(group_scheduling=DOUBLE_RUN), dict(nominated=True, plugins=[Pack, Healthy])]
+)
+def test_the_engine_without_any_accelerator_agrees(options, seed):
+    assert history(seed, **options) == history(seed, accelerators=False, **options)
 
 
 def workers(name, count, group):
@@ -214,6 +291,31 @@ def test_a_new_kind_of_group_is_simulated_in_few_placements(monkeypatch, objects
     assert (bindings, simulations <= 3) == (bound, True)
     with OFF["best first"]():
         assert first_cycle(monkeypatch, objects)[0] >= 30
+
+
+@pytest.mark.parametrize("name", ["optional pods", "racks in a block", "an optional child"])
+@pytest.mark.parametrize("options", [dict(plugins=[Pack]), dict(plugins=[Healthy]), dict(group_scheduling=DOUBLE_RUN)])
+def test_stateless_plugins_and_double_run_keep_the_simulations_few(monkeypatch, options, name):
+    objects, bound = JOBS[name]
+    simulations, bindings = first_cycle(monkeypatch, objects, **options)
+    assert (bindings, simulations <= 4) == (bound, True)
+
+
+def test_a_nomination_keeps_the_simulations_few(monkeypatch):
+    first, *others = workers("w", 3, "job").obj()
+    assert first_cycle(monkeypatch, [in_rack("job", 3).obj(), nominated_to("n41", first), *others]) == (1, 3)
+
+
+@pytest.mark.parametrize(("accelerators", "bound"), [(True, 3), (False, 0)])
+def test_an_error_in_a_rack_that_cannot_win_goes_unseen(monkeypatch, accelerators, bound):
+    assert first_cycle(monkeypatch, JOBS["a gang"][0], plugins=[BrokenNode], accelerators=accelerators)[1] == bound
+
+
+def test_an_error_in_the_rack_that_would_win_fails_the_group():
+    engine = Engine(plugins=[BrokenNode])
+    engine.apply(rack("n0", 8, cpu=8, gpu=8), rack("without-gpus", 1, cpu=8))
+    engine.apply(in_rack("job", 1).obj(), workers("w", 1, "job").obj())
+    assert "broken" in engine.step().root.message
 
 
 QUOTA_OF_8_GPUS = {
