@@ -275,3 +275,11 @@ def test_a_warning_names_the_gangs_whose_queues_hold_each_others_share(other, is
     engine = cluster(conf("allocate", "gang proportion"), *job("j", 3), *job("k", other, queue="b"))
     assert bool(bound(engine)) != is_stuck
     assert any(text.startswith("deadlock of default/j") for text in engine.surprises) == is_stuck
+
+
+@pytest.mark.parametrize(("minimum", "asked", "victims"), [(4, 1, 1), (4, 4, 4), (6, 2, 2), (6, 3, 0), (4, 5, 0)])
+def test_gang_and_capacity_in_one_tier_reclaim_what_both_allow(minimum, asked, victims):
+    queues = [Queue(name, deserved=amounts(cpu=4)) for name in "ab"]
+    jobs = *job("old", 8, minimum, queue="b", node="n"), *job("j", asked)
+    engine = cluster(conf("allocate, reclaim", "gang capacity"), *queues, *jobs, cpu=8)
+    assert (len(bound(engine)), len(engine.evicted)) == (victims, victims)

@@ -13,6 +13,7 @@ NEVER = Refusal("PreemptionPolicyNever", "the pod's preemptionPolicy is Never")
 NO_VICTIMS = Refusal("NoVictims", "no node has enough tasks that may be evicted")
 
 Attempt = Callable[[Session, Search, Statement, TaskInfo], Refusal | None]
+Family = Literal["preemptable", "reclaimable"]
 
 
 def evict_for_job(session: Session, search: Search, job: JobInfo, attempt: Attempt) -> None:
@@ -34,7 +35,7 @@ def evict_for_job(session: Session, search: Search, job: JobInfo, attempt: Attem
 
 def evict_on_node(
     session: Session,
-    family: Literal["preemptable", "reclaimable"],
+    family: Family,
     task: TaskInfo,
     node: NodeInfo,
     candidates: Sequence[TaskInfo],
@@ -43,8 +44,13 @@ def evict_on_node(
     """Evict allowed candidates until ``fits``, and pipeline the task. None if that fails; nothing has changed then."""
     if not _would_free_enough(task, node, candidates):
         return None
-    answers: dict[str, Sequence[TaskInfo]] | None = {} if session.explaining else None
-    victims = session.victims(family, task, candidates, answers)
+    victims, answers = _allowed(session, family, task, candidates)
+    if family == "reclaimable" and len(candidates) > 1 and not _would_free_enough(task, node, victims):
+        # gang allows a job's first candidates and capacity its last, so their choices may miss each other. Volcano
+        # draws a new order in each session, and so finds the victims sooner or later.
+        in_reverse, their_answers = _allowed(session, family, task, candidates[::-1])
+        if _would_free_enough(task, node, in_reverse):
+            victims, answers = in_reverse, their_answers
     if answers is not None:
         record_vetoes(session, task.job, [each for each in candidates if each not in victims], answers)
     if not _would_free_enough(task, node, victims):
@@ -57,6 +63,14 @@ def evict_on_node(
         statement.evict(ordered.pop(), task)
     statement.pipeline(task, node)
     return statement
+
+
+def _allowed(
+    session: Session, family: Family, task: TaskInfo, candidates: Sequence[TaskInfo]
+) -> tuple[Sequence[TaskInfo], dict[str, Sequence[TaskInfo]] | None]:
+    """Return the candidates that may be evicted and, if the session explains itself, what each plugin has allowed."""
+    answers: dict[str, Sequence[TaskInfo]] | None = {} if session.explaining else None
+    return session.victims(family, task, candidates, answers), answers
 
 
 def _would_free_enough(task: TaskInfo, node: NodeInfo, victims: Sequence[TaskInfo]) -> bool:
