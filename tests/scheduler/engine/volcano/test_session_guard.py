@@ -196,6 +196,25 @@ def test_an_open_statement_ends_with_its_session():
     assert "left a Statement open" in engine.warnings[0]
 
 
+def test_the_next_session_has_nothing_of_an_open_statement_in_its_records():
+    seen = []
+
+    def evict_once(session):
+        victim, node = session.tasks["default/old-0"], session.node("n")
+        seen.append((victim.status, node.future_idle, victim.job.queue.allocated))
+        if len(seen) == 1:
+            Statement(session).evict(victim, pending(session)[0])
+
+    plugin = type("Mine", (), {"on_session_open": lambda self, session: evict_once(session)})
+    engine = cluster(None, *job("old", cpu=4, queue="b", node="n"), *job("big", cpu=8), plugins=[plugin])
+    engine.run()
+    engine.apply(*job("later", cpu=4))
+    engine.run()
+    assert len(seen) > 1
+    assert set(seen) == {seen[0]}
+    assert (engine.bindings, engine.evicted) == ({}, {})
+
+
 def test_a_statement_may_bind_and_its_steps_stay_in_the_snapshot():
     seen = []
 
