@@ -30,6 +30,14 @@ def embedded(source: Source, documents: Sequence[Any]) -> list[Source]:
     return sources
 
 
+def path_of_text(value: object, path: ValuePath = ()) -> ValuePath | None:
+    """Return where a document holds a configuration as text, as a chart's values do. None if it holds none."""
+    if isinstance(value, str):
+        return path if "\n" in value and _is_configuration(value) else None
+    items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
+    return next(filter(None, (path_of_text(item, (*path, key)) for key, item in items)), None)
+
+
 def _config_maps(document: Any, path: ValuePath) -> Iterator[tuple[ValuePath, dict[str, Any]]]:
     if not isinstance(document, dict):
         return

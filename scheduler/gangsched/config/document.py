@@ -8,10 +8,13 @@ from typing import Any, get_args
 from attrs import frozen
 
 from gangsched.config.arguments import arguments_of
+from gangsched.config.config_maps import path_of_text
 from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION
 from gangsched.config.model import NodeOrder
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
 from gangsched.config.schema import Bool, Fields, FreeMap, Int, ListOf, Number, OneOf, Shape, Text, read
+from gangsched.config.volcano import is_volcano
+from gangsched.documents.kueue_configuration import is_kueue_configuration
 from gangsched.documents.strict_yaml import parse
 from gangsched.documents.yaml_lines import ValuePath, line_of
 from gangsched.engine.model.settings import Retry
@@ -151,6 +154,8 @@ def parse_document(source: Source) -> object:
         raise ConfigFileError(unread, "decode", [Problem((), error.message)], error.line) from None
     written = [index for index, document in enumerate(documents) if document is not None]
     if len(written) > 1:
+        if all(_is_something_else(documents[index]) for index in written):
+            raise ConfigFileError(source, "decode", [Problem((), _holds_none(source, None))])
         problem = Problem((), f"found {len(written)} YAML documents; give each configuration its own file")
         raise ConfigFileError(source, "decode", [problem], line_of(text, written[1], ()))
     return documents[written[0]] if written else None
@@ -162,15 +167,43 @@ def _check_kind(content: object, source: Source) -> None:
         read(content, _DOCUMENT, (), problems)
         raise ConfigFileError(source, "decode", problems)
     written = content or {}
+    is_something_else = _is_something_else(written)
+    if is_something_else and written and not written.get("kind"):
+        raise ConfigFileError(source, "decode", [Problem((), _holds_none(source, written))])
+    holds_none = f"; {_holds_none(source, written)}" if is_something_else else ""
     for key, name in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not written.get(key):
             text = f"Object '{name}' is missing in '{shown(written) if written else ''}'"
-            hint = f"; write {key}: {KIND if key == 'kind' else API_VERSION}"
+            hint = holds_none or f"; write {key}: {KIND if key == 'kind' else API_VERSION}"
             raise ConfigFileError(source, "decode", [Problem((), text, hint)])
     if written["kind"] != KIND or written["apiVersion"] != API_VERSION:
         text = f"no kind {shown(written['kind'])} is registered for version {shown(written['apiVersion'])}"
         wrong = "kind" if written["kind"] != KIND else "apiVersion"
-        raise ConfigFileError(source, "decode", [Problem((wrong,), text, f"; allowed: kind {KIND} of {API_VERSION}")])
+        hint = holds_none or f"; allowed: kind {KIND} of {API_VERSION}"
+        raise ConfigFileError(source, "decode", [Problem((wrong,), text, hint)])
+
+
+def _is_something_else(content: object) -> bool:
+    """Whether a document is no scheduler's configuration at all, as opposed to one with a mistake in its head."""
+    if not isinstance(content, Mapping) or is_volcano(content) or is_kueue_configuration(content):
+        return False
+    kind, version = content.get("kind"), content.get("apiVersion")
+    if "kubescheduler" in f"{kind} {version}".lower():
+        return False
+    # A chart's values may have a few fields of these names too, such as leaderElection.
+    own_fields = sum(key in _DOCUMENT.fields for key in content if key not in ("kind", "apiVersion"))
+    other_fields = sum(key not in _DOCUMENT.fields for key in content)
+    if own_fields or other_fields:
+        return other_fields >= own_fields
+    return not content or (isinstance(kind, str) and bool(kind))
+
+
+def _holds_none(source: Source, content: object) -> str:
+    """Say that the source holds no configuration, and what to pass instead."""
+    text = f"the {'mapping' if source.text is None else 'file'} holds no scheduler configuration"
+    if (path := path_of_text(content)) is not None:
+        return f"{text} at its top level; save the text of {dotted(path)} as a file of its own, and pass that"
+    return f"{text}; pass a {KIND}, a volcano-scheduler.conf, Kueue's Configuration, or a ConfigMap with one of them"
 
 
 def _profile(values: Mapping[str, Any], path: ValuePath, source: Source, registry: Registry) -> WrittenProfile:

@@ -51,8 +51,11 @@ _TYPES = {
 
 
 def is_volcano(content: object) -> bool:
-    """A volcano-scheduler.conf has no ``kind``, so its fields give it away."""
-    return isinstance(content, dict) and "kind" not in content and any(field in content for field in _FIELDS)
+    """A volcano-scheduler.conf has no ``kind``, so its fields give it away. A chart's values have ``metrics`` too."""
+    if not isinstance(content, dict) or "kind" in content:
+        return False
+    own = content.keys() & set(_FIELDS)
+    return bool(own) and (own != {"metrics"} or len(content) == 1)
 
 
 class VolcanoReader:

@@ -28,8 +28,18 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     "a recursive alias": (TOP + "profiles: &p [*p]", ":3: alias *p stands inside its own anchor"),
     "a Python tag": (TOP + "profiles: !!python/tuple []", ":3: tag !!python/tuple is not allowed"),
     "nesting 5,000 deep": (TOP + "profiles: " + "[" * 5000, ":3: the document is nested deeper than 100 levels"),
-    "an empty file": ("", ": Object 'Kind' is missing in ''; write kind: KubeSchedulerConfiguration"),
-    "only a comment": ("# nothing\n", ": Object 'Kind' is missing in ''; write kind: KubeSchedulerConfiguration"),
+    "an empty file": ("", ": Object 'Kind' is missing in ''; the file holds no scheduler configuration; pass a Kube"),
+    "only a comment": ("# nothing\n", ": Object 'Kind' is missing in ''; the file holds no scheduler configuration"),
+    "a chart's values": ("image: a\nleaderElection: {}\nmetrics: {}", ":1: the file holds no scheduler configuration;"),
+    "a configuration as text in a chart's values": (
+        "custom:\n  override: |\n    actions: allocate\n    tiers: []",
+        ":1: the file holds no scheduler configuration at its top level; save the text of custom.override as a file",
+    ),
+    "several manifests": ("kind: Pod\n---\nkind: Node", ":1: the file holds no scheduler configuration; pass a"),
+    "profiles without a head": (
+        "profiles: []",
+        """:1: Object 'Kind' is missing in '{"profiles":[]}'; write kind: KubeSchedulerConfiguration""",
+    ),
     "a missing kind": ("apiVersion: kubescheduler.config.k8s.io/v1", ":1: Object 'Kind' is missing in '{"),
     "an empty kind": ("kind: ''", ":1: Object 'Kind' is missing in '{"),
     "a kind that is no text": (
@@ -43,7 +53,7 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     ),
     "another kind": (
         "apiVersion: v1\nkind: Pod",
-        ':2: no kind "Pod" is registered for version "v1"; allowed: kind Kube',
+        ':2: no kind "Pod" is registered for version "v1"; the file holds no scheduler configuration',
     ),
     "a list": ("- a", ":1: document: found a list, but expected a mapping"),
     "text": ("hello", ':1: document: found the text "hello", but expected a mapping'),
