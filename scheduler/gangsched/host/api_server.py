@@ -141,9 +141,14 @@ class ApiServer:
         self.deadlines.resume()
 
     def stop_clock(self) -> None:
-        """No work ends by itself from now on."""
+        """Until ``start_clock``, no work ends by itself, and no deadline or timer of a user's controller passes."""
         self.lifecycle.clock.switch_off()
         self.deadlines.pause()
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        """Whether ``stop_clock`` is in effect. A fork inherits that."""
+        return self.deadlines.is_paused
 
     def watch(self, observer: Observer) -> None:
         self.lifecycle.observers.append(observer)

@@ -13,12 +13,13 @@ from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.host.time.playback import Playback
+from gangsched.host.user_controllers.adapter import MOST_TIMERS, UserController
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.keys import keys_of, workload_key
-from gangsched.why.model import Forecast
+from gangsched.why.model import Forecast, Simulator
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import listed
@@ -26,6 +27,8 @@ from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate
 from gangsched_framework.objects import Pod
 
 MAX_CYCLES = 20_000
+MAX_TIMERS = MOST_TIMERS // 2
+"""A controller may set timers for ever. The forecast gives up before the engine would call that an error."""
 
 
 def never_ends(cluster: Cluster, pod: Pod) -> bool:
@@ -50,7 +53,9 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     ends = _Ends(given)
     running = [pod for pod in after_run.view.pods.values() if pod.node_name]
     has_end = any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running)
-    if not has_end and not any(map(after_run.engine.api_server.deadlines.covers, _other_pods(after_run, goal))):
+    has_timer = any(each.has_timer for each in _user_controllers(after_run.engine))
+    deadlines = after_run.engine.api_server.deadlines
+    if not (has_end or has_timer or any(map(deadlines.covers, _other_pods(after_run, goal)))):
         return evolve(place, reason="no running job has a known end")
     run = _Run(given, ends, goal)
     start = run.play()
@@ -58,6 +63,8 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
         return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
     if start is None and run.cycles > MAX_CYCLES:
         return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles")
+    if start is None and run.timers > MAX_TIMERS:
+        return evolve(place, reason=f"it does not start within {MAX_TIMERS:,} timers of a controller")
     if start is None:
         return evolve(place, reason="it still waits after all jobs with a known end have ended")
     seconds, rest = divmod(start - given.engine.now, SECOND)
@@ -78,6 +85,10 @@ def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal) -> Iterator[
 def _other_pods(cluster: Cluster, goal: Goal) -> Iterator[Pod]:
     asked = {pod.key for pod in goal.pending}
     return (pod for pod in cluster.pods.values() if pod.key not in asked)
+
+
+def _user_controllers(engine: Simulator) -> list[UserController]:
+    return [each for each in engine.api_server.lifecycle.controllers if isinstance(each, UserController)]
 
 
 def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
@@ -179,7 +190,8 @@ class _Run(Observer):
         self._own_deadline_passed = False
         self.missed_deadline = False
         """Whether the job has failed at its deadline before it could start."""
-        self.cycles = 0
+        self.cycles = self.timers = 0
+        self._is_at_timer = False
         knows_ends = self._progress.enabled
         self._api.start_clock(given.pods.values(), ends.start_of)
         for pod in self._pods.values():
@@ -188,9 +200,11 @@ class _Run(Observer):
 
     def play(self) -> int | None:
         """The time at which the job starts."""
-        playback = Playback(self._engine)
+        playback, controllers = Playback(self._engine), _user_controllers(self._engine)
         time: int | None = self._engine.now
-        while time is not None and self.cycles <= MAX_CYCLES and not self.missed_deadline:
+        while time is not None and self.cycles <= MAX_CYCLES and self.timers <= MAX_TIMERS and not self.missed_deadline:
+            self._is_at_timer = any(each.next_due() == time for each in controllers)
+            self.timers += self._is_at_timer
             playback.pass_time(time)
             self._engine.run_until(time, None, jump=True)
             if self._started:
@@ -201,11 +215,14 @@ class _Run(Observer):
     def freed_by(self) -> tuple[str, ...]:
         """The jobs whose end let this job start: the last ones to end, and those that ran on its nodes.
 
-        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned.
+        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned. If a
+        controller's timer has started it, none is.
         """
         nodes = {pod.node_name for key in self._own if (pod := self._pods.get(key))}
         limited = all(pod.node_name not in nodes for _, pod in self._ended)
         last = self._ended[-1][0] if self._ended else None
+        if self._is_at_timer and last != self._engine.now:
+            return ()
         pods = (pod for time, pod in reversed(self._ended) if limited or time == last or pod.node_name in nodes)
         return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
 

@@ -29,7 +29,8 @@ from gangsched_framework.saved_state import State
 MOST_TIMERS = 10_000
 """A controller whose timer alone keeps a run going this often would do so for ever."""
 
-_METHODS = ("applied", "deleted", "succeeded", "reconcile", "holds", "export_state", "restore_state")
+_CALLBACKS = ("applied", "deleted", "succeeded", "reconcile", "holds")
+_METHODS = (*_CALLBACKS, "export_state", "restore_state")
 
 
 class UserController(Gate):
@@ -45,7 +46,8 @@ class UserController(Gate):
         """Whether the scheduler calls the same object. The scheduler then saves its state."""
         args = {} if self._is_plugin else next(iter(self._core.frameworks.values())).profile.args.get(self.name, {})
         self._own = _built(in_profile if self._is_plugin and isinstance(plugin, type) else plugin, self.name, args)
-        self._holds_pods = inspect.getattr_static(self._own, "holds") is not vars(Controller)["holds"]
+        self._holds_pods = self._overrides("holds")
+        self._wrapped: dict[str, Callable[..., Any]] = {}
         self._key = EntityKey(f"controller/{self.name}")
         self._changes: list[tuple[str, ClusterObject]] = []
         self._is_due = True
@@ -87,16 +89,16 @@ class UserController(Gate):
     def reconcile(self) -> None:
         if self._api.workloads.with_ended_pods or not self._api.has_controllers:
             return  # a Job that is about to start its next completion must not look as if it had ended
-        has_timer = self._timer is not None and self._timer <= self._core.now
-        if not (self._changes or self._is_due or has_timer):
+        timer_fires = (timer := self.next_due()) is not None and timer <= self._core.now
+        if not (self._changes or self._is_due or timer_fires):
             return
         changes, self._changes, self._is_due = self._changes, [], False
-        self._timer = None if has_timer else self._timer
+        self._timer = None if timer_fires else self._timer
         for method, obj in changes:
             self._call(method, obj)
         with self._client.opened():
             self._call("reconcile", self._client)
-        if has_timer and (self._changes or self._api.lifecycle.clock.next_due() is None):
+        if timer_fires and (self._changes or self._api.lifecycle.clock.next_due() is None):
             self._timers_alone += 1
         self._api.admission.wake(self._key)
 
@@ -125,8 +127,13 @@ class UserController(Gate):
     def set_timer(self, time: int) -> None:
         self._timer = time if self._timer is None else min(time, self._timer)
 
+    @property
+    def has_timer(self) -> bool:
+        """Whether a timer is set, even while the clock is stopped."""
+        return self._timer is not None
+
     def next_due(self) -> int | None:
-        return self._timer
+        return None if self._api.is_clock_stopped else self._timer
 
     def check_timers(self, *, has_end: bool) -> None:
         if has_end:
@@ -139,8 +146,15 @@ class UserController(Gate):
 
     # --- calls and state ----------------------------------------------------------------------------------------------
 
+    def _overrides(self, method: str) -> bool:
+        return inspect.getattr_static(self._own, method) is not vars(Controller)[method]
+
+    def wrap_callbacks(self, wrap: Callable[[str, Callable[..., Any]], Callable[..., Any]]) -> None:
+        """From now on, call ``wrap(name, method)`` in place of each method that the user's class overrides."""
+        self._wrapped = {name: wrap(name, getattr(self._own, name)) for name in filter(self._overrides, _CALLBACKS)}
+
     def _call(self, method: str, argument: object) -> Any:
-        return self._guarded(method, lambda: getattr(self._own, method)(argument))
+        return self._guarded(method, lambda: (self._wrapped.get(method) or getattr(self._own, method))(argument))
 
     def _guarded(self, method: str, call: Callable[[], Any]) -> Any:
         try:

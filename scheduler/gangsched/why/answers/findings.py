@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gangsched.host.jobs.index import PARTLY_RUNNING, state_of
-from gangsched.why.causes.members import lost_minimum
+from gangsched.why.causes.members import lost_minimum, short_children
 from gangsched.why.causes.preemption import why_no_preemption
 from gangsched.why.evidence.lingering import lingering_container
 from gangsched.why.model import Answer, Forecast, Remedy
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
-from gangsched.why.wording import capitalized, listed
+from gangsched.why.wording import capitalized, counted, listed
 from gangsched_framework.objects import Pod
 
 
@@ -53,6 +53,9 @@ def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterabl
     else:
         nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
         summary = f"Nothing waits: it is on {listed(nodes)}."
+        if short := short_children(cluster, cluster.jobs.of_pod(pods[0]), pods):
+            others = f", and {counted(len(short) - 1, 'more child group')} too" if len(short) > 1 else ""
+            summary = f"No pod waits for a node, but {short[0]}{others}. It is on {listed(nodes)}."
         if lingering := lingering_container(cluster, pods):
             details = (f"{capitalized(lingering)}.", *details)
     return Answer(name, "running" if bound else "finished", bound, len(pods), summary=summary, details=tuple(details))

@@ -38,7 +38,8 @@ def evicted(case: Case) -> Answer | None:
         return None
     by = next(filter(None, (after_run.engine.evicted.get(pod.key) for pod in pods)), None)
     summary = f"The scheduler evicts it for {by}." if by else "It ends with an evicted pod of its job."
-    return Answer(case.name, "evicted", 0, len(pods), summary=summary, details=tuple(failure_lines(after_run, pods)))
+    details = tuple(failure_lines(case.given, after_run, pods))
+    return Answer(case.name, "evicted", 0, len(pods), summary=summary, details=details)
 
 
 def running(case: Case) -> Answer | None:

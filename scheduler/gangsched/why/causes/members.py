@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from gangsched.host.jobs.owners import owner_keys
+from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import pod_group_of_kueue
 from gangsched.why.state.cluster import Cluster, Finding
@@ -100,3 +102,41 @@ def lost_minimum(cluster: Cluster, job: Job) -> str:
         return ""
     names = sorted(name for leaf in jobs.forest.leaves_below(root.key) for name in lost.get(leaf, ()))
     return f"it stays below its minimum, because no controller replaces {listed(names)}"
+
+
+def short_children(cluster: Cluster, job: Job, pods: Sequence[Pod]) -> list[str]:
+    """Return a clause for each child of the tree that is below its minimum, although none of its pods waits.
+
+    A child that has succeeded is not below it. If ``pods`` are only a part of the job, only their groups count.
+    """
+    if (root := _enforced_root(cluster, job)) is None:
+        return []
+    jobs, asked = cluster.jobs, {pod.key for pod in pods}
+    is_whole_job = asked.issuperset(pod.key for pod in job.pods)
+    clauses = []
+    for child in job.groups:
+        below = jobs.below(child.key)
+        if child.key == root.key or not (is_whole_job or any(pod.key in asked for pod in below)):
+            continue
+        if child.gang and not jobs.pending(below) and _is_short(cluster, job, child):
+            clauses.append(f"child {child.name} is below its minimum of {_minimum_of(child)}")
+    return clauses
+
+
+def _minimum_of(group: Group) -> str:
+    return counted(group.required, "pod" if group.kind == POD_GROUP else "child group")
+
+
+def _is_short(cluster: Cluster, job: Job, group: Group) -> bool:
+    """Whether the group lacks pods or children, and not because they have succeeded."""
+    api = cluster.engine.api_server
+    if (record := api.job_records.member(group.key)) is not None:
+        return not record.has_minimum
+    if group.kind != POD_GROUP:
+        return (
+            sum(not _is_short(cluster, job, each) for each in cluster.jobs.forest.child_groups(group)) < group.required
+        )
+    members = cluster.jobs.members.get(group.key, [])
+    if group.key in cluster.lost_members or workload_key(group) in api.eviction_effects.failed:
+        return len(members) < group.required
+    return _of_group(cluster, job, group.name, group.required, members) is not None

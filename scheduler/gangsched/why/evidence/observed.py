@@ -174,7 +174,7 @@ def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause 
     bound = [pod for pod in pods if pod.node_name and pod.key not in given.engine.bindings]
     return [
         *_not_created(given, after_run, pods),
-        *_victims(after_run, bound),
+        *_victims(given, after_run, bound),
         *_rollout(given, pods, cause),
         *only_in_model(given, after_run, cause),
     ]
@@ -190,11 +190,11 @@ def _not_created(given: Cluster, after_run: Cluster, pods: Sequence[Pod]) -> Ite
         yield f"{text}; the model expands the job's template."
 
 
-def _victims(after_run: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
+def _victims(given: Cluster, after_run: Cluster, bound: Sequence[Pod]) -> Iterator[str]:
     if victims := [pod for pod in bound if pod.key in after_run.engine.evicted]:
         by = after_run.engine.evicted[victims[0].key]
         yield f"The model would evict {counted(len(victims), 'pod')} of it for {by}."
-        yield from failure_lines(after_run, victims)
+        yield from failure_lines(given, after_run, victims)
 
 
 def only_in_model(given: Cluster, after_run: Cluster, cause: Cause | None) -> list[str]:

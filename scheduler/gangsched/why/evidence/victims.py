@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import capitalized, counted, listed
 from gangsched_framework.objects import Pod
+
+_EFFECT = re.compile(r"(?<= )(end|fail|restart)s(?= )")
+"""The verb with which the host says what an eviction does to a workload, as in "the eviction of … ends it"."""
 
 
 def victims_of(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
@@ -21,15 +25,30 @@ def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: 
     lines = []
     if real := sorted({victim for pod in pods for victim in given.facts.victims_of(pod.uid)}):
         lines.append(f"The cluster has evicted {counted(len(real), 'pod')} for it: {listed(real)}.")
-    if victims := victims_of(after_run, jobs, pods):
-        lines.append(f"It evicts {counted(len(victims), 'pod')}: {listed(victims)}.")
-    return [*lines, *failure_lines(after_run, [*filter(None, map(given.pods.get, victims)), *pods])]
+    past, victims = victims_of(given, jobs, pods), victims_of(after_run, jobs, pods)
+    if past:
+        lines.append(f"It evicted {counted(len(past), 'pod')}: {listed(past)}.")
+    over = {key for key in past if not _loses_node(given, after_run, key)}
+    if coming := [key for key in victims if key not in over]:
+        lines.append(f"It evicts {counted(len(coming), 'pod')}: {listed(coming)}.")
+    return [*lines, *failure_lines(given, after_run, [*filter(None, map(given.pods.get, victims)), *pods])]
 
 
-def failure_lines(after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
+def _loses_node(given: Cluster, after_run: Cluster, key: str) -> bool:
+    """Whether the run takes a running pod of this name off its node. A victim's replacement has the victim's name."""
+    before, after = given.pods.get(key), after_run.pods.get(key)
+    if before is None or not before.node_name or before.deleting:
+        return False
+    return after is None or after.uid != before.uid or after.deleting
+
+
+def failure_lines(given: Cluster, after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
     """A line for each workload of these pods that fails or restarts after an eviction, and for each doubt about it."""
-    effects = after_run.engine.api_server.eviction_effects
+    effects, earlier = after_run.engine.api_server.eviction_effects, given.engine.api_server.eviction_effects
     sentences = effects.restarted | effects.failed
+    for key, sentence in (earlier.restarted | earlier.failed).items():
+        if sentences.get(key) == sentence:
+            sentences[key] = _EFFECT.sub(lambda verb: f"{verb[1]}ed", sentence, count=1)
     keys = filter(sentences.__contains__, effects.keys_of(pods))
     lines = [f"{sentences[key]}. {effects.explanations.get(key, '')}".rstrip() for key in keys]
     return [*lines, *(f"{capitalized(line)}." for line in effects.caveat_lines(pods))]
