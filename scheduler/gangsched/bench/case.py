@@ -6,10 +6,13 @@ from collections.abc import Callable
 
 from attrs import evolve, field, frozen
 
+from gangsched.api import Engine, plugin_registry
 from gangsched.bench.outcome import Trial
+from gangsched.bench.phases import trial_of_workload
 from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
+from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
 
 
@@ -45,4 +48,10 @@ class Case:
     def trial(self, *, oracle: bool = False, timer: PluginTimer | None = None) -> Trial:
         """A run that is ready to be timed. With ``oracle``, all accelerators are off."""
         workload = self.build(self.sizes)
-        return SchedulingTrial(workload, patient=self.patient, oracle=oracle, plugins=self.plugins, timer=timer)
+        if not (self.plugins and plugin_registry(self.plugins).controller_plugins):
+            return SchedulingTrial(workload, patient=self.patient, oracle=oracle, plugins=self.plugins, timer=timer)
+        # A SchedulingTrial drives the bare scheduler, which has no controllers.
+        new_engine = Engine if timer is None else timer.engine
+        config = document_of(workload.tiers) if workload.tiers else None
+        engine = new_engine(config, retry=workload.retry, plugins=self.plugins, accelerators=not oracle)
+        return trial_of_workload(engine, workload, timer)

@@ -16,7 +16,7 @@ from gangsched.bench.case import Case
 from gangsched.bench.cases import find
 from gangsched.bench.measure import measure_plugins
 from gangsched.bench.outcome import Outcome, Trial
-from gangsched.bench.phases import Phase, PhasedTrial
+from gangsched.bench.phases import PhasedTrial, trial_of_workload
 from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.round_plugins import plugins_by_round
 from gangsched.bench.tiers import document_of
@@ -40,6 +40,7 @@ def benchmark_engine(
     rounds: int = 5,
     limit: float = 10.0,
     by_plugin: bool = False,
+    warmup: bool = False,
     **options: Any,
 ) -> Outcome:
     """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``."""
@@ -49,16 +50,18 @@ def benchmark_engine(
     if workload is not None and workload.tiers:
         options.setdefault("config", document_of(workload.tiers))
     given = flat(sources)  # a generator can be read only once
-    plugins = plugins_by_round(plugin_sources(options.pop("plugins", ())), 1 if benchmark.disabled else rounds)
+    warmup_rounds = 1 if warmup and not benchmark.disabled else 0
+    last_timed_round = 1 if benchmark.disabled else warmup_rounds + rounds
+    plugins = plugins_by_round(plugin_sources(options.pop("plugins", ())), last_timed_round)
 
     def new_trial(timer: PluginTimer | None = None) -> PhasedTrial:
         new_engine = Engine if timer is None else timer.engine
         engine = new_engine(plugins=next(plugins), **options)
         if timer is not None and engine.config.volcano is not None:
             warnings.warn("by_plugin=True does not measure Volcano's session plugins.", GangschedWarning, stacklevel=5)
-        return AppliedTrial(engine, given, timer) if workload is None else _trial_of_workload(engine, workload, timer)
+        return AppliedTrial(engine, given, timer) if workload is None else trial_of_workload(engine, workload, timer)
 
-    outcome = benchmark_trials(benchmark, new_trial, rounds, limit)
+    outcome = benchmark_trials(benchmark, new_trial, rounds, limit, warmup_rounds)
     if by_plugin:
         _store_times_by_plugin(benchmark, new_trial, limit)
     return outcome
@@ -76,8 +79,10 @@ def _store_times_by_plugin(benchmark: Any, new_trial: Callable[..., Trial], limi
         )
 
 
-def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int, limit: float) -> Outcome:
-    """Put the figures into ``benchmark.extra_info``, and return the last round's outcome."""
+def benchmark_trials(
+    benchmark: Any, new_trial: Callable[[], Trial], rounds: int, limit: float, warmup_rounds: int = 0
+) -> Outcome:
+    """Put the figures of the timed rounds into ``benchmark.extra_info``, and return the last one's outcome."""
     outcomes: list[Outcome] = []
     with ExitStack() as collector:
 
@@ -87,8 +92,11 @@ def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int
             collector.enter_context(calm_collector(collect=True))
             return (trial,), {}
 
-        benchmark.pedantic(lambda trial: outcomes.append(trial.run(limit)), setup=setup, rounds=rounds)
-    del outcomes[rounds:]  # --benchmark-cprofile adds an untimed round
+        def run(trial: Trial) -> None:
+            outcomes.append(trial.run(limit))
+
+        benchmark.pedantic(run, setup=setup, rounds=rounds, warmup_rounds=warmup_rounds)
+    outcomes = outcomes[warmup_rounds:][:rounds]  # --benchmark-cprofile adds an untimed round at the end
     if not all(outcome.complete for outcome in outcomes):
         _count_stopped_rounds_in_full(benchmark, outcomes, limit)
     benchmark.extra_info.update(
@@ -131,11 +139,3 @@ def _workload(name: str) -> Workload:
             f"case: {name} must name one scheduling case; see gangsched bench --list for the names of the cases"
         )
     return case.build(case.sizes)
-
-
-def _trial_of_workload(engine: Engine, workload: Workload, timer: PluginTimer | None) -> PhasedTrial:
-    cluster = (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before)
-    phases = [Phase(cluster, until="attempted")]
-    phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
-    measured = frozenset(pod.key for step in workload.steps for pod in step.add)
-    return PhasedTrial(engine, phases, measured, timer)

@@ -15,6 +15,7 @@ from gangsched.api import Engine
 from gangsched.bench.background import Background, Ticker
 from gangsched.bench.outcome import Outcome, Stopwatch
 from gangsched.bench.plugin_times import PluginTimer
+from gangsched.bench.workload import Workload
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.settings import SECOND
 from gangsched_framework.errors import GangschedError
@@ -121,7 +122,7 @@ class PhasedTrial:
         if not attempted:
             raise GangschedError(
                 "there is nothing to measure: no pod was attempted while the clock ran, that "
-                "is, in the timed part of the benchmark"
+                f"is, in the timed part of the benchmark{self._what_holds_pods()}"
             )
         counted = self._measured if complete and not self._only_attempted else attempted
         pods = len(counted)
@@ -139,6 +140,15 @@ class PhasedTrial:
             cycle_seconds=cycle_seconds,
             evicted=self.engine.evicted,
         )
+
+    def _what_holds_pods(self) -> str:
+        """Return a clause that says why the first pod that is held back was not tried, or ''."""
+        admission = self.engine.api_server.admission
+        for pod in admission.held.values():
+            if (obstacle := admission.rules().obstacle(pod)) is not None:
+                return f"; pod/{pod.key} is not created: {obstacle.text}"
+        gated = next((entity for entity in self.engine.queue_state().parked if entity.gated_by), None)
+        return "" if gated is None else f"; plugin {gated.gated_by} holds {gated.key}: {gated.reason}"
 
     def _nominated(self, keys: Iterable[str]) -> int:
         """How many of these pods have preempted others, and still need the cycle that binds them."""
@@ -205,3 +215,12 @@ class PhasedTrial:
                 f"{len(pending)} of {len(phase.required)} pods cannot be scheduled, such as {pending[0]}; "
                 "check their requests and groups, or set skipWaitToCompletion on the operation that creates them"
             )
+
+
+def trial_of_workload(engine: Engine, workload: Workload, timer: PluginTimer | None) -> PhasedTrial:
+    """Return a trial of a built-in case on a whole ``Engine``, whose controllers then run too."""
+    cluster = (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before)
+    phases = [Phase(cluster, until="attempted")]
+    phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
+    measured = frozenset(pod.key for step in workload.steps for pod in step.add)
+    return PhasedTrial(engine, phases, measured, timer)

@@ -14,6 +14,7 @@ from attrs import define, evolve, field, fields, frozen
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
 from gangsched.engine.model.settings import Settings
+from gangsched.host.user_controllers.adapter import UserController
 from gangsched_framework.columns import Columns, DomainFilter
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Plugin
@@ -29,6 +30,7 @@ _POINT_OF_METHOD = {
     "sign_pod": "Sign",
     **dict.fromkeys(("score_pods", "normalize_placement_score"), "PlacementScore"),
     **dict.fromkeys(("tenant_key", "job_key", "key_in_branch", "branch", "settle", "overused"), "QueueSort"),
+    "entitlements": "QueueSort",
     **dict.fromkeys(("clears", "rests_on"), "PreFilter"),
 }
 """The ``extension_point`` label of upstream's metrics. A point without a label there has its name in the profile."""
@@ -83,14 +85,20 @@ class PluginTimer:
         return _TimingRegistry(registry, self)
 
     def engine(self, *arguments: Any, **options: Any) -> Engine:
-        """Return an ``Engine`` with timed plugins."""
+        """Return an ``Engine`` with timed plugins and controllers."""
         timer = self
 
         class TimedEngine(Engine):
             def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
                 super()._build(config, settings, timer.registry(registry))
+                for controller in self._controllers.values():
+                    timer._time_controller(controller)
 
         return TimedEngine(*arguments, **options)
+
+    def _time_controller(self, controller: UserController) -> None:
+        """Give each of the controller's methods a row, such as ``Reconcile``."""
+        controller.wrap_callbacks(lambda name, method: self.timed(controller.name, name.capitalize(), method))
 
     def timed(
         self, plugin: str, point: str, function: Callable[..., Any], calls: Callable[[Sized], int] = lambda _: 1

@@ -36,18 +36,19 @@ def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[...
         benchmark = request.getfixturevalue("benchmark")
     except pytest.FixtureLookupError:
         raise pytest.UsageError("gangsched_benchmark needs pytest-benchmark: pip install pytest-benchmark") from None
-    yield partial(benchmark_engine, benchmark, rounds=_min_rounds(request))
+    rounds, warmup = int(_option(request, "min_rounds")), bool(_option(request, "warmup"))
+    yield partial(benchmark_engine, benchmark, rounds=rounds, warmup=warmup)
     if rows := _rows_in(benchmark.extra_info):
         request.config.stash.setdefault(_MEASURED, {})[benchmark.fullname] = rows
     if benchmark.stats is not None and "cycle_us_p50" in benchmark.extra_info:
         request.config.stash.setdefault(_CYCLES, {})[benchmark.fullname] = _CYCLE_LINE.format_map(benchmark.extra_info)
 
 
-def _min_rounds(request: pytest.FixtureRequest) -> int:
-    """Return the rounds that pytest-benchmark is asked for. As in its own fixture, the marker outranks the flag."""
+def _option(request: pytest.FixtureRequest, name: str) -> Any:
+    """Return the value of an option of pytest-benchmark. As in its own fixture, the marker outranks the flag."""
     marker = request.node.get_closest_marker("benchmark")
-    of_marker = marker.kwargs.get("min_rounds") if marker else None
-    return int(of_marker or request.config.option.benchmark_min_rounds)
+    of_marker = marker.kwargs.get(name) if marker else None
+    return request.config.getoption(f"benchmark_{name}") if of_marker is None else of_marker
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -8,10 +8,12 @@ import sys
 from types import SimpleNamespace
 
 import pytest
+from attrs import evolve
 
 from gangsched import GangschedError
 from gangsched.bench.fixture import benchmark_trials
 from gangsched.bench.outcome import Outcome
+from gangsched.bench.phases import PhasedTrial
 from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.testing import make_node, make_pod, make_pods
 from tests.docs.pages import follow
@@ -89,7 +91,7 @@ def test_a_stopped_round_counts_in_full_and_as_at_least_twice_its_time():
     trials = (SimpleNamespace(run=lambda _, outcome=outcome: outcome) for outcome in rounds)
     times = []
 
-    def pedantic(target, setup, rounds):
+    def pedantic(target, setup, rounds, warmup_rounds):
         for _ in range(rounds):
             target(*setup()[0])
             times.append(10)
@@ -127,3 +129,30 @@ def test_a_slower_plugin_fails_the_comparison_although_both_runs_reach_the_limit
     slower = run("0.08", "--benchmark-compare", "--benchmark-compare-fail=median:25%")
     assert slower.returncode != 0
     assert "Performance has regressed" in slower.stdout + slower.stderr
+
+
+@pytest.mark.parametrize(
+    "engines", [pytest.param(3, marks=pytest.mark.benchmark(warmup=True)), pytest.param(2, id="no warm-up")]
+)
+def test_a_warm_up_adds_one_round_that_no_figure_counts(gangsched_benchmark, benchmark, monkeypatch, engines):
+    trials = []
+
+    class Counts:
+        def __init__(self):
+            self.pods = 0
+
+        def pre_enqueue(self, pod):
+            self.pods += 1
+
+    def run(trial, limit):
+        trials.append(trial)
+        return evolve(plain_run(trial, limit), seconds=len(trials))
+
+    plain_run, own = PhasedTrial.run, Counts()
+    monkeypatch.setattr(PhasedTrial, "run", run)
+    benchmark.disabled, benchmark._add_stats = False, lambda stats: None
+    gangsched_benchmark(case="GangScheduling/4Nodes_2x2", plugins=[own], rounds=2)
+    assert (len(trials), len(benchmark.stats.stats.data)) == (engines, 2)
+    assert benchmark.extra_info["us_per_pod"] == (engines - 0.5) * 1e6  # the median of the last two
+    assert trials[-1].engine._plugins == (own,)
+    benchmark.stats = None

@@ -12,8 +12,9 @@ from gangsched.bench import plugin_times, pytest_plugin
 from gangsched.bench.cases import find
 from gangsched.bench.phases import Phase, PhasedTrial
 from gangsched.bench.plugin_times import PluginTimer
-from gangsched_framework.api import Columns, filter_by_class
-from gangsched_framework.errors import GangschedWarning
+from gangsched.controllers import Controller
+from gangsched_framework.api import Columns, filter_by_class, unresolvable
+from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.testing import make_node, make_pod, make_pods
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
@@ -217,3 +218,49 @@ def test_a_failed_check_of_the_guide_shows_the_plugin_that_grew(tmp_path):
 
     assert slower.returncode != 0
     assert slower.stdout.partition("CHANGE MS\n")[2].startswith("Grows ")
+
+
+@pytest.mark.parametrize("given", [lambda cls: cls, lambda cls: cls()], ids=["class", "instance"])
+def test_a_controller_gets_a_row_for_each_method_that_it_defines(clock, given):
+    class Mine(Controller):
+        def applied(self, obj):
+            clock.now += 2
+
+        def reconcile(self, client):
+            clock.now += 5
+
+        def score(self, state, pod, node):
+            return 0
+
+    rows = measured([given(Mine)], arrive(make_pods(2).obj()))
+
+    assert {point for plugin, point in rows if plugin == "Mine"} == {"Applied", "Reconcile", "Score"}
+    assert rows["Mine", "Applied"] == (2, 4)
+    assert rows["Mine", "Reconcile"] == (3, 15)  # after the arrival, and after each binding
+
+
+@pytest.mark.parametrize(
+    "half", ["", "    def score(self, state, pod, node): return 0"], ids=["alone", "with a plugin"]
+)
+def test_the_command_runs_and_times_a_controller(tmp_path, half):
+    lines = ["from gangsched.controllers import Controller", "class Mine(Controller):", half]
+    (tmp_path / "mine.py").write_text("\n".join([*lines, "    def applied(self, obj): pass"]))
+    [figures] = gangsched_json("bench", CASE, "--plugin", f"{tmp_path}/mine.py:Mine", "--rounds", "1", "--by-plugin")
+    calls = {row["extension_point"]: row["calls"] for row in figures["plugins"] if row["plugin"] == "Mine"}
+    assert (figures["pods"], figures["oracle_agrees"], calls["Applied"], "Score" in calls) == (4, True, 4, bool(half))
+
+
+class Holds(Controller):
+    def holds(self, pod):
+        return "it is night"
+
+
+class Gates:
+    def pre_enqueue(self, pod):
+        return unresolvable("it is night")
+
+
+@pytest.mark.parametrize("plugin", [Holds, Gates])
+def test_nothing_to_measure_names_what_holds_the_pods(plugin):
+    with pytest.raises(GangschedError, match=f"nothing to measure.*{plugin.__name__} holds.*it is night"):
+        measured([plugin], arrive(make_pods(2).obj()))

@@ -29,7 +29,7 @@ class Benchmark:
     def __init__(self, disabled=False, profiled_rounds=0):
         self.disabled, self.profiled_rounds, self.extra_info = disabled, profiled_rounds, {}
 
-    def pedantic(self, target, setup, rounds):
+    def pedantic(self, target, setup, rounds, warmup_rounds):
         for _ in range(1 if self.disabled else rounds + self.profiled_rounds):
             target(*setup()[0])
 
@@ -122,7 +122,7 @@ def test_the_rounds_are_those_of_the_call_or_else_the_marker_or_else_the_flag(re
     monkeypatch.setattr(request.config.option, "benchmark_min_rounds", 3)
     benchmark, asked = request.getfixturevalue("benchmark"), []
     benchmark.skipped = True  # it would warn that it has measured nothing
-    monkeypatch.setattr("gangsched.bench.fixture.benchmark_trials", lambda _, __, rounds, ___: asked.append(rounds))
+    monkeypatch.setattr("gangsched.bench.fixture.benchmark_trials", lambda _, __, rounds, *___: asked.append(rounds))
     request.getfixturevalue("gangsched_benchmark")(NODE, **options)
     assert asked == [rounds]
 
