@@ -7,6 +7,7 @@ from gangsched_framework.api import (
     Action,
     ClusterEvent,
     ClusterEventWithHint,
+    Entitlement,
     Hint,
     Placement,
     Resource,
@@ -83,8 +84,15 @@ class Approval:
         return Hint.QUEUE if is_own_root and "hold" not in new.labels else Hint.SKIP
 
 
-class FewestGpus:
-    """Serve first the queue that holds the fewest GPUs."""
+class LeastGpuTime:
+    """Serve first the queue that has had the least GPU time of late."""
+
+    def __init__(self, args, handle):
+        self.accounts, self.past = handle.accounts, handle.past_use(half_life="24h")
 
     def tenant_key(self, tenant):
-        return (tenant.holds(GPU),)
+        return self.past.seconds(tenant, GPU) / tenant.weight, tenant.holds(GPU) / tenant.weight
+
+    def entitlements(self, tenant):
+        amounts = [total * tenant.weight for total in self.accounts.total]
+        return [Entitlement(tenant.queue, tenant.allocated, amounts)] if tenant.queue else []

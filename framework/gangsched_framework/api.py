@@ -57,6 +57,7 @@ from gangsched_framework.pod_requests import parse_resources
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.preemption.base import LowerPriorityPreemption, Preemption
 from gangsched_framework.preemption.rule import PreemptionUnit
+from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.resources import PodRequests, Resources
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
@@ -81,6 +82,7 @@ __all__ = [
     "CycleState",
     "DeclaresPreEnqueueScope",
     "EnqueueExtensions",
+    "Entitlement",
     "FilterColumn",
     "FilterPlugin",
     "Handle",

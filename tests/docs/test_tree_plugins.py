@@ -25,7 +25,7 @@ def test_the_guide_shows_the_code_of_the_example():
 
 @pytest.mark.parametrize("accelerators", [True, False])
 def test_the_five_plugins_work_together_and_a_replacement_stays_beside_its_neighbour(guide, accelerators):
-    plugins = [guide[name] for name in ("Neighbours", "AvoidSpot", "EvenWorkers", "Approval", "FewestGpus")]
+    plugins = [guide[name] for name in ("Neighbours", "AvoidSpot", "EvenWorkers", "Approval", "LeastGpuTime")]
     engine = guide["run"](plugins, accelerators=accelerators)
     assert list(engine.bindings.values()) == ["b3", "b4", "b5", "b6"]
     engine.delete("podgroup/x", "pod/y-0")
@@ -34,5 +34,5 @@ def test_the_five_plugins_work_together_and_a_replacement_stays_beside_its_neigh
     assert engine.bindings["default/again"] == "b5"
 
 
-def test_without_the_tenant_key_one_team_gets_every_node(guide):
-    assert {key.split("-")[0] for key in guide["run"]([], guide["jobs"]).bindings} == {"default/blue1", "default/blue2"}
+def test_without_the_tenant_key_one_queue_gets_every_node(guide):
+    assert {key.split("-")[0] for key in guide["run"]([], guide["jobs"]).bindings} == {"default/blue"}

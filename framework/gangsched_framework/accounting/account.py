@@ -29,6 +29,11 @@ class TenantAccount:
     resource_names: Sequence[str] = field(default=(), repr=False)
     """``Accounts.names``, which gives the order of the amounts in ``request`` and ``allocated``."""
 
+    @property
+    def weight(self) -> int:
+        """The Queue's weight, which is at least 1."""
+        return 1 if self.queue is None else max(1, self.queue.weight)
+
     def holds(self, resource: str) -> int:
         """Return what the tenant's placed pods request of a resource, in the units of ``Resources.get``."""
         return self._amount(self.allocated, resource)
@@ -38,10 +43,19 @@ class TenantAccount:
         return self._amount(self.request, resource)
 
     def _amount(self, vector: Vector, resource: str) -> int:
-        if resource != PODS and not known_to_pods(resource):
-            raise GangschedError(f'"{resource}" is not a resource; use its full name, such as "nvidia.com/gpu"')
-        stored = dict(zip(self.resource_names, vector, strict=False)).get(resource, 0)
-        return stored if resource in (CPU, MEMORY, PODS) else stored // 1000
+        return amount_in(vector, self.resource_names, resource)
+
+
+def amount_in(vector: Vector, names: Sequence[str], resource: str) -> int:
+    """Return a vector's amount of a resource, in the units of ``Resources.get``."""
+    return dict(zip(names, vector, strict=False)).get(resource, 0) // stored_per_unit(resource)
+
+
+def stored_per_unit(resource: str) -> int:
+    """Return what a vector holds for one unit of ``Resources.get``. Raises GangschedError for an unknown resource."""
+    if resource != PODS and not known_to_pods(resource):
+        raise GangschedError(f'"{resource}" is not a resource; use its full name, such as "nvidia.com/gpu"')
+    return 1 if resource in (CPU, MEMORY, PODS) else 1000
 
 
 @define(eq=False)

@@ -424,6 +424,7 @@ class World:
         self.nominator.restore_state(state["nominations"])
         if self.accounts is not None:
             self._count_all(self.accounts)
+            self.accounts.restore_past_use(state["accounts"] or {})
         self.version += 1
         self.listed += 1
 
