@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from functools import lru_cache
+from collections.abc import Iterable, Mapping
+from functools import lru_cache, reduce
 from itertools import repeat, zip_longest
 from operator import add, mul, sub
 
@@ -13,6 +13,9 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, 
 
 Vector = tuple[int, ...]
 """An amount of each resource, in the order of ``Accounts.names``; a shorter one ends in zeros."""
+
+_LEAST_AMOUNT = 0.1
+"""Less than this is only the rounding of a water-filling. It is Volcano's tolerance."""
 
 
 def stored_amounts(resources: Resources, pods: int = 0) -> dict[str, int]:
@@ -67,6 +70,16 @@ def minus(left: Vector, right: Vector) -> Vector:
     if not right:
         return left
     return tuple(a - b for a, b in zip_longest(left, right, fillvalue=0))
+
+
+def total_of(vectors: Iterable[Vector]) -> Vector:
+    """Add any number of resource vectors."""
+    return reduce(plus, vectors, ())
+
+
+def share_of(held: Iterable[float], whole: Iterable[float]) -> float:
+    """Return the largest ratio of held to whole over the resources. One that ``whole`` lacks does not count."""
+    return max([own / amount for own, amount in zip(held, whole, strict=False) if amount >= _LEAST_AMOUNT], default=0.0)
 
 
 @lru_cache(1024)

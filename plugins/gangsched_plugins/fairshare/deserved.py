@@ -22,7 +22,7 @@ class Claim:
     """One tenant's input to the water-filling. ``weight`` is used unchanged, even if it is 0 or negative."""
 
     name: str
-    weight: int
+    weight: float
     request: Amounts
     real_capability: Amounts
     guarantee: Amounts = NO_AMOUNTS
@@ -33,7 +33,7 @@ class Round:
     """One round: the amount offered, the sum of the weights, the result, and the tenants that need no more."""
 
     offered: Amounts
-    weights: int
+    weights: float
     deserved: Mapping[str, Amounts]
     met: tuple[str, ...]
 

@@ -9,6 +9,7 @@ from operator import le, truediv
 from gangsched_framework.accounting.account import JobAccount, TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.resources import PODS
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, Amounts
 from gangsched_plugins.fairshare.book import Book, readable
@@ -65,6 +66,12 @@ class ProportionBook(Book):
         if not self._settled:
             self.settle()
         return self._deserved.get(tenant) or self.padded(())
+
+    def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
+        """Return what the tenant deserves. The list is empty if it has no Queue."""
+        if tenant.queue is None:
+            return []
+        return [Entitlement(tenant.queue, tenant.allocated, self.deserved(tenant.name))]
 
     def overused(self, tenant: TenantAccount) -> str:
         """Why a tenant is overused: everything it deserves is used up, ``pods`` included; '' = it is not."""

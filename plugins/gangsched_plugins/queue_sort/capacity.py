@@ -64,7 +64,7 @@ class Capacity:
             return ""
         return reason
 
-    # --- Reclaim ----------------------------------------------------------------------------------------------------
+    # --- shares -----------------------------------------------------------------------------------------------------
 
     def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
         """What the tenant deserves, and in a hierarchy what each of its ancestors does."""

@@ -23,7 +23,6 @@ class HDRF:
 
     name = names.HDRF
     stable_key = True
-    has_deserved_amounts = False
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = HdrfBook(handle.accounts, args.get("mode", "upstream"))
@@ -46,7 +45,7 @@ class HDRF:
         return (self.jobs.share(job.key),)
 
     def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
-        """For Reclaim: the queue's own part of the cluster.
+        """The queue's own part of the cluster.
 
         Comparing departments instead would starve a late queue whose sibling holds much of another resource.
         """

@@ -51,10 +51,8 @@ class Proportion:
         return (-tenant.queue.priority if tenant.queue is not None else 0, self.book.share(tenant))
 
     def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
-        """For Reclaim: what the tenant deserves."""
-        if tenant.queue is None:
-            return []
-        return [Entitlement(tenant.queue, tenant.allocated, self.book.deserved(tenant.name))]
+        """What the tenant deserves."""
+        return self.book.entitlements(tenant)
 
     # --- PreFilter --------------------------------------------------------------------------------------------------
 

@@ -16,7 +16,6 @@ class QueueDRF:
     """QueueSort of tenants: the smallest dominant share divided by the queue's weight goes first. It sets no limit."""
 
     name = names.QUEUE_DRF
-    has_deserved_amounts = False
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._accounts = handle.accounts
@@ -28,7 +27,7 @@ class QueueDRF:
         return (max((held / (total * weight) for held, total in amounts if total > 0), default=0.0),)
 
     def entitlements(self, tenant: TenantAccount) -> list[Entitlement]:
-        """For Reclaim: the cluster times the queue's weight, by which ``tenant_key`` divides too."""
+        """The cluster times the queue's weight, by which ``tenant_key`` divides too."""
         if tenant.queue is None:
             return []
         weight = max(1, tenant.queue.weight)

@@ -117,14 +117,11 @@ class FairScheduler(JobScheduler):
                 self._keys.pop(name, None)
         return moved
 
-    def _key_of(self, queue: str) -> Key:
-        return self._order.tenant_key(queue)[:-2]  # without its age and name, as in the engine's Backlog
-
     def _next(self) -> Job | None:
         if self._of_all is not None:
             if (first := self._of_all.first(FOREVER, self._limit_by_space)) is None:
                 self._open = dict.fromkeys(self._arrived)
-            elif not any(self._key_of(first.queue)):  # its queue has share 0, and no untried job is older
+            elif not any(self._order.share_key(first.queue)):  # its queue has share 0, and no untried job is older
                 return first
         if len(self._open) > 1:  # a lone queue needs no key
             self._follow_shares()
@@ -136,7 +133,7 @@ class FairScheduler(JobScheduler):
         best: Job | None = None
         if len(queues) > 1:
             for name in self._open.keys() - keys.keys():
-                keys[name] = self._key_of(name)
+                keys[name] = self._order.share_key(name)
             queues.sort(key=keys.__getitem__)
         for name in queues:
             if best is not None and keys[name] > keys[best.queue]:
