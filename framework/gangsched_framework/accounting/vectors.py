@@ -77,6 +77,11 @@ def total_of(vectors: Iterable[Vector]) -> Vector:
     return reduce(plus, vectors, ())
 
 
+def largest_of(vectors: Iterable[Vector]) -> Vector:
+    """Return the largest amount of each resource among the vectors."""
+    return tuple(map(max, zip_longest(*vectors, fillvalue=0)))
+
+
 def share_of(held: Iterable[float], whole: Iterable[float]) -> float:
     """Return the largest ratio of held to whole over the resources. One that ``whole`` lacks does not count."""
     return max([own / amount for own, amount in zip(held, whole, strict=False) if amount >= _LEAST_AMOUNT], default=0.0)

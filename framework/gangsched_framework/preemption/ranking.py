@@ -18,7 +18,10 @@ RankNodes = Callable[[Sequence[NodeInfo], Iterable[str]], Sequence[Sequence[Node
 RANK_NODES = "DefaultPreemption/rankNodes"
 """The key under which a PodGroupPostFilter plugin offers a ``RankNodes`` in the state, while it calls ``schedule``."""
 ONE_TURN = "Reclaim/oneTurn"
-"""While the state holds True under this key, ``schedule`` places only the tree's minimum, or else its next turn."""
+"""While the state holds True under this key, ``schedule`` places only the tree's minimum, or else its next turn.
+
+With False, it places every pod that fits. With either, it leaves out the pods of children that were reverted.
+"""
 
 _KINDS = (POD, POD_GROUP, COMPOSITE_POD_GROUP)
 """The cheapest first. A member that is evicted alone counts as a pod."""

@@ -25,7 +25,7 @@ class Plans:
         for pod in pods:
             self._waiting.setdefault(pod.group_key, []).append(pod)
 
-    def beside(self, turn: Plan) -> list[Plan]:
+    def alternatives_to(self, turn: Plan) -> list[Plan]:
         """Return ``turn``, then other plans. Of those that need the same room, only the first is listed.
 
         ``turn`` is what the tree would place if it could have any victim. The victims that it may have together can be

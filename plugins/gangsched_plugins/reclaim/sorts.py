@@ -6,24 +6,23 @@ from collections.abc import Sequence
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError
-from gangsched_framework.reclaim import EntitlingSortPlugin
 from gangsched_plugins import names
 
 _JOB_SORTS = (names.PRIORITY, names.GANG, names.DRF)
 
 
-def sorts_with_shares(plugins: Sequence[Any]) -> list[EntitlingSortPlugin]:
-    """Return those of a profile's queueSort plugins, or of their classes, that say what a queue's share is.
+def check_sorts(plugins: Sequence[Any]) -> None:
+    """Check that a profile's queueSort plugins, or their classes, say what a queue's share is.
 
-    Raises ConfigurationError if there is none, or if another plugin may order the queues against their shares.
+    Raises ConfigurationError if none does, or if another plugin may order the queues against their shares.
     """
-    sorts = [plugin for plugin in plugins if isinstance(plugin, EntitlingSortPlugin)]
+    sorts = [plugin for plugin in plugins if hasattr(plugin, "entitlements")]
     others = [plugin.name for plugin in plugins if plugin not in sorts and plugin.name not in _JOB_SORTS]
     if others or not sorts:
         found = " and ".join(others or [plugin.name for plugin in plugins])
         raise ConfigurationError(
             f"plugin Reclaim cannot tell a queue's share under the queueSort {found}; use --policy proportion, drf "
             "or hdrf, or enable Proportion, Capacity, QueueDRF or HDRF under queueSort, with nothing beside it but "
-            "Priority, Gang and DRF. Volcano's sessions have their own action, reclaim"
+            "Priority, Gang and DRF. A sort of your own needs the method entitlements. "
+            "Volcano's sessions have their own action, reclaim"
         )
-    return sorts

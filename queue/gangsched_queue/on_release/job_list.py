@@ -13,7 +13,10 @@ from gangsched_queue.on_release.lanes import Entry, Traits
 
 
 class JobList:
-    """The jobs that may be tried now, sorted by job key without regard to their tenants."""
+    """The jobs that may be tried now, sorted by job key without regard to their tenants.
+
+    With Reclaim, it has the rejected jobs too. A job that has found no victims must not lose its reservation for that.
+    """
 
     def __init__(self, forest: Forest) -> None:
         self._forest = forest
@@ -25,12 +28,15 @@ class JobList:
         The next read builds their ``WaitingJob``, once per gang and not per pod.
         """
 
+    def _lists(self, traits: Traits) -> bool:
+        return not traits.awaits_release or self._forest.has_reclaim
+
     def add(self, traits: Traits, entry: Entry) -> None:
-        if not traits.awaits_release:
+        if self._lists(traits):
             self._added[entry[2].key] = traits, entry
 
     def remove(self, traits: Traits, entry: Entry) -> None:
-        if not traits.awaits_release and self._added.pop(entry[2].key, None) is None:
+        if self._lists(traits) and self._added.pop(entry[2].key, None) is None:
             at = self._entries.index(entry, bisect_left(self._entries, entry))
             del self._entries[at], self._jobs[at]
 

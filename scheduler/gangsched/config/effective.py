@@ -60,6 +60,6 @@ def _check_reclaim(config: SchedulerConfig, registry: Registry) -> None:
     """Refuse the plugin Reclaim under a sort without shares. Only now is the sort known, as a preset may replace it."""
     for profile in config.profiles:
         if names.RECLAIM in profile.plugin_names() and not registry.is_third_party(names.RECLAIM):
-            from gangsched_plugins.reclaim.sorts import sorts_with_shares  # most commands start faster without it
+            from gangsched_plugins.reclaim.sorts import check_sorts  # most commands start faster without it
 
-            sorts_with_shares([registry.class_of(ref.name) for ref in profile.points.get("queueSort", ())])
+            check_sorts([registry.class_of(ref.name) for ref in profile.points.get("queueSort", ())])

@@ -37,8 +37,8 @@ def test_schedule_refuses_the_plugin_before_it_reads_a_kubeconfig(tmp_path):
 @pytest.mark.parametrize(
     ("edit", "reason", "remedy"),
     [
-        (("{weight: 1}", "{weight: 1, reclaimable: false}"), "no reclaimable queue is above", "allow-reclaim"),
-        (("minGroupCount: 1", "minGroupCount: 2"), "Reclaim finds no victims that make room", "add"),
+        (("{weight: 1}", "{weight: 1, reclaimable: false}"), "but is not reclaimable", "allow-reclaim"),
+        (("minGroupCount: 1", "minGroupCount: 2"), "no better off than queue research", "add"),
         (("  nodeName:", "  schedulerName: other\n  nodeName:"), "It spares pods with the schedulerName other.", "add"),
         (("{name: research}", "{name: research}\nstatus: {state: Closed}"), "its queue would still refuse it", "open"),
     ],

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
-from functools import reduce
 
 from gangsched.engine.kube.min_resources import COSCHEDULING
 from gangsched.engine.volcano.actions.eviction import NO_VICTIMS
@@ -12,7 +11,6 @@ from gangsched.why.evidence.victims import victims_of
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import counted, listed
-from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.fair_order import FairOrder, queue_refusal
 from gangsched_framework.objects import Pod
 from gangsched_framework.reclaim import ReclaimPlugin
@@ -77,13 +75,7 @@ def _guarded_queues(order: FairOrder | None, own: str, priority: int) -> list[st
 def _with_reclaim(cluster: Cluster, reclaim: ReclaimPlugin, order: FairOrder, queue: str, needed: Iterable[Pod]) -> str:
     if queue_refusal(queue, order.account(queue).queue):
         return "its queue would still refuse it after any evictions"
-    request: Vector = reduce(plus, map(order.accounts.vector, needed), ())
-    if not reclaim.has_claim(queue, request):
-        return f"queue {queue} would exceed its share, or no reclaimable queue is above its own"
-    reason = (
-        "Reclaim finds no victims that make room and leave the other queues their shares, guarantees and "
-        "disruption budgets"
-    )
+    reason = reclaim.obstacle(queue, list(needed))
     foreign = (pod for pod in cluster.view.pods.values() if pod.scheduler_name not in cluster.view.profiles)
     if spared := sorted({pod.scheduler_name for pod in foreign if pod.node_name and cluster.queue_of(pod) != queue}):
         reason += f". It spares pods with the schedulerName {listed(spared)}"

@@ -5,13 +5,10 @@ from __future__ import annotations
 from gangsched.engine.accel.retries.space_for_priority import Slots, SpaceForPriority
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape
-from gangsched_framework.framework import Framework
 from gangsched_framework.next_step import Anchor, NextStep
 from gangsched_framework.registry import Registry
 
 _MAX_PRIORITIES = 256
-_RULES_OF_STEPS = {"placementGenerate": "TopologyPlacementGenerator", "placementFeasible": "GangScheduling"}
-"""A ``NextStep`` describes what these plugins demand. Another plugin at their points may demand less."""
 
 
 class NoSpace:
@@ -26,7 +23,7 @@ class NoSpace:
         """With ``but_for_reclaim``, the answers leave out what the plugin Reclaim may evict."""
         self._handle, self._world = handle, handle.world
         self.profiles_with_steps = frozenset(
-            name for name, each in handle.frameworks.items() if registry is not None and _takes_steps(each, registry)
+            name for name, each in handle.frameworks.items() if registry is not None and each.takes_steps
         )
         self.exact_limits = frozenset(() if registry is None else _exact_limits(handle, registry))
         self._by_priority: dict[tuple[str, int], SpaceForPriority] = {}
@@ -102,14 +99,6 @@ class NoSpace:
             return False
         checks = self._powerless[shape.scheduler_name]
         return all(powerless is not None and powerless(shape.priority) for powerless in checks)
-
-
-def _takes_steps(framework: Framework, registry: Registry) -> bool:
-    points = framework.profile.points
-    return all(
-        [ref.name for ref in points.get(point, ())] == [name] and not registry.is_third_party(name)
-        for point, name in _RULES_OF_STEPS.items()
-    )
 
 
 def _exact_limits(handle: EngineHandle, registry: Registry) -> list[str]:

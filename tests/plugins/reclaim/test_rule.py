@@ -40,9 +40,9 @@ def test_nominated_pods_count_towards_the_reclaimers_share():
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_the_last_victim_may_not_take_its_queue_below_its_share(policy):
+def test_the_last_victim_takes_its_queue_below_its_share_only_if_it_must(policy):
     first = [*TWO_QUEUES, *gang("large", "a", 6, 6), *gang("small", "a", 2, 2)]
-    assert victims(reclaim(first, gang("new", "b", 3, 3), policy=policy)[1]) == {}
+    assert victims(reclaim(first, gang("new", "b", 3, 3), policy=policy)[1]) == {"large": 6}
     assert victims(reclaim(first, gang("new", "b", 2, 2), policy=policy)[1]) == {"small": 2}
 
 

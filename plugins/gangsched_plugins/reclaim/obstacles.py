@@ -1,0 +1,87 @@
+"""Says which sentence of the rule keeps a job from reclaiming."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+from attrs import evolve, frozen
+
+from gangsched_framework.accounting.vectors import Vector, total_of
+from gangsched_framework.backfill import need_of
+from gangsched_framework.handle import Handle
+from gangsched_framework.objects import Pod
+from gangsched_plugins.common.free_space import FreeSpace
+from gangsched_plugins.fairshare.book import readable
+from gangsched_plugins.reclaim.budgets import Allowances
+from gangsched_plugins.reclaim.rule import ReclaimRight, Resources, Rights, amount_at, requested_in
+from gangsched_plugins.reclaim.victims import Candidates
+
+_TOO_LITTLE = (
+    "Reclaim finds no victims that make room. Only the last victim may take a queue below its share, and guarantees, "
+    "disruption budgets and pods that are not preemptable stay"
+)
+
+
+@frozen(eq=False)
+class Obstacles:
+    """Judges the pods that a job of the queue ``tenant`` needs in order to start, or to grow."""
+
+    handle: Handle
+    tenant: str
+    pods: Sequence[Pod]
+    rights: Rights
+    space: FreeSpace
+    allowances: Allowances
+
+    def first(self) -> str:
+        """Return the first sentence of the rule that stops the job, in words for its user."""
+        request = total_of(map(self.handle.accounts.vector, self.pods))
+        if beyond := self.rights.beyond_share(request):
+            return self._beyond_share(request, min(beyond))
+        lacking = self._lacking(request)
+        right = ReclaimRight(self.rights, request, lacking, may_cross=True)
+        resources = " or ".join(self.rights.shares.resources[at] for at in sorted(lacking))
+        if not right.above_share:
+            measure = "its share" if self.rights.shares.are_deserved else f"the share that {self.tenant} would have"
+            return f"the job lacks {resources or 'nothing'}, and no other queue holds more of that than {measure}"
+        if not right.reclaimees:
+            closed = {
+                each.queue.name for path in right.above_share.values() for each in path if not each.queue.reclaimable
+            }
+            return f"queue {_listed(closed)} holds more than its share of {resources}, but is not reclaimable"
+        if worse_off := self._left_worse_off(right):
+            return f"any victim would leave queue {_listed(worse_off)} no better off than queue {self.tenant} is now"
+        return _TOO_LITTLE
+
+    def _beyond_share(self, request: Vector, at: int) -> str:
+        name, own = self.rights.shares.resources[at], self.rights.holding(self.rights.path[0], request)
+        held, deserved = readable(name, own.held[at]), readable(name, amount_at(own.amounts, at))
+        return f"queue {self.tenant} would then hold more than its share: {held} {name}, where it deserves {deserved}"
+
+    def _lacking(self, request: Vector) -> Resources:
+        """Return the resources that the pods lack even if all others are free, or else all that they request."""
+        names, counted = self.rights.shares.resources, self.rights.shares.counted
+        scarce = set(self.rights.beyond_limits(request))
+        for spec, count in Counter(pod.spec for pod in self.pods).items():
+            need = need_of(spec)
+            for name, amount in need.request:
+                slots = self.space.slots(evolve(need, request=((name, amount),), one_per_node=False), self.space.free)
+                if name in names and slots.sum() < count:
+                    scarce.add(names.index(name))
+        return counted & scarce or counted & requested_in(request)
+
+    def _left_worse_off(self, right: ReclaimRight) -> set[str]:
+        """Return the queues whose victims the third sentence forbids, unless any other victim may go."""
+        candidates = Candidates(self.handle, right, self.allowances, self.handle.snapshot.all_nodes)
+        victims = () if candidates.alone else map(candidates.victim, candidates.refused)
+        return {
+            tenant
+            for pods, request, _ in victims
+            if right.leaves_worse_off(tenant := pods[0].job.tenant.name, request)
+            and not any(each.is_spared for each in pods)
+        }
+
+
+def _listed(names: Iterable[str]) -> str:
+    return ", ".join(sorted(names))
