@@ -97,7 +97,7 @@ STATE = _keys(
                 rows=_keys("pods ports images sums"),
                 without_row=_keys("pods ports sums"),
             ),
-            accounts=_keys("resources tenants"),
+            accounts=_keys("resources tenants past_use"),
         ),
         binding=[(_QUEUED_POD, None, None)],
         volcano=_keys("finished phases disruptions binding changed queues_changed times warnings", plugins=_PLUGINS),
