@@ -42,6 +42,8 @@ MEMBERS = {
     "NodeTable": "classes nodes names",
     "NodeClasses": "by_labels",
     "Speeds": "on cells_of",
+    "PastUse": "seconds",
+    "TenantAccount": "name queue weight pods allocated holds demands",
 }
 """What to show of the classes whose other methods only the engine calls."""
 
@@ -59,6 +61,8 @@ RESULTS = (
     "gangsched_framework.state.hierarchy.Forest",
     "gangsched_framework.state.node_classes.NodeClasses",
     "gangsched_framework.speeds.Speeds",
+    "gangsched_framework.accounting.account.TenantAccount",
+    "gangsched_framework.accounting.past_use.PastUse",
     "gangsched_framework.infos.PoppedPodGroupInfo",
     "gangsched_framework.objects.PodStatus",
 )
