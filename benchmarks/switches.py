@@ -13,6 +13,7 @@ from unittest.mock import patch
 from attrs import evolve
 
 from gangsched.config import SchedulerConfig
+from gangsched.engine.accel.accelerators import Accelerators
 from gangsched.engine.accel.placements.ranking import PlacementRanking
 from gangsched.engine.accel.retries import plugin_key
 from gangsched.engine.accel.retries.equal_pods import EqualPods
@@ -87,7 +88,9 @@ OFF: dict[str, Switch] = {
     "plans": _setting(plans=False),
     "scan": _setting(scan=False),
     "boards": _setting(boards=False),
-    "best first": _replacing((PlacementRanking, "of", _always(None))),
+    "best first": _replacing(
+        (PlacementRanking, "of", _always(None)), (Accelerators, "may_leave_out_children", _always(False))
+    ),
     "memo": _setting(memo=False),
     "column watch": _replacing((Memo, "_watched", _always(None))),
     "ignored scores": _replacing((plugin_key, "are_interchangeable", _always(False))),

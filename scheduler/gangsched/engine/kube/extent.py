@@ -10,11 +10,14 @@ class Extent:
     """How far a walk goes. By default, each group takes all that fits before its next sibling is evaluated.
 
     With ``stops_at_minimum``, each group stops as soon as it has its minimum. If the root succeeds, a second pass adds
-    optional pods and children until ``is_over``. ``turns.Turn`` overrides the methods.
+    optional pods and children until ``is_over``. ``turns.py`` has two more extents.
     """
 
-    asks_where_to_end = False
-    """Whether a group may end wherever PlacementFeasible accepts it with nothing remaining, and only there."""
+    may_stop_early = False
+    """Whether the walk may stop a group before it has tried all of its pods or children.
+
+    The walk then first asks PlacementFeasible about the group as if nothing remained, and goes on if that is refused.
+    """
 
     def __init__(self, *, stops_at_minimum: bool) -> None:
         self.stops_at_minimum = stops_at_minimum
@@ -27,13 +30,17 @@ class Extent:
         """Return whether the second pass must leave the group's further pods and children to a later cycle."""
         return False
 
+    def leaves_out(self, child: EntityKey) -> bool:
+        """Return whether the walk leaves this child untried. It asks only once the parent has its minimum."""
+        return False
+
     def among(self, group: EntityKey, placements: tuple[Placement, ...]) -> tuple[Placement, ...]:
         """Return those of its placements that the group may use."""
         return placements
 
 
 class _AllMinimumsFirst(Extent):
-    asks_where_to_end = True
+    may_stop_early = True
 
     def second_pass(self) -> Extent:
         return self

@@ -22,3 +22,16 @@ def has_built_in_placement_rules(framework: Framework) -> bool:
     generators, judges = points.get("placementGenerate", ()), points.get("placementFeasible", ())
     are_in_tree = all(is_in_tree(framework.plugins[ref.name]) for ref in (*generators, *judges))
     return are_in_tree and [ref.name for ref in judges] == ["GangScheduling"]
+
+
+def allows_leaving_out_children(framework: Framework) -> bool:
+    """Return whether a root that has its minimum stays a success, and no plugin misses its untried children."""
+    can = framework.capabilities
+    without_columns = (each for each in can.node_plugins if each.columnar is None and not is_in_tree(each.plugin))
+    reserving = (framework.plugins[ref.name] for ref in framework.profile.points.get("reserve", ()))
+    return (
+        can.keeps_to_placements
+        and has_built_in_placement_rules(framework)
+        and all(map(keeps_no_state, without_columns))
+        and all(is_in_tree(plugin) or getattr(plugin, "reserves_always", False) for plugin in reserving)
+    )
