@@ -253,6 +253,15 @@ def test_a_chosen_placement_that_cannot_be_reserved_again_leaves_nothing_reserve
     assert len(binds(cluster.cycle())) == 2
 
 
+def test_an_optional_child_that_cannot_be_reserved_again_takes_no_room() -> None:
+    plugins = [("reserve", ReserveThrice, {"answers": {"a-1": unschedulable("not any more")}})]
+    nodes = [*rack("r1", "a1", cpu=2), *rack("r2", "b1", cpu=2)]
+    children = [leaf("a", 2, parent="root", topology="rack"), pods("a", 2), leaf("b", 1, parent="root"), pods("b", 1)]
+    cluster = Cluster(nodes, inner("root", 1), *children, plugins=plugins)
+    assert list(binds(cluster.cycle())) == ["b-0"]
+    assert cluster.used_cpu() == {"a1": 1000, "b1": 0}
+
+
 def test_a_group_whose_racks_are_all_unlabelled_has_no_feasible_placement() -> None:
     report = Cluster(node("bare"), leaf("g", 1, topology="rack"), pods("g", 1)).cycle()
     assert report.groups[report.entity].status.reasons[0] == "no feasible placements found"
