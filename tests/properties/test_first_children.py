@@ -78,7 +78,7 @@ def test_the_same_turns_as_after_a_whole_walk(seed):
         group_scheduling=draw.choice(({}, {}, {"preCheck": False}, {"childOrder": "smallest"})),
     )
     found = history(seed, **options)
-    with OFF["boards"]():
+    with OFF["best first"]():
         assert found == history(seed, **options)
 
 
