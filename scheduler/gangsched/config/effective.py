@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from attrs import evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
+from gangsched.config.group_scheduling import Values
 from gangsched.config.idle_plugins import idle_behind_kueue, limits_restored_by_preset, replaced_by_preset
 from gangsched.config.load import ConfigSource
 from gangsched.config.model import Overrides
@@ -28,7 +29,7 @@ def effective_config(
     policy: str | None,
     retry: str | None,
     feature_gates: Mapping[str, bool] | None,
-    group_scheduling: Mapping[str, str | bool] | None,
+    group_scheduling: Values | None,
     plugin_args: PluginArguments = None,
 ) -> SchedulerConfig:
     """The arguments are those of ``Engine``. Raises GangschedError."""

@@ -19,7 +19,9 @@ from gangsched_framework.plain import plain_document
 
 SECTION = "groupScheduling"
 
-Values = Mapping[str, str | bool]
+Value = str | bool
+Values = Mapping[str, Value]
+"""Choices by their field names in the section."""
 
 _SHAPES: Mapping[str, Shape] = {
     "evaluation": OneOf(get_args(Evaluation)),
@@ -39,7 +41,7 @@ GROUP_SCHEDULING = Fields(_SHAPES)
 """The shape of the section."""
 
 
-def fields_of(choices: GroupScheduling) -> dict[str, str | bool]:
+def fields_of(choices: GroupScheduling) -> dict[str, Value]:
     """The choices, keyed by their field names in the section."""
     return {name: getattr(choices, attribute) for name, attribute in _ATTRIBUTES.items()}
 
@@ -50,9 +52,9 @@ def chosen(values: Values, start: GroupScheduling) -> GroupScheduling:
     return evolve(start, **changes)
 
 
-def parse_choices(text: str) -> dict[str, str | bool]:
+def parse_choices(text: str) -> dict[str, Value]:
     """Read ``childOrder=smallest,preCheck=false`` ('' chooses nothing). Raises ConfigurationError."""
-    values: dict[str, str | bool] = {}
+    values: dict[str, Value] = {}
     for part in filter(None, (part.strip() for part in text.split(","))):
         name, equals, value = (piece.strip() for piece in part.partition("="))
         if not equals:
@@ -63,10 +65,10 @@ def parse_choices(text: str) -> dict[str, str | bool]:
     return check_choices(values)
 
 
-def check_choices(values: Mapping[str, Any]) -> dict[str, str | bool]:
+def check_choices(values: Mapping[str, Any]) -> dict[str, Value]:
     """Check the values against the section's shape. Raises ConfigurationError for the first invalid one."""
     problems: list[Problem] = []
-    found: dict[str, str | bool] = read(plain_document(values), GROUP_SCHEDULING, (SECTION,), problems)
+    found: dict[str, Value] = read(plain_document(values), GROUP_SCHEDULING, (SECTION,), problems)
     for problem in problems:
         hint = problem.hint or ("" if problem.path[-1] in (*_SHAPES, SECTION) else f"; allowed: {', '.join(_SHAPES)}")
         raise ConfigurationError(on_one_line(f"{problem.text}{hint}"))

@@ -14,6 +14,7 @@ from attrs import evolve, field, fields, fields_dict, frozen
 
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
+from gangsched.config.group_scheduling import Values
 from gangsched.config.plugin_arguments import PluginArguments, argument_texts
 from gangsched.config.plugin_loading import PluginSource
 from gangsched.documents.errors import closest, found, invalid, not_one_of, printable
@@ -326,7 +327,7 @@ class ReplayOptions:
     """
     feature_gates: str | Mapping[str, bool] | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
     node_order: Literal["name", "upstream"] | None = None
-    group_scheduling: Mapping[str, str | bool] | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
+    group_scheduling: Values | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
     tracing: bool = field(default=False, metadata=row(CHECKING, "switch", flag="--trace", recorded=False))
     logging: bool = field(default=False, metadata=row(CHECKING, "switch", flag="--verbose", recorded=False))
     idle: bool = True
@@ -509,7 +510,7 @@ class ReplayKeywords(TypedDict, total=False):
     plugin_args: PluginArguments
     feature_gates: str | Mapping[str, bool] | None
     node_order: Literal["name", "upstream"] | None
-    group_scheduling: Mapping[str, str | bool] | None
+    group_scheduling: Values | None
     tracing: bool
     logging: bool
     idle: bool
