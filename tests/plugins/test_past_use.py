@@ -12,7 +12,8 @@ import pytest
 from examples.tree_plugins import LeastGpuTime
 
 from gangsched import Engine, GangschedError
-from gangsched_framework.api import GPU
+from gangsched_framework.api import GPU, Entitlement
+from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 
@@ -62,6 +63,7 @@ COPIES = {
     "original": lambda engine, _: engine,
     "fork": lambda engine, _: copy.copy(engine),
     "pickle": lambda engine, _: pickle.loads(pickle.dumps(engine)),
+    "checkpoint": saved_and_loaded,
 }
 
 
@@ -131,6 +133,34 @@ def test_two_trees_take_turns(weights, expected):
     engine = cluster(LeastGpuTime, weights=weights)
     engine.apply(tree("a"), tree("b"))
     assert (gpus_by_queue(engine), engine.warnings) == (expected, [])
+
+
+@pytest.mark.parametrize("retry", ["backoff", "on-release"])
+@pytest.mark.parametrize("weights, expected", [((1, 1), {"a": 8, "b": 8}), ((1, 3), {"a": 4, "b": 12})])
+def test_with_entitlements_a_late_tree_reclaims_its_share(weights, expected, retry):
+    engine = cluster(LeastGpuTime, "Reclaim", weights=weights, retry=retry)
+    engine.apply(tree("a"))
+    engine.run_until(timedelta(hours=1))
+    assert gpus_by_queue(engine) == {"a": 16}
+    engine.apply(tree("b"))
+    assert (gpus_by_queue(engine), len(engine.evicted)) == (expected, expected["b"])
+
+
+MISTAKES = {
+    "an exception": lambda tenant: 1 / 0,
+    "nothing": lambda tenant: None,
+    "no list": lambda tenant: Entitlement(tenant.queue, tenant.allocated, tenant.request),
+    "amounts by name": lambda tenant: [Entitlement(tenant.queue, {GPU: 1}, {GPU: 8})],
+    "only GPUs": lambda tenant: [Entitlement(tenant.queue, [tenant.holds(GPU)], [8])],
+}
+
+
+@pytest.mark.parametrize("mistake", MISTAKES.values(), ids=MISTAKES)
+def test_a_mistake_in_entitlements_names_the_plugin(mistake):
+    engine = cluster(type("Mine", (LeastGpuTime,), {"entitlements": staticmethod(mistake)}), "Reclaim")
+    engine.apply(tree("a"), tree("b"))
+    with pytest.raises(PluginError, match=r"plugin Mine: entitlements (raised|returned .* a list of Entitlement)"):
+        engine.run()
 
 
 @pytest.mark.parametrize("half_life", ["0s", "a day", 24, timedelta(0), timedelta(hours=-1)])

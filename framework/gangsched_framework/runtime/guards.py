@@ -13,7 +13,7 @@ import inspect
 import math
 import sys
 import traceback
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import pairwise
 from numbers import Real
@@ -30,6 +30,7 @@ from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterRe
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
 from gangsched_framework.plain import plain_scalar
+from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.runtime.repairs import Repairs
 from gangsched_framework.runtime.side_effects import SideEffects, own_copy
 from gangsched_framework.state.snapshot import Snapshot
@@ -136,6 +137,16 @@ def _is_events(found: object) -> bool:
     )
 
 
+def _are_entitlements(found: object) -> bool:
+    def is_vector(amounts: Any) -> bool:
+        # Every vector begins with CPU and memory, so a single amount would silently be read as CPUs.
+        return isinstance(amounts, Sequence | np.ndarray) and len(amounts) != 1
+
+    return isinstance(found, list | tuple) and all(
+        isinstance(each, Entitlement) and is_vector(each.held) and is_vector(each.amounts) for each in found
+    )
+
+
 @frozen
 class Method:
     """The contract of one plugin method.
@@ -233,6 +244,14 @@ CONTRACT: Mapping[str, Method] = {
 }
 """Every plugin method that the engine may call."""
 
+_OF_QUEUE_SORT: Mapping[str, Method] = {
+    **CONTRACT,
+    "entitlements": Method(
+        1, "a list of Entitlement, with held and amounts in the order of handle.accounts.names", _are_entitlements
+    ),
+}
+"""The methods of a plugin that has ``tenant_key``. Any other plugin may have a helper of the added name."""
+
 _PER_NODE = {"filter": type(None), "score": int, "reserve": type(None), "unreserve": type(None)}
 """Methods that run for many nodes per pod, with the type of answer that needs no check."""
 _WARNINGS = "_gangsched_warnings"
@@ -264,7 +283,7 @@ class Guard:
         body[_WARNINGS] = self.warnings
         if not hasattr(cls, "reserves_always") and _returns_only_none(getattr(cls, "reserve", None)):
             body["reserves_always"] = True
-        for method in CONTRACT:
+        for method in _OF_QUEUE_SORT if hasattr(cls, "tenant_key") else CONTRACT:
             if not callable(getattr(cls, method, None)):
                 continue
             static = inspect.getattr_static(cls, method)
@@ -283,7 +302,7 @@ class Guard:
             ) from None
 
     def _method(self, method: str, call: Callable[..., Any], snapshot: Snapshot) -> Callable[..., Any]:
-        contract = CONTRACT[method]
+        contract = _OF_QUEUE_SORT[method]
         if method == "columns":
             form = self._checked(method, contract, call, snapshot)
             return lambda *arguments: self._columnar(form(*arguments))
