@@ -373,6 +373,10 @@ class SchedulingQueue:
             if self._find_member(leaf, pod.key) is not None:
                 raise _queued_already(info)
             info.timestamp = self.clock.time
+            if self.waiting.backlog is not None:
+                # Members go by their attempts, and this pod has missed its siblings' retries, of which the backlog may
+                # have skipped any number. So it goes last, as a new member does.
+                info.attempts = 0
             self._place_member(leaf, info)
             return
         unchanged = mark is not None and mark[1] is pod and mark[0] == self._popped_at

@@ -176,10 +176,10 @@ class Driver:
             if head is None or (head in tried and head not in in_front and not self._needs_no_pop(head)):
                 if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
                     engine.core.queue.resume_all()
-                if not wait or not engine.has_untried(tried):
+                again = self._to_pop_again(head, tried, wait=wait)
+                if again is None:
                     return True
-                in_front = set() if head is None else self._in_front_of_untried(tried)
-                if not in_front:
+                if not (in_front := again):
                     if self._wait_for_retry(tried):
                         continue
                     return True
@@ -208,12 +208,21 @@ class Driver:
         """Whether the next step is a session or the end of a wait at Permit. Neither repeats an earlier attempt."""
         return head == SESSION or self._engine.core.permits.has_work
 
-    def _in_front_of_untried(self, tried: Tried) -> set[EntityKey | None]:
-        """Tried entities that must be popped again, because all untried ones are behind them in the active queue."""
-        active = [entity.key for entity in self._engine.queue_state().active if not entity.reason]
-        if self._engine.has_untried({*tried, *active}):
+    def _to_pop_again(self, head: EntityKey | None, tried: Tried, *, wait: bool) -> set[EntityKey | None] | None:
+        """Return the tried entities that must be popped again, because untried ones are behind them in activeQ.
+
+        The result is empty if the clock must move on first, and None if the cycles are over. Without ``wait``, only a
+        job that has used up its waits at Permit is popped again: it is ready, so it would hold up the others.
+        """
+        if not (self._engine.has_untried(tried) if wait else head in tried.out_of_waits):
+            return None
+        if head is None:
             return set()
-        return set(takewhile(tried.__contains__, active))
+        active = [entity.key for entity in self._engine.queue_state().active if not entity.reason]
+        in_front: set[EntityKey | None] = set(takewhile(tried.__contains__, active))
+        if wait:
+            return set() if self._engine.has_untried({*tried, *active}) else in_front
+        return in_front if len(in_front) < len(active) else None
 
     def _continues_loop(self, report: CycleReport, evictions: dict[tuple[int, str], int]) -> bool:
         """Whether the cycle evicted a pod as a part of a loop. ``evictions`` counts them by time and victim."""
