@@ -14,6 +14,7 @@ from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 from gangsched_plugins import names
+from gangsched_plugins.fairshare.distortions import Distortions
 from gangsched_plugins.fairshare.gate import TenantGate
 from gangsched_plugins.fairshare.proportion_book import ProportionBook
 
@@ -32,6 +33,7 @@ class Proportion:
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = ProportionBook(handle.accounts)
         self._gate = TenantGate(handle.accounts, self.book, nominations=handle.nominations)
+        self.distortions = Distortions(handle)
         self.settle = self.book.settle
         """Updates the deserved amounts, and marks the affected tenants as moved."""
         self.overused = self.book.overused

@@ -57,7 +57,7 @@ class Obstacles:
     def _beyond_share(self, request: Vector, at: int) -> str:
         name, own = self.rights.shares.resources[at], self.rights.holding(self.rights.path[0], request)
         held, deserved = readable(name, own.held[at]), readable(name, amount_at(own.amounts, at))
-        return f"queue {self.tenant} would then hold more than its share: {held} {name}, where it deserves {deserved}"
+        return f"queue {self.tenant} would then hold more than its share of {name}: {held}, but it deserves {deserved}"
 
     def _lacking(self, request: Vector) -> Resources:
         """Return the resources that the pods lack even if all others are free, or else all that they request."""

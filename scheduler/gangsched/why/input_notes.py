@@ -115,7 +115,8 @@ def _unheeded_fields(profile: str, framework: Framework, queues: Mapping[str, Qu
         yield f"Queue/{first}: spec.weight is not honoured, because profile {profile} lacks Proportion"
     for field, plugins in _READ_BY.items():
         setter = next((name for name, queue in queues.items() if getattr(queue, field)), None)
-        if setter and enabled.isdisjoint(plugins):
+        is_kept_by_reclaim = field == "guarantee" and framework.reclaim is not None
+        if setter and enabled.isdisjoint(plugins) and not is_kept_by_reclaim:
             yield (
                 f"Queue/{setter}: spec.{field} is not honoured, because profile {profile} lacks {' or '.join(plugins)}"
             )

@@ -1,0 +1,112 @@
+"""Names the nodes and the queues that Proportion counts although nothing can run there.
+
+The arithmetic stays Volcano's. A node that flaps would otherwise move every share and cause evictions, and whether a
+job can ever fit depends on nodes that are yet to come.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from gangsched_framework.accounting.account import JobAccount
+from gangsched_framework.backfill import missing_pods, shape_of_job
+from gangsched_framework.handle import Handle
+from gangsched_framework.objects import Pod
+from gangsched_framework.resources import CPU, MEMORY, PODS
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_plugins.common.free_space import FreeSpace
+
+_NOT_READY = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+_SIZES = (CPU, MEMORY)
+
+
+class Distortions:
+    """Warns only if several queues have pods and some of those wait, since only then can a share decide anything."""
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle = handle
+        self._noted = ""
+        self._noted_for: object = None
+
+    def note_nodes(self) -> None:
+        """Remember the first warning about nodes. A replay calls this at each instant, as its nodes may come back."""
+        if not self._noted:
+            table = self._handle.snapshot.table
+            table.settle()
+            if self._noted_for is not table.classes and self._is_contended():
+                self._noted, self._noted_for = _unusable_nodes(self._handle), table.classes
+
+    def warnings(self, pods: Iterable[Pod], *, has_pools: bool) -> list[str]:
+        """Return the warnings about the nodes, and about those of the pods that wait.
+
+        With ``has_pools``, a job that fits no node may still get one.
+        """
+        if not self._is_contended():
+            return list(filter(None, [self._noted]))
+        self._handle.snapshot.table.settle()
+        waiting = [pod for pod in pods if self._handle.accounts.is_placed(pod.key) is False]
+        of_nodes = self._noted or _unusable_nodes(self._handle)
+        return list(filter(None, [of_nodes, *_unusable_demand(self._handle, waiting, has_pools)]))
+
+    def _is_contended(self) -> bool:
+        tenants = [each for each in self._handle.accounts.tenants.values() if each.pods]
+        return len(tenants) > 1 and any(each.pods > each.holds(PODS) for each in tenants)
+
+
+def _unusable_nodes(handle: Handle) -> str:
+    """Return a warning if the queues divide nodes that they cannot use, or else ''."""
+    found = [(node.name, why) for node in handle.snapshot.all_nodes if (why := _why_unusable(handle, node))]
+    if not found:
+        return ""
+    (name, why), more = found[0], f" ({len(found) - 1:,} more)" if len(found) > 1 else ""
+    return (
+        f"node {name}{more} {why}, but Proportion divides it among the queues, so one queue may keep more than "
+        "its part of the other nodes; leave such nodes out, or use --policy drf"
+    )
+
+
+def _why_unusable(handle: Handle, node: NodeInfo) -> str:
+    if node.node.unschedulable:
+        return "is cordoned"
+    if any(taint.key in _NOT_READY for taint in node.node.taints):
+        return "is not ready"
+    foreign = [pod.usage.requested for pod in node.pods.values() if handle.framework_for(pod.scheduler_name) is None]
+    # Most nodes run a few small pods of another scheduler. They matter if they hold devices, or half of the node.
+    holds_devices = any(amount for each in foreign for name, amount in each.scalars.items() if "/" in name)
+    holds_half = any(0 < node.allocatable.get(name) <= 2 * sum(each.get(name) for each in foreign) for name in _SIZES)
+    return "runs large pods of another scheduler" if holds_devices or holds_half else ""
+
+
+def _unusable_demand(handle: Handle, waiting: Sequence[Pod], has_pools: bool) -> Iterator[str]:
+    """Yield a warning for each queue that gets a share for waiting pods that cannot be placed."""
+    by_job: dict[JobAccount, list[Pod]] = {}
+    for pod in waiting:
+        if (job := handle.accounts.job_of(pod.key)) is not None and job.tenant.queue is not None:
+            by_job.setdefault(job, []).append(pod)
+    spaces: dict[str, FreeSpace] = {}
+    reasons: dict[str, str] = {}
+    for job, pods in sorted(by_job.items(), key=lambda each: each[0].key):
+        profile = pods[0].scheduler_name
+        if job.tenant.name not in reasons and handle.framework_for(profile) is not None:
+            if profile not in spaces:
+                spaces[profile] = FreeSpace(handle, profile)
+                spaces[profile].refresh()
+            if why := _why_never_placed(handle, job, pods, None if has_pools else spaces[profile]):
+                reasons[job.tenant.name] = why
+    for queue, why in sorted(reasons.items()):
+        yield (
+            f"{why}, but Proportion keeps a share for it in queue {queue}, so the other queues get less; "
+            "delete it, or use --policy drf"
+        )
+
+
+def _why_never_placed(handle: Handle, job: JobAccount, pods: Sequence[Pod], space: FreeSpace | None) -> str:
+    assert job.tenant.queue is not None
+    if job.tenant.queue.state != "Open":
+        return f"{job.key} waits in a queue that is not open"
+    if not job.running and all(pod.scheduling_gates for pod in pods):
+        return f"{job.key} has scheduling gates"
+    forest = handle.forest
+    missing = 1 if forest.group(job.key) is None else missing_pods(forest.tree(job.key), forest)
+    shape = shape_of_job(job.key, pods, min(missing, len(pods)), job.priority, forest)
+    return "" if space is None or space.fits_empty_cluster(shape) else f"{job.key} would not fit even the empty cluster"

@@ -1,0 +1,60 @@
+"""Names the jobs of a replay that can never start, but still count towards what their queue deserves."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
+from gangsched.replay.playing.excess import of_gpus
+from gangsched.replay.results.records import JobRecord, Records
+from gangsched_framework.backfill import Need
+from gangsched_plugins.names import CAPACITY, PROPORTION
+
+if TYPE_CHECKING:
+    from gangsched.replay.results.causes.model import History, Shape
+
+
+def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], History]) -> Iterator[str]:
+    """Under a fair sort, yield a warning if jobs need more GPUs than the cluster has.
+
+    Under Proportion, also yield one if their pods fit no node. ``standstill`` gives the replay's last instant.
+    With pools, nothing is said, because the cluster could grow.
+    """
+    order = next(iter(Inspector(engine.core).profiles.values())).fair_order
+    unplaced = [] if order is None else [job for job in records.whole_jobs if job.placed is None]
+    if order is None or not unplaced or records.pools or len({job.queue for job in records.whole_jobs}) < 2:
+        return
+    sorts, history = {plugin.name for plugin in order.plugins}, standstill()
+    shapes = {wait.job.key: wait.shape for wait in history.waits}
+    most_gpus = max(map(of_gpus, (records.capacity, *records.capacities.values())))
+    effect = "" if CAPACITY in sorts else ", but counts towards what that queue deserves, so the others deserve less"
+    too_large = [job for job in unplaced if _least_gpus(job, shapes.get(job.key)) > most_gpus]
+    if too_large:
+        yield _warning(too_large, f"needs more GPUs than the cluster has{effect}")
+    if PROPORTION in sorts:
+        named = {job.key for job in too_large}
+        others = (job for job in unplaced if job.key in shapes and job.key not in named)
+        homeless = [
+            job for job in others if not all(_fits_a_node(each, history) for each in shapes[job.key].all_needs())
+        ]
+        if homeless:
+            yield _warning(homeless, f"has a pod that fits no node{effect}")
+
+
+def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
+    """Return the GPUs that a job needs in order to start. Of one that has left, only its record is known."""
+    if lacking is not None:
+        return sum(of_gpus(dict(need.request)) * need.count for need in lacking.all_needs())
+    return job.gpus if job.minimum >= job.pods else 0
+
+
+def _fits_a_node(need: Need, history: History) -> bool:
+    nodes = (node for node, accepts in zip(history.nodes, history.accepts(need), strict=True) if accepts)
+    return any(all(amount <= node.allocatable.get(name) for name, amount in need.request) for node in nodes)
+
+
+def _warning(jobs: Sequence[JobRecord], what: str) -> str:
+    first, more = jobs[0], f" ({len(jobs) - 1:,} more)" if len(jobs) > 1 else ""
+    return f"job {first.name or first.key}{more} of queue {first.queue} {what}; remove it from the trace"
