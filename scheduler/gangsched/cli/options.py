@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 import click
 
+from gangsched.config.group_scheduling import CHOICE_NAMES
 from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest
 
@@ -69,7 +70,7 @@ def gates_option(command: Command) -> Command:
 
 def groups_option(command: Command) -> Command:
     """``--group-scheduling NAME=VALUE,…``, as text for ``parse_choices``."""
-    names = "evaluation, childOrder, preCheck, extraPodPreemption or victimRanking"
+    names = f"{', '.join(CHOICE_NAMES[:-1])} or {CHOICE_NAMES[-1]}"
     text = f"Change how groups are scheduled, by setting {names}, as in preCheck=false."
     return click.option("--group-scheduling", "groups", cls=Assignments, default="", metavar="NAME=VALUE,…", help=text)(
         command

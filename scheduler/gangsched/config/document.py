@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, get_args
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched.config.arguments import arguments_of
 from gangsched.config.config_maps import path_of_text
-from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION
+from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION, Values
 from gangsched.config.model import NodeOrder
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
 from gangsched.config.schema import Bool, Fields, FreeMap, Int, ListOf, Number, OneOf, Shape, Text, read
@@ -121,7 +121,7 @@ class Document:
     source: Source
     settings: Mapping[str, int] = {}
     profiles: tuple[WrittenProfile, ...] = ()
-    group_scheduling: Mapping[str, str | bool] = {}
+    group_scheduling: Values = field(factory=dict)
     node_order: NodeOrder | None = None
     retry: Retry | None = None
     extenders: Sequence[Mapping[str, Any]] = ()

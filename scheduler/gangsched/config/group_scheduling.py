@@ -39,6 +39,7 @@ _ATTRIBUTES = {
 }
 GROUP_SCHEDULING = Fields(_SHAPES)
 """The shape of the section."""
+CHOICE_NAMES = tuple(_SHAPES)
 
 
 def fields_of(choices: GroupScheduling) -> dict[str, Value]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from attrs import evolve, field, frozen
 
@@ -15,6 +15,9 @@ from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
+if TYPE_CHECKING:
+    from gangsched.config.group_scheduling import Values
+
 NodeOrder = Literal["name", "upstream"]
 
 
@@ -24,7 +27,7 @@ class Overrides:
 
     policy: str | None = None
     retry: str | None = None
-    group_scheduling: Mapping[str, str | bool] = {}
+    group_scheduling: Values = field(factory=dict)
     plugin_args: tuple[str, ...] = ()
 
     def then(self, later: Overrides) -> Overrides:
