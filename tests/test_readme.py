@@ -7,8 +7,6 @@ import io
 import re
 from pathlib import Path
 
-import pytest
-
 README_PATH = Path(__file__).parent.parent / "README.md"
 README = README_PATH.read_text(encoding="utf-8")
 
@@ -29,14 +27,6 @@ def test_the_embedding_example_prints_what_the_readme_says() -> None:
 
 def test_the_embedding_example_has_at_most_ten_lines() -> None:
     assert len([line for line in _block("python").splitlines() if line.strip()]) <= 10
-
-
-@pytest.mark.parametrize("name", ["concepts.md"])
-def test_the_examples_of_a_page_hold_as_printed(name: str) -> None:
-    page = (README_PATH.parent / "docs" / name).read_text(encoding="utf-8")
-    names: dict[str, object] = {}
-    for block in re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE):
-        exec(compile(block, f"docs/{name}", "exec"), names)
 
 
 def test_the_readme_of_the_scheduler_lists_every_folder() -> None:

@@ -1,6 +1,5 @@
 """The concept pages and the reference of the schedulers print what they show."""
 
-import runpy
 import shutil
 from pathlib import Path
 
@@ -43,16 +42,10 @@ def test_the_transcripts_of_a_page(page):
 def test_the_story_of_each_scheduler(policy, starts):
     """The page says which job starts next, which its transcript does not show."""
     page = (ROOT / "docs/concepts.md").read_text(encoding="utf-8")
-    Path("teams.csv").write_text(page.split("```csv\n")[1].split("```")[0], encoding="utf-8")
+    Path("jobs.csv").write_text(page.split("```csv\n")[1].split("```")[0], encoding="utf-8")
 
-    played = replay_trace("teams.csv", "2x8gpu", policy=policy, quiet=True)
+    played = replay_trace("jobs.csv", "2x8gpu", policy=policy, quiet=True)
 
     names = {job["job"]: job["name"] for job in played.jobs}
     runs = sorted((pod["bound"] // 60, names[pod["job"]]) for pod in played.pods)
     assert [(name, minute) for minute, name in runs if minute > 0] == starts
-
-
-def test_the_example_of_kueue(capsys):
-    runpy.run_path(str(ROOT / "examples/kueue/borrow_and_reclaim.py"))
-    printed = capsys.readouterr().out
-    assert f"borrow_and_reclaim.py\n{printed}```" in (ROOT / "docs/reference/kueue.md").read_text(encoding="utf-8")

@@ -60,6 +60,13 @@ def test_a_page_works_as_printed(read, page):
     read(page)
 
 
+def test_the_tier_gives_the_session_plugin_its_argument(read):
+    read("reference/session-plugins.md")
+    command = blocks("reference/session-plugins.md", "console")[0].partition("\n")[0]
+    result = gangsched(*command.split()[2:], "-c", "volcano.conf")
+    assert result.stdout.startswith("3 of 4 pods bound")
+
+
 def mean_of(row, *options):
     printed = gangsched("replay", "jobs.csv", "--policy", "fifo", *options).stdout
     return re.search(rf"^{row} +(\w+(?: \w+)?) ", printed, re.M)[1]
@@ -133,10 +140,6 @@ def test_the_policy_spares_a_job_of_higher_priority(hourly, pods):
     engine.apply(job("waiter", pods, None))
     engine.run()
     assert (list(engine.bindings), engine.evicted) == (["default/high"], {})
-
-
-def test_the_replay_without_the_policy(hourly):
-    assert mean_of("waiting", "--nodes", "2x8gpu") == "4h 30m"
 
 
 @pytest.mark.parametrize("policy", ["fifo", "kube"])

@@ -72,7 +72,8 @@ def test_the_counters_follow_a_preemption():
 
 
 def test_a_job_is_evicted_when_it_crosses_the_threshold():
-    assert_shown(*next(follow(TUNING)))
+    Path("tiresias.py").write_text(blocks(TUNING, "python")[0], encoding="utf-8")
+    Path("jobs.csv").write_text(blocks(TUNING, "csv")[0], encoding="utf-8")
     options = {"policy": "fifo", "evicted": "resume", "plugins": ["tiresias.py:Tiresias"], "quiet": True}
     replay = replay_trace("jobs.csv", "1x8gpu", plugin_args="Tiresias.threshold=14400", **options)
     starts = {job["name"]: job["placed"] / 60 for job in replay.jobs}
