@@ -39,6 +39,8 @@ rules:
   # Snapshots only.
   - {apiGroups: [""], resources: [resourcequotas, limitranges, events], verbs: [list]}
   - {apiGroups: [apps], resources: [daemonsets, deployments], verbs: [list]}
+  - {apiGroups: [grove.io], resources: [podcliquesets, clustertopologybindings], verbs: [list]}
+  - {apiGroups: [nvidia.com], resources: [dynamographdeployments], verbs: [list]}
   - {apiGroups: [topology.volcano.sh], resources: [hypernodes], verbs: [list]}
   - apiGroups: [kueue.x-k8s.io]
     resources: [localqueues, clusterqueues, cohorts, resourceflavors, topologies, workloadpriorityclasses]

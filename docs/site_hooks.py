@@ -32,9 +32,10 @@ NAMES = {
 MEMBERS = {
     "Scheduler": "from_config now add update delete pod node bound bind_failed binding activate advance next_due "
     "peek pop step queue_state custom_kinds",
-    "WorkloadKind": "api kind other_versions plural short_names expand is_service needs_all_pods role_label "
+    "WorkloadKind": "api kind other_versions plural short_names referenced_kinds expand is_service needs_all_pods "
+    "role_label "
     "suspend_path new_template kueue_quota is_ready_in_part on_lost_pod edit_group add_replicas",
-    "Workload": "manifest spec name role wrapped count unmodelled",
+    "Workload": "manifest spec name role wrapped find count unmodelled",
     "Gang": "name minimum scheduler queue priority_class",
     "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback requested_by",
     "Forest": "group groups root children pods scheduled_pods",
@@ -72,6 +73,10 @@ _INTERNAL = (
     *("has_untried", "volcano_note", "share_watch", "with_decisions", "export_state", "restore_state"),
     *("add_job", "start_job", "end_job", "as_vector", "has_limits"),
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out", "report_new_outcomes"),
+    *(
+        "stand_in",
+        "start_stand_in",
+    ),
     *("floor", "hit_floor", "resource_names", "search_key", "amounts_text", "in_bytes", "quantity"),
     *("is_past_deadline", "skips_indexes", "restarted", "overrides", "choice"),
     *("with_phase", "is_dated", "index_keys", "since_1_38", "workload_name", "successors", "prefers_double_run"),

@@ -20,7 +20,8 @@ EXCEPTIONS = {
 }
 
 _NAMES = sorted({"CronJob", *(kind.name for kind in BUILT_IN)} - {"Job"})
-_OPERATORS = sorted({re.escape(kind.group) for kind in BUILT_IN if not kind.is_of_kubernetes})
+_OPERATORS = sorted({re.escape(kind.group) for kind in BUILT_IN if not kind.is_of_kubernetes} - {r"nvidia\.com"})
+"""The API groups that name a kind. NVIDIA's also names its GPUs."""
 _NAMES_A_KIND = re.compile(
     rf"(Job|(?i:{'|'.join(_NAMES)})s?|apps/v1|batch/v1)(/\S*)?"  # a kind, a resource or the start of a key
     rf"|\S*({'|'.join(_OPERATORS)}|jobset\.sigs|leaderworkerset\.sigs|spark-role)\S*"  # an API group or a label

@@ -28,6 +28,10 @@ POINTS: dict[str, tuple[str, ...]] = {
 }
 """Extension point (name of KubeSchedulerConfiguration) -> the methods a plugin must have to serve it."""
 
+KAI = "kai-scheduler"
+STAND_IN = f"{KAI} (stand-in)"
+"""The profile for the pods of Grove and Dynamo that name KAI. It has its own name, so that it serves no other pod."""
+
 
 @frozen
 class PluginRef:

@@ -12,7 +12,7 @@ from gangsched_framework.runtime.run_queueing import questions_of, run_pre_enque
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import Status
 from gangsched_queue.entities import Entity, MemberOrder, QueuedPodGroupInfo, member_order
-from gangsched_queue.wakeup.registrations import Frameworks
+from gangsched_queue.wakeup.registrations import Frameworks, QueueFramework
 
 TreeOrder = tuple[tuple[tuple[object, ...], ...], MemberOrder]
 """The position of a member's leaf in its tree, then the member's position in that leaf."""
@@ -27,6 +27,9 @@ class PreEnqueue:
     def __init__(self, frameworks: Frameworks, forest: Forest) -> None:
         self._forest = forest
         self._plugins = {name: questions_of(framework.pre_enqueue_plugins) for name, framework in frameworks.items()}
+
+    def add_profile(self, name: str, framework: QueueFramework) -> None:
+        self._plugins[name] = questions_of(framework.pre_enqueue_plugins)
 
     def passes(self, entity: Entity) -> bool:
         """Run the plugins, and record in the entity which one gates it. Upstream: ``runPreEnqueuePlugins``."""

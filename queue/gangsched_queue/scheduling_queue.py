@@ -78,6 +78,11 @@ class SchedulingQueue:
         self._popped_at = 0
         """The position in ``in_flight`` at which that tree's members were popped."""
 
+    def add_profile(self, name: str, frameworks: Frameworks) -> None:
+        """Serve the profile ``name`` too, which ``frameworks`` has gained. It must have the plugins of another one."""
+        self.waiting.pre_enqueue.add_profile(name, frameworks[name])
+        self.reclaimers = Reclaimers.of(frameworks, self.forest, self.waiting, self.activate)
+
     # --- pods: the forest is updated before add and update, and after delete ------------------------------------------
 
     def add(self, pod: Pod, announce: bool = True) -> None:

@@ -3,6 +3,20 @@
 from gangsched.manifests.workloads.gangs import Gang, as_gang, assume_gang
 from gangsched.manifests.workloads.kind import Role, WorkloadKind
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
+from gangsched.manifests.workloads.trees import Tree, as_tree
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.custom_objects import CustomKind
 
-__all__ = ["Gang", "LostPod", "Reaction", "Role", "Workload", "WorkloadKind", "as_gang", "assume_gang"]
+__all__ = [
+    "CustomKind",
+    "Gang",
+    "LostPod",
+    "Reaction",
+    "Role",
+    "Tree",
+    "Workload",
+    "WorkloadKind",
+    "as_gang",
+    "as_tree",
+    "assume_gang",
+]

@@ -19,7 +19,7 @@ from gangsched_queue.accel.member_cache import Cohort, CohortKey, MemberCache
 from gangsched_queue.accel.scopes import MemberKind, ScopedPlugins
 from gangsched_queue.entities import QueuedPodGroupInfo
 from gangsched_queue.pre_enqueue import PreEnqueue
-from gangsched_queue.wakeup.registrations import Frameworks
+from gangsched_queue.wakeup.registrations import Frameworks, QueueFramework
 
 _NO_PLUGINS = ScopedPlugins()
 
@@ -38,6 +38,10 @@ class CachedPreEnqueue(PreEnqueue):
         super().__init__(frameworks, forest)
         self._scoped = {name: ScopedPlugins(framework.pre_enqueue_plugins) for name, framework in frameworks.items()}
         self._kinds: dict[tuple[str, int], MemberKind] = {}
+
+    def add_profile(self, name: str, framework: QueueFramework) -> None:
+        super().add_profile(name, framework)
+        self._scoped[name] = ScopedPlugins(framework.pre_enqueue_plugins)
 
     def _run_for_pod(self, info: QueuedPodInfo) -> Status | None:
         """Check a pod that has no group. If it has no claims, skip the plugins that only look at claims."""

@@ -86,8 +86,8 @@ def nodes_option(command: Command) -> Command:
 def gangs_option(command: Command) -> Command:
     """``--operator-gangs auto|always|never``."""
     text = (
-        "Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs. With auto, they do so if the job "
-        "asks for a gang."
+        "Whether the operators of Kubeflow, Ray, LeaderWorkerSet and Grove create gangs. With auto, they do so if "
+        "the job asks for a gang."
     )
     words = Words(("auto", "always", "never"))
     return click.option("--operator-gangs", "gangs", type=words, default="auto", help=text)(command)

@@ -10,7 +10,7 @@ from attrs import evolve, field, frozen
 from gangsched.config.gates import FeatureGates
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.documents.kueue_configuration import KueueConfig
-from gangsched.engine.model.settings import GroupScheduling, Retry, Settings
+from gangsched.engine.model.settings import Evaluation, GroupScheduling, Retry, Settings
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
@@ -19,6 +19,11 @@ if TYPE_CHECKING:
     from gangsched.config.group_scheduling import Values
 
 NodeOrder = Literal["name", "upstream"]
+
+EVALUATION = "groupScheduling.evaluation"
+WITHOUT_TURNS: tuple[Evaluation, str] = ("greedy", "default")
+WITH_TURNS: tuple[Evaluation, str] = ("turns", "fair sort")
+"""The two defaults of that setting, each with its origin. A preset or a plugin may change the default later."""
 
 
 @frozen
@@ -86,7 +91,18 @@ class SchedulerConfig:
         )
         return evolve(own, **changes)
 
+    def stand_in(self) -> tuple[Profile, Profile]:
+        """Return the profile that stands in for KAI, and the one that it copies."""
+        from gangsched.config.stand_in import stand_in_for_kai  # most runs never need it
+
+        return stand_in_for_kai(self.profiles, prefers_double_run=has_default_evaluation(self))
+
     @staticmethod
     def installed_plugins() -> Registry:
         """Return the built-in and installed plugins, which the profiles may name."""
         return plugin_registry()
+
+
+def has_default_evaluation(config: SchedulerConfig) -> bool:
+    """Return whether the user has left the evaluation unset, both in the file and in the options."""
+    return (config.group_scheduling.evaluation, config.origins.get(EVALUATION)) in (WITHOUT_TURNS, WITH_TURNS)

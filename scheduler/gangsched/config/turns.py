@@ -6,20 +6,8 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from gangsched.config.group_scheduling import SECTION
-from gangsched.config.model import SchedulerConfig
-from gangsched.engine.model.settings import Evaluation
+from gangsched.config.model import EVALUATION, WITH_TURNS, WITHOUT_TURNS, SchedulerConfig, has_default_evaluation
 from gangsched_framework.registry import Registry
-
-_PATH = f"{SECTION}.evaluation"
-_WITHOUT_TURNS: tuple[Evaluation, str] = ("greedy", "default")
-_WITH_TURNS: tuple[Evaluation, str] = ("turns", "fair sort")
-"""The two defaults, each with its origin. A preset or a plugin may change the default later."""
-
-
-def has_default_evaluation(config: SchedulerConfig) -> bool:
-    """Return whether the user has left the evaluation unset, both in the file and in the options."""
-    return (config.group_scheduling.evaluation, config.origins.get(_PATH)) in (_WITHOUT_TURNS, _WITH_TURNS)
 
 
 def with_default_evaluation(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:
@@ -27,9 +15,9 @@ def with_default_evaluation(config: SchedulerConfig, registry: Registry) -> Sche
     if not has_default_evaluation(config):
         return config
     takes_turns = _has_fair_sort(config, registry) and not _has_backfill(config)
-    evaluation, origin = _WITH_TURNS if takes_turns else _WITHOUT_TURNS
+    evaluation, origin = WITH_TURNS if takes_turns else WITHOUT_TURNS
     groups = evolve(config.group_scheduling, evaluation=evaluation)
-    return evolve(config, group_scheduling=groups, origins={**config.origins, _PATH: origin})
+    return evolve(config, group_scheduling=groups, origins={**config.origins, EVALUATION: origin})
 
 
 def doubts_about_turns(config: SchedulerConfig, registry: Registry) -> Iterator[str]:
@@ -37,9 +25,9 @@ def doubts_about_turns(config: SchedulerConfig, registry: Registry) -> Iterator[
     if config.group_scheduling.evaluation != "turns":
         return
     if not _has_fair_sort(config, registry):
-        yield f"{_PATH}: turns need a fair sort, such as the policy drf; without one, the evaluation is greedy"
+        yield f"{EVALUATION}: turns need a fair sort, such as the policy drf; without one, the evaluation is greedy"
     elif _has_backfill(config):
-        yield f"{_PATH}: backfill does not plan for turns, so an elastic job may delay a reserved one; use greedy"
+        yield f"{EVALUATION}: backfill does not plan for turns, so an elastic job may delay a reserved one; use greedy"
 
 
 def _has_fair_sort(config: SchedulerConfig, registry: Registry) -> bool:

@@ -25,13 +25,13 @@ from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, Skip
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
-from gangsched.engine.wiring import wire
+from gangsched.engine.wiring import add_copy, wire
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError, whole
 from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
-from gangsched_framework.profile import Profile
+from gangsched_framework.profile import STAND_IN, Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.reprs import census
@@ -59,6 +59,7 @@ class Configuration(Protocol):
     def volcano(self) -> VolcanoConfig | None: ...
     def settings(self) -> Settings: ...
     def installed_plugins(self) -> Registry: ...
+    def stand_in(self) -> tuple[Profile, Profile]: ...
 
 
 class Scheduler:
@@ -113,6 +114,8 @@ class Scheduler:
         self.permits = parts.permits
         self._sessions = parts.sessions
         self._registry = registry
+        self._parts = parts
+        self._config: Configuration | None = None
         names = (name for framework in self.frameworks.values() for name in framework.plugins)
         has_session_plugin = self.volcano is not None and bool(self.volcano.plugins.guards)
         self._has_users_plugin = has_session_plugin or any(map(registry.is_third_party, names))
@@ -149,7 +152,7 @@ class Scheduler:
         """
         if not hasattr(config, "profiles"):
             raise GangschedError("from_config takes a SchedulerConfig; get one from load_config() or default_config()")
-        return cls(
+        core = cls(
             config.profiles,
             registry or config.installed_plugins(),
             settings=settings or config.settings(),
@@ -157,6 +160,13 @@ class Scheduler:
             volcano=config.volcano,
             default_volcano=default_volcano,
         )
+        core._config = config
+        return core
+
+    def start_stand_in(self) -> None:
+        """Add the profile that stands in for KAI. Call this before its first pod, so that other runs lack it."""
+        assert self._config is not None
+        add_copy(self._parts, self._registry, *self._config.stand_in())
 
     @property
     def custom_kinds(self) -> tuple[CustomKind, ...]:
@@ -464,6 +474,8 @@ class Scheduler:
 
     def restore_state(self, state: State) -> None:
         """Take over an exported state. This core must be new, and built with the same profiles, settings and gates."""
+        if STAND_IN in state["plugins"]:
+            self.start_stand_in()
         self.clock.time = state["time"]
         self._cycles_begun = state["cycles"]
         self.retries.skipped = state["skipped_retries"]

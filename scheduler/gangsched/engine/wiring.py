@@ -125,6 +125,28 @@ def wire(
     )
 
 
+def add_copy(parts: Parts, registry: Registry, copy: Profile, original: Profile) -> None:
+    """Add a profile to a running scheduler. It has the plugins of ``original``, some of them with other arguments.
+
+    The two share each plugin whose arguments are equal, so that a plugin's state covers the pods of both. A Backfill
+    plugin is not shared, because it plans for the jobs of one profile.
+    """
+    handle, context, name = parts.handle, parts.context, copy.scheduler_name
+    backfill = [ref.name for ref in copy.points.get("backfill", ())]
+    shared = {
+        each: plugin
+        for each, plugin in handle.frameworks[original.scheduler_name].plugins.items()
+        if copy.args.get(each) == original.args.get(each) and (each not in backfill or registry.is_controller(each))
+    }
+    framework = handle.frameworks[name] = Framework(copy, registry, handle, shared)
+    context.world.schedulers = frozenset((*handle.frameworks, *[VOLCANO] * (VOLCANO in context.world.schedulers)))
+    context.add_profile(name)
+    context.queue.add_profile(name, handle.frameworks)
+    if (backlog := context.queue.waiting.backlog) is not None:
+        backlog.add_profile(name, cast("BackfillPlugin", framework.plugins[backfill[0]]) if backfill else None)
+    _accelerate_backlog(context.queue, handle, registry)
+
+
 def _build_frameworks(profiles: Sequence[Profile], registry: Registry, handle: EngineHandle) -> None:
     """Give the handle a framework for each profile.
 
@@ -187,13 +209,18 @@ def _queue(handle: EngineHandle, registry: Registry, settings: Settings) -> Sche
                     "have only one; disable one of them"
                 )
             backlog.backfill[name] = cast("BackfillPlugin", framework.plugins[ref.name])
-    if backlog is not None and not settings.oracle:
+    _accelerate_backlog(queue, handle, registry)
+    return queue
+
+
+def _accelerate_backlog(queue: SchedulingQueue, handle: EngineHandle, registry: Registry) -> None:
+    backlog = queue.waiting.backlog
+    if backlog is not None and not handle.oracle:
         backlog.no_space = no_space = NoSpace(handle, registry)
         if not backlog.backfill:  # a Backfill plugin learns from failed attempts
             backlog.steps = no_space
         if handle.forest.has_reclaim:
             backlog.no_reclaim = NoReclaim(handle)
-    return queue
 
 
 def _accelerators(

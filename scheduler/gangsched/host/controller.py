@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple
 
 from attrs import frozen
@@ -95,6 +95,10 @@ class Gate(Controller):
     def queue_of(self, pod: Pod) -> GateQueue | None:
         """The queue of the pod's job, whether the job waits in it or was admitted from it."""
         return None
+
+    def caveats_of(self, pods: Sequence[Pod]) -> list[str]:
+        """What an answer about these pods must say, because a real cluster may treat them differently."""
+        return []
 
     def has_resumed(self, pod: Pod) -> bool:
         """Whether this controller has resumed the pod's workload, so that its ``suspend`` no longer applies."""

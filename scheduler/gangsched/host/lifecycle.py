@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
+from typing import TYPE_CHECKING
 
 from attrs import evolve
 
@@ -32,7 +33,7 @@ from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.time.clock import Clock, Departure
 from gangsched.manifests import Decoder
-from gangsched.manifests.reading.own_annotations import time_to_stop_of
+from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE, time_to_stop_of
 from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
 from gangsched.manifests.workloads.keys import workload_key
@@ -42,6 +43,9 @@ from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.infos import PENDING
+
+if TYPE_CHECKING:
+    from gangsched.host.grove.controller import Grove
 
 _SUCCEEDED = PodStatus("Succeeded")
 MOST_ROUNDS = 1000
@@ -91,6 +95,8 @@ class Lifecycle:
         """Set by the ``ApiServer``: when the next TTL runs out. No run goes on for that, so it is no timer."""
         self.acting: Controller | None = None
         """The awaited controller that is in its ``reconcile``, and so makes the current request."""
+        self._grove: Grove | None = None
+        """Set once there is a pod of Grove's or Dynamo's kinds."""
         self._last_actor: Controller | None = None
         self._routing: Routing | None = None
         self._grace, self._stops_as_recorded = 0, False
@@ -132,14 +138,30 @@ class Lifecycle:
         """Create the object, or replace the one of its name."""
         self._note_request(obj)
         if isinstance(obj, Pod):
-            if self._routing is not None:
-                obj = self._routing.routed(obj)
+            if self._routing is not None or obj.annotations:
+                obj = self._routed(obj)
             self._put_pod(obj)
         elif isinstance(obj, Group):
+            if WANTED_QUEUE in obj.annotations:
+                obj = self._start_grove().routed(obj)
             self._put_group(obj)
         else:
             self._core.add(obj)
         self.observers.call(Observer.applied, obj)
+
+    def _routed(self, pod: Pod) -> Pod:
+        """The pod with the scheduler that gets it here."""
+        if CLIQUE_MINIMUM in pod.annotations:
+            pod = self._start_grove().routed(pod)
+        return pod if self._routing is None else self._routing.routed(pod)
+
+    def _start_grove(self) -> Grove:
+        if self._grove is None:
+            from gangsched.host.grove.controller import Grove  # most inputs never need it
+
+            self._grove = Grove(self._host, self.admission, self.put, self._decoder.tell)
+            self.add_controller(self._grove)
+        return self._grove
 
     def _put_pod(self, pod: Pod) -> None:
         known = self.admission.pod(pod.key)
@@ -478,8 +500,7 @@ class Lifecycle:
     def replacement(self, old: Pod) -> Pod:
         """The pending pod that replaces ``old``. It has its workload's current template. Changes nothing."""
         if (successor := self.workloads.successor_of(old)) is not None:
-            successor = successor if self._routing is None else self._routing.routed(successor)
-            old = evolve(successor, uid=old.uid, creation_timestamp=old.creation_timestamp)
+            old = evolve(self._routed(successor), uid=old.uid, creation_timestamp=old.creation_timestamp)
         return self.victims.replacement(old)
 
     def _renew(self, replacement: Pod) -> None:
@@ -610,6 +631,7 @@ class Lifecycle:
             "clock": self.clock.export_state(),
             "records": self.records.export_state(),
             "loops": self.loops.export_state(),
+            "grove": None if self._grove is None else self._grove.export_own_state(),
         }
 
     def restore_state(self, state: State | None) -> None:
@@ -625,6 +647,8 @@ class Lifecycle:
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])
             self.loops.restore_state(state["loops"])
+            if state.get("grove") is not None:
+                self._start_grove().restore_own_state(state["grove"])
             if state.get("records") is not None:
                 self.records.restore_state(state["records"])
             elif self.clock.enabled:  # a checkpoint of 0.6.0 or earlier

@@ -15,6 +15,7 @@ from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.reading.lists import flattened, list_item
 from gangsched.manifests.reading.sources import STDIN
 from gangsched.manifests.reading.sources import Source as Text
+from gangsched.manifests.workloads.grove import BASE_GANG
 from gangsched.why.caveats import Caveats
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Change, Simulator
@@ -83,7 +84,8 @@ def fit(engine: Simulator, workload: Sequence[Source]) -> Fit:
         return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.", caveats)
     # Elastic copies that arrive together may each get some of their pods. For a clear message, add the last copy after
     # the others are placed.
-    with_others, _ = copies.added_to(engine, range(too_many - 1))
+    with_others, placed = copies.added_to(engine, range(too_many - 1))
+    caveats = tuple(dict.fromkeys((*Caveats(with_others).of_gates(_pods_in(placed))[:1], *caveats)))
     cause, summary = copies.refusal(with_others, range(too_many - 1, too_many)) or refusal
     return Fit(too_many - 1, len(pods), cause, summary, caveats)
 
@@ -122,7 +124,7 @@ class _Copies:
         with fork.api_server.applying(resubmit=True) as batch:
             objects = read_files([], first=self._texts, decoder=fork.decoder, now=fork.now).objects
             batch.add(objects, replace=True)
-        return Caveats(fork).of(_pods_in(objects))
+        return Caveats(fork).of([fork.api_server.admission.pod(pod.key) or pod for pod in _pods_in(objects)])
 
     def pods_of_one(self) -> list[Pod]:
         """Return the pods of one copy. Raises GangschedError if there are none, or if one of them is not pending."""
@@ -144,7 +146,8 @@ class _Copies:
         cluster = Cluster(fork)
         finding = diagnose(cluster, cluster.jobs.goal(cluster.jobs.of_pod(waiting)))
         pods = _pods_in(objects)
-        roots = {cluster.jobs.of_pod(pod).root for pod in pods if pod.key not in fork.bindings}
+        unbound = (pod for pod in pods if pod.key not in fork.bindings)
+        roots = {cluster.jobs.of_pod(pod).root for pod in unbound if BASE_GANG not in pod.labels}  # those are optional
         if len(numbers) == 1 and all(root is not None and cluster.jobs.started(root) for root in roots):
             bound = sum(pod.key in fork.bindings for pod in pods)
             starts = f"That copy would still start, with {bound:,} of its {len(pods):,} pods."
@@ -165,9 +168,14 @@ class _Copies:
     def _read(self, number: int, decoder: Decoder) -> tuple[ClusterObject, ...]:
         if not self._texts:
             return _renamed_objects(self._built, number)
-        copy = {"apiVersion": "v1", "kind": "List", "items": _renamed(self._manifests, number)}
+        shared = (*_SHARED_KINDS, *decoder.context.kinds.referenced)
+        copy = {"apiVersion": "v1", "kind": "List", "items": _renamed(self._manifests, number, shared)}
         text = io.StringIO(json.dumps(copy, default=str))
-        return read_files([STDIN], decoder=decoder, stdin=text, now=self._engine.now).objects
+        decoder.context.reads_copies = True
+        try:
+            return read_files([STDIN], decoder=decoder, stdin=text, now=self._engine.now).objects
+        finally:
+            decoder.context.reads_copies = False
 
 
 def _pods_in(objects: Sequence[ClusterObject]) -> list[Pod]:
@@ -195,9 +203,9 @@ def _renamed_objects(objects: Sequence[Pod | Group], number: int) -> tuple[Clust
     )
 
 
-def _renamed(manifests: list[Mapping[str, Any]], number: int) -> list[Mapping[str, Any]]:
-    """The manifests of one copy, with new names and no status. Copy 0 also includes the shared objects."""
-    own = [each for each in manifests if "metadata" in each and not each["kind"].endswith(_SHARED_KINDS)]
+def _renamed(manifests: list[Mapping[str, Any]], number: int, shared: tuple[str, ...]) -> list[Mapping[str, Any]]:
+    """The manifests of one copy, with new names and no status. Copy 0 also includes the ``shared`` kinds."""
+    own = [each for each in manifests if "metadata" in each and not each["kind"].endswith(shared)]
     old = [each["metadata"].get("name") or each["metadata"].get("generateName") for each in own]
     names = {name: f"{str(name)[:24].rstrip('.-')}-c{number}-{at}" for at, name in enumerate(old)}
 

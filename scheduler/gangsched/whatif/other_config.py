@@ -14,6 +14,7 @@ from gangsched.manifests.reading.context import Context
 from gangsched.manifests.workloads.user_kinds import workload_kinds
 from gangsched.why.model import Simulator
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.profile import STAND_IN
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 
@@ -29,6 +30,8 @@ def under_config(engine: Simulator, state: State, config: SchedulerConfig, reade
     settings = config.settings(node_order=old.node_order if is_order_an_option else config.node_order, idle=old.idle)
     core = Scheduler.from_config(config, engine.registry, settings=settings, default_volcano=True)
     _require_read_for(core, reader)
+    if STAND_IN in engine.core.frameworks:
+        core.start_stand_in()
     core.jump(engine.now)
     core.speeds = engine.core.speeds
     world = engine.core.world

@@ -19,6 +19,7 @@ from gangsched.manifests.reading.marks import missing_for
 from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.manifests.reading.unsupported import consequence
 from gangsched.manifests.workloads.keys import key_of, keys_of, real_kind, workload_key
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.why.input_notes import coscheduling_preemption, namespace_queues, unheeded_groups, unheeded_queues
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
@@ -92,12 +93,13 @@ class Caveats:
         groups = [*groups, *self._groups_above(pods)]
         objects: list[Pod | Group] = [*groups, *pods]
         samples = list({(pod.spec, pod.namespace, pod.scheduler_name): pod for pod in pods}.values())
-        marks = _marks_of(objects)
+        marks = _marks_of(objects, self._context.kinds)
         found = [
             *filter(None, (missing_for(key) for key in marks if key not in (TOPOLOGY_MODE, TOPOLOGY_TIER))),
             *self._of_objects(objects, samples),
             *(text for pod in samples for text in self._of_pod(pod)),
             *self._of_profiles(pods),
+            *self.of_gates(pods),
             *self._of_dump([pod for pod in pods if self._facts.is_observed(pod)], groups),
             *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], marks),
             *self._of_newer_kueue(samples),
@@ -213,6 +215,10 @@ class Caveats:
                 if grouped or plugin != COSCHEDULING:
                     yield left_out_text(plugin)
 
+    def of_gates(self, pods: Sequence[Pod]) -> list[str]:
+        """The caveats of the controllers that admit the pods. Some arise only when the pods start."""
+        return [text for gate in self._engine.api_server.admission.gates for text in gate.caveats_of(pods)]
+
     def _of_newer_kueue(self, pods: Sequence[Pod]) -> Iterator[str]:
         """Another job may have made a rule of Kueue 0.20 matter since these pods were queued."""
         if (kueue := self._engine.api_server.kueue) is not None:
@@ -308,9 +314,14 @@ class Caveats:
                 yield f"Volcano's {part} is not modelled"
 
 
-def _marks_of(objects: Sequence[Pod | Group]) -> list[str]:
-    """The keys of the objects' labels and annotations."""
-    return list(dict.fromkeys(key for obj in objects for keys in (obj.labels, obj.annotations) for key in keys))
+def _marks_of(objects: Sequence[Pod | Group], kinds: WorkloadKinds) -> list[str]:
+    """The keys of the objects' labels and annotations, but for those that their workload's kind honours."""
+    owned = dict.fromkeys(
+        (key, obj.workload) for obj in objects for keys in (obj.labels, obj.annotations) for key in keys
+    )
+    return list(
+        dict.fromkeys(key for key, owner in owned if not owner or key not in kinds.of_key(owner[0]).read_labels)
+    )
 
 
 def _related_keys(objects: Sequence[Pod | Group], samples: Sequence[Pod], *, in_sessions: bool) -> list[str]:

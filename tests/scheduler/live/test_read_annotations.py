@@ -23,12 +23,15 @@ OTHER_KEYS = {
         ray.io/worker-group-replica-name scheduling.x-k8s.io/pod-group sparkoperator.k8s.io/app-name
         statefulset.kubernetes.io/pod-name topology.kubernetes.io/{region,zone}
         trainer.kubeflow.org/trainjob-ancestor-step volcano.sh/{job-namespace,nodegroup-name,partition-id}
+        app.kubernetes.io/part-of grove.io/{base-podgang,podclique,podgang,podcliqueset-replica-index}
+        grove.io/{podcliquescalinggroup,podcliquescalinggroup-replica-index}
+        nvidia.com/{dynamo-component,dynamo-component-type,dynamo-graph-deployment-name}
         training.kubeflow.org/{job-name,job-role,operator-name,replica-index,replica-type}
     """,
     "taints and gates": """
         alpha.jobset.sigs.k8s.io/no-schedule karpenter.sh/{disrupt,unregistered} kueue.x-k8s.io/{admission,topology}
         node-role.kubernetes.io/infra node.kubernetes.io/{not-ready,out-of-service,unreachable,unschedulable}
-        weave.works/kured gangsched.dev/not-submitted-yet
+        weave.works/kured gangsched.dev/not-submitted-yet grove.io/podgang-pending-creation
     """,
     "resources, controllers and other names": """
         dra.example.com/numa kubernetes.io/{job-controller,no-provisioner} nvidia.com/{gpu,gpucores,gpumem}
@@ -38,7 +41,7 @@ OTHER_KEYS = {
     """,
     "annotations that are only written or removed": """
         kubectl.kubernetes.io/last-applied-configuration pv.kubernetes.io/bound-by-controller
-        volcano.sh/{queue-name,task-index,template-uid}
+        volcano.sh/{queue-name,task-index,template-uid} gangsched.dev/{clique-minimum,wanted-queue}
     """,
     "beginnings of keys that only cause a warning": """
         armadaproject.io/gang volcano.sh/{cooldown-time,gpu,network-topology,revocable-zone,task-topology,vgpu}

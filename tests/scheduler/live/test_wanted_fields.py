@@ -28,10 +28,10 @@ SHAPES = {"ResourceClaim": "DeviceResourceClaim", "ClusterTrainingRuntime": "Tra
 KEPT_WHOLE = {
     "labels and selectors": "labels annotations selector nodeSelector clusterSelector affinity tolerations taints"
     " topologySpreadConstraints nodeAffinity nodeTopology allowedTopologies namespaceSelector scopeSelector"
-    " nodeLabels nodeTaints topologyKeys levels members subGroupPolicy",
+    " nodeLabels nodeTaints topologyKeys levels members subGroupPolicy topologyConstraint",
     "references": "ownerReferences finalizers claimRef runtimeRef targetJobs workloadRef schedulingGroup dependsOn"
     " resourceClaims resourceClaimsPerNode resourceClaimStatuses reservedFor persistentVolumeClaim schedulingGates"
-    " gcePersistentDisk awsElasticBlockStore iscsi rbd",
+    " gcePersistentDisk awsElasticBlockStore iscsi rbd cliqueNames",
     "images": "image images",
     "messages": "conditions",
     "policies, whose values are fixed words and names": "scheduling schedulingPolicy schedulingConstraints runPolicy"
@@ -47,8 +47,9 @@ KEPT_TEXT = {
     "messages": "reason message",
     "fixed words": "phase type mode medium protocol qosClass restartPolicy preemptionPolicy completionMode volumeMode"
     " accessModes podReplacementPolicy podManagementPolicy persistentVolumeReclaimPolicy reclaimPolicy topologyPolicy"
-    " volumeBindingMode cleanPodPolicy launcherCreationPolicy submissionMode dequeueStrategy",
-    "amounts": "completedIndexes failedIndexes memory memoryOverhead memoryOverheadFactor coreRequest coreLimit",
+    " volumeBindingMode cleanPodPolicy launcherCreationPolicy submissionMode dequeueStrategy componentType",
+    "amounts": "completedIndexes failedIndexes memory memoryOverhead memoryOverheadFactor coreRequest coreLimit"
+    " gpuType",
 }
 NAMES_AND_NUMBERS_ONLY = re.compile(
     "PodGroup|Queue|Cohort|HyperNode|Quota|LimitRange|Budget|Device|ResourceSlice|ResourceClaim|Flavor|Topology"

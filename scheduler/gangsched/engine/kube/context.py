@@ -42,19 +42,19 @@ class CycleContext:
     accelerator: Accelerator
     policy_gate: bool = False
     """The feature gate PodGroupPreemptionPolicy."""
-    transactions: Mapping[str, Transaction] = field(init=False)
+    transactions: dict[str, Transaction] = field(init=False, factory=dict)
     """One for each profile, by scheduler name."""
-    trees: Mapping[str, PodGroupAlgorithm] = field(init=False)
+    trees: dict[str, PodGroupAlgorithm] = field(init=False, factory=dict)
     """The group algorithm of each profile, by scheduler name."""
 
     def __attrs_post_init__(self) -> None:
-        self.transactions = {
-            name: Transaction(each, self.snapshot, self.algorithm, self.trace, self.accelerator)
-            for name, each in self.frameworks.items()
-        }
-        self.trees = {
-            name: PodGroupAlgorithm(transaction, self.groups) for name, transaction in self.transactions.items()
-        }
+        for name in self.frameworks:
+            self.add_profile(name)
+
+    def add_profile(self, name: str) -> None:
+        """Make the transaction and the group algorithm of this one of ``frameworks``."""
+        transaction = Transaction(self.frameworks[name], self.snapshot, self.algorithm, self.trace, self.accelerator)
+        self.transactions[name], self.trees[name] = transaction, PodGroupAlgorithm(transaction, self.groups)
 
     def refusal_of_nominated(self, pods: Sequence[Pod]) -> str:
         """Return why the queue of these pods takes no jobs, if one of them has a nomination. Otherwise return ``''``.

@@ -13,7 +13,7 @@ from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE, rolls_out_in_steps
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
 from gangsched_framework.pod_spec import PodSpec
 
 _COUNTS = ("replicas", "maxReplicas", "parallelism", "completions", "minAvailable", "minCount", "numNodes", "instances")
@@ -82,7 +82,7 @@ class Rollout:
         for identity, obj in list(self._wanted.items()):
             if isinstance(obj, Pod) and isinstance(was := self._before.get(identity), Pod):
                 self._update_pod(was, obj)
-            elif isinstance(obj, PodGroup) and identity in self._before and identity in self._existing:
+            elif isinstance(obj, Group) and identity in self._before and identity in self._existing:
                 self._update_group(obj)
         if self._has_succeeded:
             self._leave_out_finished()
@@ -185,7 +185,7 @@ class Rollout:
             return _placement(was) != _placement(wanted)
         return not same_template(was, wanted)  # replacing a pending pod loses nothing
 
-    def _update_group(self, wanted: PodGroup) -> None:
+    def _update_group(self, wanted: Group) -> None:
         identity = identity_of(wanted)
         current = self._existing[identity]
         may_be_replaced = self._rolls_out or self._is_suspended or not self._old.pods or not self._new.pods
@@ -197,6 +197,9 @@ class Rollout:
     def _leave_out_finished(self) -> None:
         """Neither a pod that has succeeded nor a group of such pods is created again."""
         unfinished_groups = {pod.group_name for pod in self._new.pods if pod.name not in self._done}
+        groups = [obj for obj in self._wanted.values() if isinstance(obj, Group)]
+        while parents := {each.parent_name for each in groups if each.name in unfinished_groups} - unfinished_groups:
+            unfinished_groups |= parents
         for identity, obj in self._wanted.items():
             finished = obj.name in self._done if isinstance(obj, Pod) else obj.name not in unfinished_groups
             if finished and identity not in self._existing:

@@ -50,6 +50,8 @@ class Resource:
     """If set, a failure to list it is only a warning, which ends with these words."""
     declared: CustomKind | None = None
     """A plugin's declaration of the kind, if it is a custom kind."""
+    may_be_absent: bool = False
+    """Whether a cluster need not have the declared kind, because only some workloads refer to it."""
 
     @property
     def namespaced(self) -> bool:
@@ -157,7 +159,9 @@ def snapshot_resources(kinds: WorkloadKinds) -> tuple[Resource, ...]:
     """What a snapshot reads. It adds classes, admission objects, workloads, events and finished pods to ``WATCHED``."""
     workloads = (_resource_of(kind) for kind in kinds if not kind.has_selector)
     resources = *_BEFORE_WORKLOADS, *workloads, Resource("Event", "events"), Resource("Pod", "pods", required=True)
-    return with_custom_kinds(resources, kinds.custom.values())
+    *others, pods = with_custom_kinds(resources, kinds.referenced.values())
+    referenced = (evolve(each, may_be_absent=True) if each.declared else each for each in others)
+    return with_custom_kinds((*referenced, pods), kinds.custom.values())
 
 
 SNAPSHOT = snapshot_resources(BUILT_IN)

@@ -115,7 +115,8 @@ def _list(client: Client, resource: Resource, namespace: str, unread: dict[Unrea
             if error.code in (0, 401) or (resource.required and error.code != 403):
                 raise
             # A plugin's kind counts as unread if the server lacks it, because its declaration may be wrong.
-            if error.code == 404 and not isinstance(error, UnknownVersion) and resource.declared is None:
+            is_optional = resource.declared is None or resource.may_be_absent
+            if error.code == 404 and not isinstance(error, UnknownVersion) and is_optional:
                 return {}
             failure = error
             if error.code != 403:

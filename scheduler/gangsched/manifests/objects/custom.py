@@ -1,12 +1,13 @@
-"""Reads the objects of the custom kinds that plugins declare."""
+"""Reads the objects of the custom kinds that plugins declare, or that workloads refer to."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.manifests.objects.metadata import Metadata
-from gangsched.manifests.reading.context import Context
+from gangsched.manifests.reading.context import REFERENCED, Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched_framework.custom_objects import CustomKind, CustomObject
 from gangsched_framework.errors import GangschedError, InputError, PluginError, on_one_line
@@ -40,6 +41,24 @@ def read_custom_object(kind: CustomKind, _context: Context, manifest: Raw, meta:
     )
     _validate(kind, obj)
     return obj
+
+
+def read_referenced(kind: CustomKind, context: Context, manifest: Raw, meta: Metadata) -> CustomObject | None:
+    """Keep an object for the workloads that refer to it. Return it only if a plugin has declared its kind too."""
+    obj = read_custom_object(kind, context, manifest, meta)
+    text = json.dumps(obj.manifest, default=str, skipkeys=True)
+    context.facts.setdefault(REFERENCED, {})[f"{kind.kind}/{meta.namespace}/{meta.name}"] = text
+    declared = context.kinds.custom.get(kind.kind)
+    return read_custom_object(declared, context, manifest, meta) if declared is not None and declared == kind else None
+
+
+def find_referenced(context: Context, kind: str, namespace: str, name: str) -> Raw | None:
+    text = context.facts.get(REFERENCED, {}).get(f"{kind}/{namespace}/{name}")
+    return json.loads(text) if text else None
+
+
+def forget_referenced(context: Context, kind: str, namespace: str, name: str) -> None:
+    context.facts.get(REFERENCED, {}).pop(f"{kind}/{namespace}/{name}", None)
 
 
 def _require_bounded(manifest: Raw) -> None:

@@ -43,6 +43,9 @@ GROUPS = "GenericWorkload"
 GROUP_WORKLOADS = "group workloads"
 """The table of ``Context.facts`` that holds the Workloads of ``scheduling.k8s.io``."""
 
+REFERENCED = "referenced objects"
+"""The table of ``Context.facts`` that holds the manifests which ``Workload.find`` returns."""
+
 KUEUE_IN_USE = "kueue in use"
 """``Context.facts`` has this empty table once Kueue is simulated."""
 
@@ -137,6 +140,8 @@ class Context:
     holds: Holds = Factory(Holds)
     manifest: Raw | None = None
     """The manifest being read. If it is set, warnings are also recorded as caveats on answers about this object."""
+    reads_copies: bool = False
+    """True while ``whatif --fit`` reads its copies of a workload, whose names are longer than the user's."""
     _warned_of_object: dict[str, None] = Factory(dict)
     _not_heeded: dict[str, tuple[str, ...]] = Factory(dict)
     _implied_classes: dict[str, PriorityClass] = Factory(dict)
@@ -175,7 +180,7 @@ class Context:
 
     def scratch(self, *, strict: bool) -> Context:
         """A new context with the settings, classes, LimitRanges and Workloads of this one."""
-        tables = ["LimitRange", GROUP_WORKLOADS]
+        tables = ["LimitRange", GROUP_WORKLOADS, REFERENCED]
         if KUEUE_IN_USE in self.facts:
             tables.append(KUEUE_IN_USE)
         return Context(
@@ -263,7 +268,7 @@ class Context:
         """
         if (owner.name, name) in REMOVED_FIELDS:
             return
-        if not self.from_server:
+        if not self.from_server and not self.kinds.of_key(self.label).takes_unknown_fields:
             if not self.may_be_newer or is_near_miss(str(name), closest(str(name), owner.fields)):
                 raise unknown_field(name, owner.name, owner.fields) from None
         is_of_workload = self.kinds.expands(self.manifest or {}) and not owner.name.endswith(_NO_RULES)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from typing import Any
@@ -14,6 +14,7 @@ from gangsched.manifests.dumps.odd_objects import read_odd, summable
 from gangsched.manifests.dumps.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.kueue import store as kueue
 from gangsched.manifests.kueue.topology import asks, check_requests
+from gangsched.manifests.objects.custom import forget_referenced
 from gangsched.manifests.objects.groups import read_pod_group
 from gangsched.manifests.objects.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.objects.pods import PodReader
@@ -23,13 +24,14 @@ from gangsched.manifests.reading.context import (
     BUILT_IN_CLASSES,
     GROUP_WORKLOADS,
     KUEUE_IN_USE,
+    REFERENCED,
     Context,
     Defaults,
     RuntimeClass,
 )
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.reading.kinds import ANY_FIELDS, CLASS_KINDS, GROUP_WORKLOAD, Kind, kind_names, kind_of
+from gangsched.manifests.reading.kinds import ANY_FIELDS, GROUP_WORKLOAD, Kind, class_kinds, kind_names, kind_of
 from gangsched.manifests.reading.lists import flattened, is_list
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.reading.own_annotations import (
@@ -133,7 +135,7 @@ class Decoder:
         """Read only the priority and runtime classes in ``manifest``, so that earlier objects may refer to them."""
         self._context.where = where
         try:
-            for steps, item in _with_classes(manifest):
+            for steps, item in _with_classes(manifest, class_kinds(self._context.kinds)):
                 try:
                     self._decode(item, 0, None)
                 except InputError as error:
@@ -151,7 +153,7 @@ class Decoder:
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default, defaults, holds = context.global_default, context.defaults, context.holds.copy()
-        names = ("LimitRange", "input", "unread", "unread outside", "routed", KUEUE_OBJECTS, *TABLES)
+        names = ("LimitRange", "input", "unread", "unread outside", "routed", KUEUE_OBJECTS, REFERENCED, *TABLES)
         tables = {name: context.facts.get(name, {}).copy() for name in names}
         was_dump = Facts(context.facts).is_dump
         had_kueue = has_kueue(context)
@@ -192,6 +194,8 @@ class Decoder:
         if kind == "PodGroup":
             self._context.forget_pod_group(f"{namespace}/{name}")
             KnownWorkloads(self._context).forget_group(namespace, name)
+        if referenced := self._context.kinds.referenced.get(kind):
+            forget_referenced(self._context, kind, namespace if referenced.namespaced else "", name)
         if kind == "Workload":
             KnownWorkloads(self._context).forget(namespace, name)
         if kind == "PriorityClass" and name not in (known.name for known in BUILT_IN_CLASSES):
@@ -401,6 +405,9 @@ class Decoder:
             return [Pod(namespace=meta.namespace, name=meta.name, uid=meta.uid, spec=PodSpec())]
         if kind.shape == ANY_FIELDS:
             api, name = manifest["apiVersion"], kind.scope.kind
+            forget_referenced(context, name, meta.namespace, meta.name)
+            if name not in context.kinds.custom:
+                return []
             return [CustomObject(name=meta.name, namespace=meta.namespace, api_version=api, kind=name, manifest={})]
         if kind.workload is not None:
             expansions.add(Expansion(f"{kind.workload.name}/{meta.namespace}/{meta.name}"))
@@ -445,11 +452,11 @@ def label_of(manifest: object) -> str:
     return "/".join(parts)
 
 
-def _with_classes(manifest: object) -> list[tuple[tuple[str | int, ...], Raw]]:
+def _with_classes(manifest: object, kinds: Container[str]) -> list[tuple[tuple[str | int, ...], Raw]]:
     """The class manifests in ``manifest`` or among its list items, with their paths. Errors are left to ``decode``."""
     if not isinstance(manifest, Mapping):
         return []
     try:
-        return [(steps, item) for steps, item in flattened(manifest) if str(item.get("kind")) in CLASS_KINDS]
+        return [(steps, item) for steps, item in flattened(manifest) if str(item.get("kind")) in kinds]
     except InputError:
         return []

@@ -15,12 +15,12 @@ from gangsched_framework.saved_state import State, detached
 _FIELDS = {
     field.name.lstrip("_"): field.name
     for field in fields(Context)
-    if field.name not in ("kinds", "gates", "profiles", "holds", "where", "label", "manifest")
+    if field.name not in ("kinds", "gates", "profiles", "holds", "where", "label", "manifest", "reads_copies")
 }
 """The fields of ``Context`` to save: key in the saved state -> attribute name.
 
-``kinds``, ``gates`` and ``profiles`` are left out because the engine sets them. ``where``, ``label`` and ``manifest``
-only describe the object being read. ``holds`` copies itself faster.
+``kinds``, ``gates`` and ``profiles`` are left out because the engine sets them. ``where``, ``label``, ``manifest`` and
+``reads_copies`` only describe the object being read. ``holds`` copies itself faster.
 """
 
 

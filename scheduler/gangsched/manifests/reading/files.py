@@ -24,7 +24,7 @@ from gangsched.manifests.objects.hypernodes import check_tree
 from gangsched.manifests.objects.resource_quota import relate_quotas
 from gangsched.manifests.reading.decoder import Decoder, label_of
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.reading.kinds import CLASS_KINDS
+from gangsched.manifests.reading.kinds import class_kinds
 from gangsched.manifests.reading.links import Links
 from gangsched.manifests.reading.lists import flattened, is_list, list_item
 from gangsched.manifests.reading.marks import is_mark_of_kueue
@@ -219,11 +219,11 @@ class _Reading:
         self._entries.append(None if event == "DELETED" else (place, entry))
 
     def objects(self, beside: Iterable[ClusterObject], checks: ReferenceChecks) -> list[ClusterObject]:
-        entries = self._entries
+        entries, read_first = self._entries, class_kinds(self._context.kinds)
         classes = {
             index: self._decode(entry[0], entry[1])
             for index, entry in enumerate(entries)
-            if entry and not isinstance(entry[1], Pod) and str(entry[1].get("kind")) in CLASS_KINDS
+            if entry and not isinstance(entry[1], Pod) and str(entry[1].get("kind")) in read_first
         }
         objects: list[ClusterObject] = []
         links = Links(self._context)

@@ -17,7 +17,7 @@ from gangsched.manifests.objects.cluster import (
     read_runtime_class,
     read_service,
 )
-from gangsched.manifests.objects.custom import read_custom_object
+from gangsched.manifests.objects.custom import read_custom_object, read_referenced
 from gangsched.manifests.objects.groups import read_composite_pod_group, read_coscheduling_pod_group, read_pod_group
 from gangsched.manifests.objects.hypernodes import read_hypernode
 from gangsched.manifests.objects.limit_range import read_limit_range
@@ -93,9 +93,8 @@ def _workload_kind(kind: WorkloadKind) -> Kind:
     return Kind(kind.group, kind.versions, Scope(kind.kind, namespaced=True), kind.shape, read, expand, kind)
 
 
-def _custom_kind(kind: CustomKind) -> Kind:
-    read = partial(read_custom_object, kind)
-    return _kind(kind.kind, kind.api_version, read, namespaced=kind.namespaced, shape=ANY_FIELDS)
+def _custom_kind(kind: CustomKind, read: Callable[..., ClusterObject | None]) -> Kind:
+    return _kind(kind.kind, kind.api_version, partial(read, kind), namespaced=kind.namespaced, shape=ANY_FIELDS)
 
 
 def _group_api(kind: str) -> str:
@@ -177,8 +176,16 @@ A kind of these groups that is not here or in ``KINDS`` is a mistake.
 
 @lru_cache(maxsize=8)
 def _by_api(kinds: WorkloadKinds) -> Mapping[tuple[str, str], Kind]:
-    every = (*KINDS, *map(_workload_kind, kinds), *map(_custom_kind, kinds.custom.values()))
+    custom = (_custom_kind(each, read_custom_object) for each in kinds.custom.values())
+    referenced = (_custom_kind(each, read_referenced) for each in kinds.referenced.values())
+    every = (*KINDS, *custom, *referenced, *map(_workload_kind, kinds))
     return {(api, kind.scope.kind): kind for kind in every for api in kind.api_versions}
+
+
+@lru_cache(maxsize=8)
+def class_kinds(kinds: WorkloadKinds) -> frozenset[str]:
+    """``CLASS_KINDS``, and the kinds that these workloads refer to."""
+    return CLASS_KINDS.union(kinds.referenced)
 
 
 @lru_cache(maxsize=8)

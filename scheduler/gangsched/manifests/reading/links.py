@@ -18,6 +18,7 @@ from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.reading.uncreated import lacks_pods, reports_pods, uncreated
+from gangsched.manifests.workloads.grove import set_above
 from gangsched.manifests.workloads.keys import key_of, key_of_manifest, keys_of, workload_key
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -135,6 +136,7 @@ class Links:
 
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
         """Fill in the derived values of ``objects``, in place."""
+        self._link_cliques(objects)
         if not (self._owners or self._budgets or self._expected or self._dumped or self._has_coscheduling):
             return objects
         self._fill_in_from_related(objects)
@@ -142,6 +144,12 @@ class Links:
         objects += self._uncreated(objects, untraced) if self._dumped else ()
         self._name_workloads_without_pods(untraced)
         return objects
+
+    def _link_cliques(self, objects: Iterable[ClusterObject]) -> None:
+        """Lead from the owner of a dumped pod of Grove to its set, also if the dump lacks the owners in between."""
+        for obj in objects if self._context.has_cluster_pods else ():
+            if isinstance(obj, Pod) and obj.owner and (above := set_above(obj)):
+                self._owners[obj.namespace, *obj.owner] = above
 
     def _fill_in_from_related(self, objects: list[ClusterObject]) -> None:
         """Set each object's top-level workload, each coscheduling group's priority and each PDB's status, in place."""
@@ -199,7 +207,7 @@ class Links:
             _, namespace, name = key.split("/", 2)
             owner_kind, _ = self._owners.get((namespace, manifest["kind"], name), ("", ""))
             is_part_of_owner = owner_kind == "Pod" or bool(kinds.of_key(owner_kind).api)
-            if is_part_of_owner or not facts.has_manifest(key):
+            if is_part_of_owner or not facts.has_manifest(key) or not kinds.of_manifest(manifest).completes_dump:
                 if kinds.is_suspended(manifest):  # a suspended workload has no pods, so none is missing from the dump
                     self._context.unskip_workload(key)
                 continue

@@ -79,7 +79,8 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
                 if key not in _SIMULATED or not has_kueue(context):
                     context.warn_not_heeded(_missing_of_kueue(context), printable(key))
             elif missing := missing_for(key):
-                context.warn_not_heeded(missing, printable(key))
+                if key not in context.kinds.of_key(context.label).read_labels:
+                    context.warn_not_heeded(missing, printable(key))
             elif key == MIN_MEMBER and not context.kinds.of_key(kind).reads_min_member:
                 readers = sorted(each.kind for each in context.kinds if each.reads_min_member)
                 text = f"{key}: this annotation creates no gang here; Volcano reads it on a {', '.join(readers)}"

@@ -55,6 +55,11 @@ STARTS_JOB = f"{PREFIX}starts-job"
 SHOWN_QUEUE = f"{PREFIX}shown-queue"
 """A replay without Kueue gives this to a history's pods: the LocalQueue under which the results show their job."""
 
+CLIQUE_MINIMUM = f"{PREFIX}clique-minimum"
+"""On each pod that gangsched creates for Grove or Dynamo, and on no other: the ``minAvailable`` of its clique."""
+WANTED_QUEUE = f"{PREFIX}wanted-queue"
+"""On the root group of their gangs for KAI, or on a pod without one: the queue to use if a Queue has that name."""
+
 _READ_ON = {
     DURATION: ("Pod", "PodGroup", "CompositePodGroup"),
     TIME_LIMIT: ("Pod",),

@@ -16,7 +16,7 @@ _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTem
 _DECIDING = frozenset(
     {
         *("CompositePodGroup", "ElasticQuota", "HyperNode", "Kustomization", "PodGroup", "Queue"),
-        *("NamespaceQueue", "ResourceQuota", "Table", "Workload", *_DEVICES),
+        *("NamespaceQueue", "PodGang", "ResourceQuota", "Table", "Workload", *_DEVICES),
     }
 )
 """The skipped kinds that get a warning, because they would change decisions in a real cluster."""
@@ -25,6 +25,8 @@ _STILL_DECIDING = frozenset({"CompositePodGroup", "ElasticQuota", "HyperNode", "
 
 _CREATE_PODS = frozenset(
     {CRON_JOB, "JobFlow", "Workflow", "CronWorkflow", "PipelineRun", "TaskRun", "InferenceService", "FlinkDeployment"}
+    | {"DisaggregatedSet", "LLMInferenceService", "ModelServing", "RoleBasedGroup"}
+    | {"DynamoComponentDeployment", "DynamoGraphDeploymentRequest"}
 )
 """Kinds that are not read and create pods, even if their manifest has no pod template."""
 

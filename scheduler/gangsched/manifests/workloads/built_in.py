@@ -2,6 +2,7 @@
 
 from gangsched.manifests.workloads.daemon_set import DaemonSet
 from gangsched.manifests.workloads.deployment import Deployment
+from gangsched.manifests.workloads.grove.kinds import DynamoGraphDeployment, PodCliqueSet
 from gangsched.manifests.workloads.job import Job
 from gangsched.manifests.workloads.job_set import JobSet
 from gangsched.manifests.workloads.kubeflow import JAXJob, MPIJob, MXJob, PaddleJob, PyTorchJob, TFJob, XGBoostJob
@@ -17,9 +18,10 @@ from gangsched.manifests.workloads.volcano_job import VolcanoJob
 _OF_KUBERNETES = (ReplicationController, ReplicaSet, StatefulSet, DaemonSet, Deployment, Job)
 _OF_KUBEFLOW = (JAXJob, MXJob, PaddleJob, PyTorchJob, TFJob, XGBoostJob, MPIJob, TrainJob)
 _OF_RAY = (RayCluster, RayJob, RayService)
+_OF_OTHERS = (SparkApplication, PodCliqueSet, DynamoGraphDeployment)
 
 BUILT_IN = WorkloadKinds(
-    kind() for kind in (*_OF_KUBERNETES, VolcanoJob, JobSet, LeaderWorkerSet, *_OF_KUBEFLOW, *_OF_RAY, SparkApplication)
+    kind() for kind in (*_OF_KUBERNETES, VolcanoJob, JobSet, LeaderWorkerSet, *_OF_KUBEFLOW, *_OF_RAY, *_OF_OTHERS)
 )
 
 REPLICATED = tuple(each.kind for each in (Job, ReplicaSet, ReplicationController, StatefulSet))

@@ -11,6 +11,7 @@ from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.counts import PodCounts
 from gangsched.manifests.workloads.editing import Manifest, PodPatch, minimum_in, templates_in
 from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.objects import ClusterObject, Group, Pod, SelectorOwner
 from gangsched_framework.registry import KindPlugin
 
@@ -51,11 +52,17 @@ class WorkloadKind(KindPlugin):
     """The API resource name that ``gangsched dump`` lists. The default is the kind in lower case, with an s."""
     short_names: tuple[str, ...] = ()
     """The short names that kubectl also accepts for the kind."""
+    referenced_kinds: tuple[CustomKind, ...] = ()
+    """The kinds of the other objects that ``expand`` reads with ``Workload.find``. Dumps list them too."""
 
     skips_other_versions: bool = False
     """Whether a manifest in an unknown version is skipped with a warning. Otherwise it is an error."""
     is_users: bool = False
     """Set when a plugin is registered. No field table checks its manifests."""
+    since_0_9: bool = False
+    """Whether it has been built in only since 0.9.0. A plugin may then have its name, and a snapshot may lack it."""
+    takes_unknown_fields: bool = False
+    """Whether its API changes so often that an unknown field only causes a warning, even if it looks misspelt."""
 
     @property
     def resource(self) -> str:
@@ -96,6 +103,10 @@ class WorkloadKind(KindPlugin):
 
     read_annotations: tuple[str, ...] = ()
     """The annotations of its operator that gangsched reads, and that a dump must therefore keep."""
+    read_labels: tuple[str, ...] = ()
+    """The keys of another scheduler that gangsched honours on this kind, so that they cause no warning."""
+    completes_dump: bool = True
+    """Whether a dumped workload gets the pods that its controller has yet to create."""
     is_expanded: bool = True
     """False if its pods depend on the nodes, so that the host creates them."""
     recreates_finished_pods: bool = False

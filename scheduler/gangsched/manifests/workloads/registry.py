@@ -24,6 +24,8 @@ class WorkloadKinds:
         self.custom = {each.kind: each for each in custom}
         """The kinds that plugins declare in ``custom_kinds``, by name. They are no workloads."""
         self._by_group = {(each.group, each.kind): each for each in kinds}
+        self.referenced = {each.kind: each for kind in self for each in kind.referenced_kinds}
+        """The kinds whose objects an expansion reads, by name."""
         self._by_name = {each.name: each for each in self}
         self.expanded = {
             (f"{each.group}/{version}".removeprefix("/"), each.kind): each

@@ -9,6 +9,7 @@ from attrs import define, evolve, field, frozen
 
 from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.kueue.topology import asks, check_requests
+from gangsched.manifests.objects.custom import find_referenced
 from gangsched.manifests.objects.groups import read_pod_group
 from gangsched.manifests.objects.metadata import Metadata, Scope, read_metadata, read_sibling_metadata
 from gangsched.manifests.objects.pods import PodReader
@@ -21,8 +22,9 @@ from gangsched.manifests.reading.own_annotations import DURATION, warn_of_durati
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.keys import key_of, kind_name
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.errors import InputError, path_text
-from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
 from gangsched_framework.policies import TASK_NAME
 
 _POD = Scope("Pod", namespaced=True)
@@ -224,7 +226,16 @@ class Workload:
         self.jobs_with_later_pods += child.jobs_with_later_pods
         self.skips_indexes |= child.skips_indexes
         self.templates.update(((*path, *own), pods) for own, pods in child.templates.items())
-        return [evolve(obj, workload=self.identity) if isinstance(obj, Pod | PodGroup) else obj for obj in objects]
+        return [evolve(obj, workload=self.identity) if isinstance(obj, Pod | Group) else obj for obj in objects]
+
+    def find(self, kind: CustomKind, name: str) -> Raw | None:
+        """Return the manifest of another object of the input, or None. It may stand before or after the workload.
+
+        ``kind`` must be among the ``referenced_kinds``. A namespaced object is looked up in the workload's namespace.
+        """
+        if self.context.kinds.referenced.get(kind.kind) != kind:
+            raise ValueError(f"the kind {kind.kind} is missing from referenced_kinds")
+        return find_referenced(self.context, kind.kind, self.meta.namespace if kind.namespaced else "", name)
 
     def take_succeeded(self, prefix: str) -> int:
         """How many pods of this ``generateName`` have succeeded. The expansion then leaves their names out."""

@@ -18,6 +18,7 @@ from gangsched.traces.history.owners import OWNERS_MIN_MEMBER, controller_key
 from gangsched.traces.history.timeline import Recorded, recorded_of_job
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
+from gangsched_framework.profile import STAND_IN
 from gangsched_framework.volcano.tiers import VOLCANO
 
 _INHERITED = (QUEUE_NAME, "volcano.sh/preemptable")
@@ -34,7 +35,7 @@ def routing_of(source: EventSource, engine: Engine, policy: str | None) -> Routi
         return None
     if engine.config.volcano is not None and policy in (None, VOLCANO):
         return Routing(VOLCANO, (VOLCANO,))
-    served = (*Inspector(engine.core).profiles, *(() if policy else (VOLCANO,)))
+    served = (*Inspector(engine.core).profiles, STAND_IN, *(() if policy else (VOLCANO,)))
     return Routing(engine.config.profiles[0].scheduler_name, served)
 
 

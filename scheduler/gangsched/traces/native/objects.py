@@ -23,10 +23,9 @@ from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.store import READERS, is_of_kueue
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.reading.kinds import CLASS_KINDS, kind_names
+from gangsched.manifests.reading.kinds import class_kinds, kind_names
 from gangsched.manifests.reading.lists import is_list, list_items, warn_of_partial_page
 from gangsched.manifests.reading.skipped import skip
-from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.job.pods import API_VERSION as JOB_API
 from gangsched.manifests.workloads.keys import VOLCANO_JOB_GROUP
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -68,7 +67,7 @@ class NativeObjects:
 
     def _in_scope(self, identity: Identity) -> Identity:
         """Return the identity without its namespace if it is of a cluster-wide custom kind."""
-        custom = self._kinds.custom.get(identity.kind)
+        custom = self._kinds.custom.get(identity.kind) or self._kinds.referenced.get(identity.kind)
         return identity if custom is None or custom.namespaced else identity._replace(namespace="")
 
     def delete(self, time: int, line: int, identity: Identity, api_version: str = "") -> Iterator[TraceEvent]:
@@ -126,8 +125,8 @@ class NativeObjects:
         """The events of an added or updated manifest or list. ``within`` is its path below the verb."""
         verb: Verb = "update" if update else "add"
         for steps, content, objects in self._decode_all(time, line, body, update):
-            if objects is None or _is_class(content):
-                named = identity_in(content)
+            if objects is None or _is_class(self._kinds, content):
+                named = self._in_scope(identity_in(content))
                 self._passed_on.setdefault(named, {})[_group_of(content["apiVersion"])] = (
                     content if is_of_kueue(content) else _reference_to(named, content["apiVersion"])
                 )
@@ -241,7 +240,7 @@ class NativeObjects:
                 decoded.append((("items", index), item, self._decode(time, line, item, None)))
             except InputError as problem:
                 raise problem.under("items", index) from None
-        return decoded
+        return sorted(decoded, key=lambda each: each[1].get("kind") not in self._kinds.referenced)
 
     def _decode(self, time: int, line: int, manifest: Raw, current: ClusterObject | None) -> list[ClusterObject] | None:
         """Decode the manifest, unless the engine reads it. If it is invalid today, warn and read it as 0.1.0 did."""
@@ -290,10 +289,10 @@ def _is_workload(kinds: WorkloadKinds, manifest: Raw) -> bool:
     )
 
 
-def _is_class(manifest: Raw) -> bool:
+def _is_class(kinds: WorkloadKinds, manifest: Raw) -> bool:
     """Whether workloads may refer to the object, as they do to a PriorityClass."""
     kind = manifest.get("kind")
-    return kind in kind_names(BUILT_IN) and kind in CLASS_KINDS and not is_of_kueue(manifest)
+    return kind in kind_names(kinds) and kind in class_kinds(kinds) and not is_of_kueue(manifest)
 
 
 def _is_set_in_kueue(manifest: Raw) -> bool:

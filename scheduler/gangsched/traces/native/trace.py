@@ -13,7 +13,7 @@ from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.dumps.dropped import dropped_in, note_dropped
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.reading.fields import Raw
-from gangsched.manifests.reading.kinds import CLASS_KINDS
+from gangsched.manifests.reading.kinds import class_kinds
 from gangsched.manifests.reading.lists import flattened
 from gangsched.manifests.reading.own_annotations import ONLY_RULES
 from gangsched.manifests.reading.sources import STDIN
@@ -155,7 +155,7 @@ class NativeTrace:
                     "holds their time",
                     "t",
                 )
-            items = _items(verb, body)
+            items = _items(verb, body, self.decoder.context.kinds)
         except InputError as problem:
             self._complaints.add(line, problem)
             return []
@@ -195,7 +195,7 @@ class NativeTrace:
                         self._index_line(line, verb, body)
 
     def _index_line(self, line: int, verb: str, body: Any) -> None:
-        for _, item in _items(verb, body):
+        for _, item in _items(verb, body, self.decoder.context.kinds):
             if verb != "delete" and isinstance(item, Mapping) and self._decoder.context.kinds.expands(item):
                 self._index.note_workload(identity_in(item), line, item)
             elif verb != "add":
@@ -323,7 +323,7 @@ def _event(value: Mapping[str, Any], start: str) -> tuple[int, str, Any]:
     return event_time(value["t"], start), verbs[0], value[verbs[0]]
 
 
-def _items(verb: str, body: Any) -> list[tuple[Steps, Any]]:
+def _items(verb: str, body: Any, kinds: WorkloadKinds) -> list[tuple[Steps, Any]]:
     """Return each object or name under the verb, with its path.
 
     Classes are applied first, since the other objects of a list may refer to them, as in ``Engine.apply``.
@@ -332,7 +332,7 @@ def _items(verb: str, body: Any) -> list[tuple[Steps, Any]]:
     if isinstance(body, list):
         items = [((verb, index), item) for index, item in enumerate(body)]
         if verb != "delete":
-            items.sort(key=lambda each: text_at(each[1], "kind") not in CLASS_KINDS)
+            items.sort(key=lambda each: text_at(each[1], "kind") not in class_kinds(kinds))
     if verb != "delete":
         return items
     unpacked = (flattened(item, path) if isinstance(item, Mapping) else [(path, item)] for path, item in items)

@@ -120,6 +120,8 @@ def _not_modelled(case: Case) -> tuple[str, ...]:
     if goal.pending and (name := goal.pending[0].scheduler_name) in case.question.coschedulers:
         like = given.engine.config.profiles[0].scheduler_name
         rules = (f"the profile of {name}: that of {like} is assumed; give yours with -c", *rules)
+    if given.caveats.of_gates(case.pods):
+        rules = tuple(dict.fromkeys((*case.after_run.caveats.of_gates(case.pods), *rules)))
     if as_read.lacks_volumes:
         read = [as_read.pods[pod.key] for pod in case.pods if pod.key in as_read.pods]
         rules = tuple(dict.fromkeys((*rules, *as_read.caveats.of_volumes(read))))

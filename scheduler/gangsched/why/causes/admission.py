@@ -13,6 +13,7 @@ from gangsched.why.waiting import end_of_climb, waiting
 from gangsched.why.wording import capitalized, counted, listed
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import POD_GROUP, EntityKey
+from gangsched_framework.profile import STAND_IN
 from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -51,7 +52,8 @@ def _no_profile(cluster: Cluster, goal: Goal) -> Finding | None:
         summary = f"its scheduler, {pods[0].scheduler_name}, serves other pods of the cluster, and is not modelled."
     if was_refused(pods[0]):
         summary = f"its scheduler, {pods[0].scheduler_name}, has refused it, and is not modelled."
-    hint = f"The schedulers are {listed(served)}. A configuration (-c) can add a profile of that name."
+    offered = listed(name for name in served if name != STAND_IN)
+    hint = f"The schedulers are {offered}. A configuration (-c) can add a profile of that name."
     cause, sums = _under_any_scheduler(cluster, goal)
     exists = sign or was_refused(pods[0]) or pods[0].scheduler_name in cluster.real_schedulers
     if cause == "pod-too-large" and exists:

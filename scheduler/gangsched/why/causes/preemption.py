@@ -30,6 +30,8 @@ def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return "Preemption cannot help: the pod fits no empty node."
     if cluster.jobs.in_sessions(goal.pending[0]):
         return _in_session(cluster, cluster.session.get(cluster.entity_of(goal)) or Diagnosis(), goal.pending[0])
+    if goal.pending[0].scheduler_name not in cluster.view.profiles:  # a controller holds it, so it has another cause
+        return ""
     has_reclaim = cluster.view.profiles[goal.pending[0].scheduler_name].reclaim is not None
     is_lent = finding.cause == "queue" and finding.left and not has_reclaim
     return f"Preemption does not help: {_in_cycle(cluster, goal, finding)}.{_WHO_RECLAIMS if is_lent else ''}"

@@ -38,6 +38,7 @@ from gangsched_framework.objects import (
     PriorityClass,
 )
 from gangsched_framework.pod_spec import Toleration
+from gangsched_framework.profile import STAND_IN
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resource_quota import quota_usage
 from gangsched_framework.task_minimums import task_of
@@ -210,7 +211,7 @@ def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
         VOLCANO_API: [VOLCANO],
         COSCHEDULING_API: [name for name, each in profiles.items() if COSCHEDULING in each.profile.not_modelled],
     }
-    for name in readers.get(group.api_group if group else "", list(profiles)):
+    for name in readers.get(group.api_group if group else "", [name for name in profiles if name != STAND_IN]):
         change = _recreated(prover, finding.left, {"schedulerName": name}, scheduler_name=name)
         yield prover.proved(Remedy("set-scheduler", f"set schedulerName to {name}", change))
 

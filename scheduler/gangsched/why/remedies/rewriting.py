@@ -28,7 +28,7 @@ from gangsched.why.remedies.edits import (
 from gangsched.why.remedies.submitting import edited_key, restarts_job
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, PriorityClass
+from gangsched_framework.objects import ClusterObject, Group, Pod, PodSpec, PriorityClass
 
 _IDENTITY = ("name", "uid", "labels", "owner", "group_name", "status")
 _READ_ONCE = {"priority", "scheduler_name", "preemption_policy"}
@@ -37,7 +37,7 @@ _READ_ONCE = {"priority", "scheduler_name", "preemption_policy"}
 
 def as_written(given: Cluster, change: Change) -> Change | None:
     """The change as edits of workloads; None if a workload has no field for it, or would become invalid."""
-    keys = dict.fromkeys(edited_key(obj) for obj in change.put if isinstance(obj, Pod | PodGroup))
+    keys = dict.fromkeys(edited_key(obj) for obj in change.put if isinstance(obj, Pod | Group))
     for key in keys:
         if (manifest := given.manifest(key)) is not None:
             try:
@@ -98,7 +98,7 @@ def workload_edit(manifest: Manifest, edited: Manifest) -> WorkloadEdit:
 
 
 def _belongs_to(key: str, obj: ClusterObject) -> bool:
-    return isinstance(obj, Pod | PodGroup) and edited_key(obj) == key
+    return isinstance(obj, Pod | Group) and edited_key(obj) == key
 
 
 def _with_patches(
@@ -108,7 +108,7 @@ def _with_patches(
     edited: Manifest = json.loads(json.dumps(manifest))
     kind = given.kinds.of_manifest(manifest)
     for obj, patch in patches:
-        if isinstance(obj, PodGroup):
+        if isinstance(obj, Group):
             kind.edit_group(edited, patch["spec"], obj)
     of_pods = [(obj, patch) for obj, patch in patches if isinstance(obj, Pod)]
     if of_pods:  # a remedy makes the same edit in all pods
@@ -130,16 +130,16 @@ def _expanded(given: Cluster, change: Change, manifest: Manifest) -> list[Cluste
     return expand_apart(given.engine.decoder.context, manifest, strict=not is_from_server(manifest), classes=classes)
 
 
-def _replaceable(given: Cluster, key: str) -> list[Pod | PodGroup]:
+def _replaceable(given: Cluster, key: str) -> list[Pod | Group]:
     """The workload's groups and pending pods."""
-    groups = [group for group in given.view.forest.groups() if isinstance(group, PodGroup)]
-    objects: list[Pod | PodGroup] = [*groups, *given.jobs.pending(given.pods.values())]
+    groups = given.view.forest.groups()
+    objects: list[Pod | Group] = [*groups, *given.jobs.pending(given.pods.values())]
     return [obj for obj in objects if _belongs_to(key, obj)]
 
 
 def _changed(
-    given: Cluster, actual: Sequence[Pod | PodGroup], before: Sequence[ClusterObject], after: Sequence[ClusterObject]
-) -> Iterator[Pod | PodGroup]:
+    given: Cluster, actual: Sequence[Pod | Group], before: Sequence[ClusterObject], after: Sequence[ClusterObject]
+) -> Iterator[Pod | Group]:
     """Apply the difference between ``before`` and ``after`` to the ``actual`` objects, and yield the changed ones.
 
     Each object is matched to an expanded object by name, or else by role, or else by kind.

@@ -22,6 +22,9 @@ def workload(api, kind, pods, cpu=1):
     """A workload named x with that many pods."""
     served, batch = template(cpu), template(cpu, restartPolicy="Never")
     workers = {"groupName": "w", "replicas": pods - 1, "template": served}
+    clique = {"name": "w", "spec": {"replicas": 1, "podSpec": served["spec"]}}
+    service = {"replicas": pods, "extraPodSpec": {"mainContainer": served["spec"]["containers"][0]}}
+    component = {"name": "w", "replicas": pods, "podTemplate": served}
     ray = {"headGroupSpec": {"template": served}, "workerGroupSpecs": [workers]}
     spec = {
         "ReplicationController": {"replicas": pods, "selector": {"app": "x"}, "template": served},
@@ -33,6 +36,8 @@ def workload(api, kind, pods, cpu=1):
         "RayJob": {"rayClusterSpec": ray, "submissionMode": "HTTPMode"},
         "RayService": {"rayClusterConfig": ray},
         "SparkApplication": {"driver": {"cores": cpu}, "executor": {"instances": pods - 1}},
+        "PodCliqueSet": {"replicas": pods, "template": {"cliques": [clique]}},
+        "DynamoGraphDeployment": {"services": {"w": service}} if "alpha" in api else {"components": [component]},
         **{name: {field: {"Worker": {"replicas": pods, "template": batch}}} for name, (field, _) in JOBS.items()},
     }.get(kind, {"replicas": pods, "selector": {"matchLabels": {"app": "x"}}, "template": served})
     if "volcano" in api:

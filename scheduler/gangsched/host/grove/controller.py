@@ -1,0 +1,131 @@
+"""Holds the pods of a scaled gang until its base gang has started, and gives KAI's pods to the stand-in."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
+
+from attrs import evolve
+
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.admission import Admission
+from gangsched.host.controller import Gate, Obstacle
+from gangsched.host.default import Host
+from gangsched.host.grove.base_gangs import BaseGangs
+from gangsched.host.grove.largest_pod import refusals_of_kai
+from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE
+from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG
+from gangsched.manifests.workloads.keys import workload_key
+from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, PodGroup, Queue
+from gangsched_framework.profile import KAI, STAND_IN
+from gangsched_framework.saved_state import State
+
+_Member = TypeVar("_Member", bound=Pod | Group)
+
+
+class Grove(Gate):
+    """Starts with the first pod or group that needs it. ``put`` updates an object, and ``warn`` tells the user."""
+
+    name = "grove"
+
+    def __init__(
+        self, host: Host, admission: Admission, put: Callable[[ClusterObject], None], warn: Callable[[str], None]
+    ) -> None:
+        self._host, self._core, self._admission, self._put, self._warn = host, host.core, admission, put, warn
+        self._bases = BaseGangs(lambda gang: admission.wake(f"{GANG}={gang}"))
+        self._has_new_queue = False
+        self._refusals: dict[str, str] = {}
+        """For each workload that has started here: why the real KAI would refuse one of its trees."""
+
+    # --- the stand-in -------------------------------------------------------------------------------------------------
+
+    def routed(self, obj: _Member) -> _Member:
+        """Return the pod or group with the queue of its KAI label, and with the stand-in as its scheduler."""
+        if queue := self._queue_for(obj):
+            obj = evolve(obj, annotations={**obj.annotations, QUEUE_NAME: queue})
+        if isinstance(obj, Pod) and obj.scheduler_name == KAI and CLIQUE_MINIMUM in obj.annotations:
+            return obj if KAI in self._core.frameworks else evolve(obj, scheduler_name=STAND_IN)
+        return obj
+
+    def _queue_for(self, obj: Pod | Group) -> str:
+        wanted = obj.annotations.get(WANTED_QUEUE, "")
+        return wanted if wanted in self._core.world.queues and QUEUE_NAME not in obj.annotations else ""
+
+    def applied(self, obj: ClusterObject) -> None:
+        self._has_new_queue |= isinstance(obj, Queue)
+        if isinstance(obj, PodGroup):
+            self._bases.follow_group(obj)
+
+    def reconcile(self) -> None:
+        if self._has_new_queue:  # it may come after the sets that name it
+            self._has_new_queue = False
+            for obj in list(filter(self._queue_for, (*self._core.world.forest.groups(), *self._pods()))):
+                self._put(obj)
+
+    def _caveat(self) -> str:
+        return (
+            f"KAI is not modelled: a copy of the profile {next(iter(self._core.frameworks))} stands in, without KAI's "
+            "queues, quotas or scores; which spare pods start is only an estimate"
+        )
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        frameworks = self._core.frameworks
+        if STAND_IN in frameworks and KAI not in frameworks and (root := self._core.world.forest.group(report.entity)):
+            for text in refusals_of_kai(self._core, root, report):
+                self._refusals.setdefault(workload_key(root), text)
+
+    def workload_deleted(self, key: str) -> None:
+        if text := self._refusals.pop(key, ""):  # a replay still has to report it
+            self._warn(text)
+
+    def caveats_of(self, pods: Sequence[Pod]) -> list[str]:
+        keys = dict.fromkeys(map(workload_key, pods)) if self._refusals else ()
+        refusals = [self._refusals[key] for key in keys if key in self._refusals]
+        stands_in = KAI not in self._core.frameworks and any(pod.scheduler_name == STAND_IN for pod in pods)
+        return [*refusals, self._caveat()] if stands_in else refusals
+
+    def surprises(self) -> Iterable[str]:
+        return self._refusals.values()
+
+    # --- the gate -----------------------------------------------------------------------------------------------------
+
+    def submitted(self, pod: Pod) -> Pod:
+        if pod.scheduler_name == STAND_IN and STAND_IN not in self._core.frameworks:
+            self._core.start_stand_in()
+            self._warn(self._caveat())
+        self._bases.remove(pod.key)
+        if CLIQUE_MINIMUM in pod.annotations and BASE_GANG not in pod.labels and not pod.terminal:
+            group = self._core.world.forest.group(pod.group_key) if pod.group_key else None
+            is_of_clique = isinstance(group, PodGroup) and group.name == pod.labels.get(CLIQUE)
+            self._bases.add(pod, group.required if group and is_of_clique else None)
+        return pod
+
+    def pod_bound(self, key: str) -> None:
+        self._bases.bind(key)
+
+    def pod_gone(self, key: str) -> None:
+        self._bases.remove(key)
+
+    def manages(self, pod: Pod) -> bool:
+        return BASE_GANG in pod.labels and CLIQUE_MINIMUM in pod.annotations
+
+    def obstacle(self, pod: Pod) -> Obstacle | None:
+        if not self.manages(pod) or not self._host.controllers.enabled:
+            return None
+        base = pod.labels[BASE_GANG]
+        if self._bases.has_started(gang := f"{pod.namespace}/{base}"):
+            return None
+        return Obstacle("controller", f"Grove holds it until its base gang {base} starts", waits_for=f"{GANG}={gang}")
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def _pods(self) -> list[Pod]:
+        return [*self._core.world.pods.values(), *self._admission.held.values()]
+
+    def export_own_state(self) -> State:
+        return {"refusals": self._refusals.copy(), "has_new_queue": self._has_new_queue}
+
+    def restore_own_state(self, state: State) -> None:
+        self._refusals, self._has_new_queue = dict(state["refusals"]), state["has_new_queue"]
+        for pod in self._pods():
+            self.submitted(pod)

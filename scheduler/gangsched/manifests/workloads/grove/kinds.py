@@ -1,0 +1,87 @@
+"""The two kinds, and what they share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import dig, items_at
+from gangsched.manifests.workloads.counts import values_of
+from gangsched.manifests.workloads.editing import Manifest
+from gangsched.manifests.workloads.grove import API, CLIQUE, KAI_QUEUE, OF_GRAPH, SET, VOLCANO_QUEUE
+from gangsched.manifests.workloads.grove.binding import BINDING
+from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.objects import ClusterObject, Group
+
+if TYPE_CHECKING:
+    from gangsched.manifests.workloads.grove.model import CliqueSet
+
+_IMMUTABLE = {"minAvailable", "schedulerName", "topologyConstraint", "clusterTopologyName", "packDomain"}
+
+
+class _OnGrove(WorkloadKind):
+    is_service = True
+    role_label = CLIQUE
+    new_template = "rolls out"
+    referenced_kinds = (BINDING,)
+    read_labels = (KAI_QUEUE,)
+    skips_other_versions = True
+    since_0_9 = True
+    completes_dump = False
+
+    def clique_set(self, manifest: Raw) -> CliqueSet:
+        """Return the set that a checked manifest stands for. Raises InputError."""
+        raise NotImplementedError
+
+    def is_edited_in_place(self, fields: set[str]) -> bool:
+        return fields.isdisjoint(_IMMUTABLE)
+
+    def edit_group(self, manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+        from gangsched.manifests.workloads.grove.editing import edit_group
+
+        edit_group(self.clique_set(manifest), manifest, patch, group.name)
+
+
+class PodCliqueSet(_OnGrove):
+    api, kind = API, SET
+    short_names = ("pcs",)
+    read_annotations = (VOLCANO_QUEUE, KAI_QUEUE)
+
+    def clique_set(self, manifest: Raw) -> CliqueSet:
+        from gangsched.manifests.workloads.grove.clique_set import read_clique_set
+
+        return read_clique_set(manifest)
+
+    def expand(self, workload: Workload) -> list[ClusterObject]:
+        from gangsched.manifests.workloads.grove.clique_set import expand_clique_set
+
+        return expand_clique_set(workload)
+
+    def pod_specs(self, manifest: Manifest) -> Iterator[tuple[Manifest, str]]:
+        return ((clique["spec"], "podSpec") for clique in manifest["spec"]["template"]["cliques"])
+
+
+class DynamoGraphDeployment(_OnGrove):
+    api, kind = "nvidia.com/v1beta1", "DynamoGraphDeployment"
+    other_versions = ("v1alpha1",)
+    short_names = ("dgd",)
+    read_annotations = OF_GRAPH
+    takes_unknown_fields = True
+
+    def clique_set(self, manifest: Raw) -> CliqueSet:
+        from gangsched.manifests.workloads.grove.dynamo import read_graph
+
+        return read_graph(manifest)
+
+    def expand(self, workload: Workload) -> list[ClusterObject]:
+        from gangsched.manifests.workloads.grove.dynamo import expand_graph
+
+        return expand_graph(workload)
+
+    def pod_specs(self, manifest: Manifest) -> Iterator[tuple[Manifest, str]]:
+        templates = (dig(each, "podTemplate") for each in items_at(manifest, "spec", "components"))
+        holders: list[tuple[Any, str]] = [(each, "spec") for each in templates]
+        holders += ((each, "extraPodSpec") for each in values_of(dig(manifest, "spec", "services")))
+        return ((holder, field) for holder, field in holders if dig(holder, field) is not None)
