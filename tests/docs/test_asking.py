@@ -29,7 +29,7 @@ def among_the_examples(tmp_path, monkeypatch):
         ("guides/cluster.md#explain-a-stuck-job", [0, 0]),
         ("guides/cluster.md#find-out-what-happened-to-a-job", [0, 0]),
         ("guides/cluster.md#try-a-change", [0, 0, 0, 1]),
-        ("reference/inputs.md", [1, 0]),
+        ("reference/inputs.md", [1]),
     ],
 )
 def test_the_transcripts(page, exit_codes):
