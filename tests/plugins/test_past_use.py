@@ -146,11 +146,38 @@ def test_with_entitlements_a_late_tree_reclaims_its_share(weights, expected, ret
     assert (gpus_by_queue(engine), len(engine.evicted)) == (expected, expected["b"])
 
 
+@pytest.mark.parametrize("before, after", [("24h", "25h"), ("24h", None), (None, "24h")])
+def test_a_checkpoint_keeps_the_use_under_another_half_life(before, after, tmp_path):
+    def sort_with(half_life):
+        class Sums(LeastGpuTime):
+            def __init__(self, args, handle):
+                self.accounts, self.past = handle.accounts, handle.past_use(half_life)
+
+        return Sums
+
+    engine = cluster(sort_with(before))
+    engine.apply(pod("early", "a", 16))
+    engine.run_until(timedelta(hours=1))
+    engine.finish("early")
+    engine.save(tmp_path / "saved")
+    loaded = Engine.load(tmp_path / "saved", plugins=[sort_with(after)])
+    assert sort_of(loaded).past.seconds("a", GPU) == pytest.approx(16 * HOUR, rel=0.03)
+
+
+def test_fairshare_takes_over_the_usage_that_its_plugin_has_saved_in_an_older_checkpoint():
+    engine = cluster(policy="fairshare")
+    engine.core.frameworks["default-scheduler"].plugins["DecayedUsage"].restore_state({"usage": {"a": (0, (9.0,), ())}})
+    engine = engine.fork()
+    engine.apply(pod("a", "a", 16), pod("b", "b", 16))
+    assert list(gpus_by_queue(engine)) == ["b"]
+
+
 MISTAKES = {
     "an exception": lambda tenant: 1 / 0,
     "nothing": lambda tenant: None,
     "no list": lambda tenant: Entitlement(tenant.queue, tenant.allocated, tenant.request),
     "amounts by name": lambda tenant: [Entitlement(tenant.queue, {GPU: 1}, {GPU: 8})],
+    "a queue's name": lambda tenant: [Entitlement(tenant.name, tenant.allocated, tenant.request)],
     "only GPUs": lambda tenant: [Entitlement(tenant.queue, [tenant.holds(GPU)], [8])],
 }
 
@@ -163,13 +190,15 @@ def test_a_mistake_in_entitlements_names_the_plugin(mistake):
         engine.run()
 
 
-@pytest.mark.parametrize("half_life", ["0s", "a day", 24, timedelta(0), timedelta(hours=-1)])
+@pytest.mark.parametrize("half_life", ["0s", "7d", 24, timedelta(0), timedelta(hours=-1)])
 def test_a_bad_half_life_is_refused(half_life):
     class Bad(LeastGpuTime):
         def __init__(self, args, handle):
             handle.past_use(half_life)
 
-    with pytest.raises(GangschedError, match=r'found the half-life .* such as "24h" or a timedelta'):
+    with pytest.raises(
+        GangschedError, match=r'found the half-life .* such as "24h" or a timedelta; .* as .168h'
+    ):
         cluster(Bad)
 
 

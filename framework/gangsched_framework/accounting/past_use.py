@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from itertools import zip_longest
 from math import exp, expm1, log
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from gangsched_framework.accounting.account import JobAccount, TenantAccount, stored_per_unit
 from gangsched_framework.accounting.vectors import Vector
-from gangsched_framework.durations import SECOND, parse_duration
+from gangsched_framework.durations import FOREVER, SECOND, parse_duration
 from gangsched_framework.errors import ConfigurationError, GangschedError, is_timedelta, whole
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ class PastUse:
     """
 
     def __init__(self, accounts: Accounts, clock: Clock, half_life: int | None) -> None:
-        self._accounts, self._clock = accounts, clock
+        self._accounts, self._clock, self._half_life = accounts, clock, half_life
         self._decay = None if half_life is None else -log(2) / half_life
         self.records: Records = {}
         accounts.on_allocated.append(self._allocated)
@@ -56,6 +57,23 @@ class PastUse:
         kept, added = exp(self._decay * elapsed), -expm1(self._decay * elapsed)
         return tuple([old * kept + amount * added for old, amount in zip_longest(sums, held, fillvalue=0)])
 
+    def take_over(self, saved: Mapping[int | None, Records], resources: Sequence[str]) -> None:
+        """Go on from the saved records of the nearest half-life. ``resources`` gives the order of their amounts."""
+        half_life = min(saved, key=lambda each: abs((each or FOREVER) - (self._half_life or FOREVER)))
+        scale: float = 1
+        if half_life is None and self._decay is not None:  # from a sum to a mean
+            scale = -self._decay
+        elif half_life is not None and self._decay is None:
+            scale = half_life / log(2)
+
+        def reordered(amounts: Sequence[Any]) -> Vector:
+            return self._accounts.as_vector(dict(zip(resources, amounts, strict=False)))
+
+        self.records = {
+            name: (since, reordered([each * scale for each in sums]), reordered(held))
+            for name, (since, sums, held) in saved[half_life].items()
+        }
+
     def _allocated(self, job: JobAccount, grew: bool) -> None:
         name = job.tenant.name
         tenant = self._accounts.tenants.get(name)  # this read brings the totals up to date
@@ -79,6 +97,7 @@ def half_life_in_nanoseconds(given: str | timedelta | None) -> int | None:
             nanoseconds = parse_duration(given)
     if not nanoseconds:
         raise ConfigurationError(
-            f'past_use: found the half-life {given!r}, but expected a time above 0, such as "24h" or a timedelta'
+            f'past_use: found the half-life {given!r}, but expected a time above 0, such as "24h" or a timedelta; '
+            'the largest unit is the hour, so write 7 days as "168h"'
         )
     return nanoseconds

@@ -27,7 +27,7 @@ from gangsched_framework.columns import Columns, DomainFilter, DomainScore, Filt
 from gangsched_framework.errors import ConfigurationError, InvariantError, PluginError, on_one_line
 from gangsched_framework.events import ClusterEvent, ClusterEventWithHint, Hint
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, PreHint
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Pod, Queue
 from gangsched_framework.placement import Placement
 from gangsched_framework.plain import plain_scalar
 from gangsched_framework.reclaim import Entitlement
@@ -143,7 +143,8 @@ def _are_entitlements(found: object) -> bool:
         return isinstance(amounts, Sequence | np.ndarray) and len(amounts) != 1
 
     return isinstance(found, list | tuple) and all(
-        isinstance(each, Entitlement) and is_vector(each.held) and is_vector(each.amounts) for each in found
+        isinstance(each, Entitlement) and _is(Queue, each.queue) and is_vector(each.held) and is_vector(each.amounts)
+        for each in found
     )
 
 
@@ -247,7 +248,9 @@ CONTRACT: Mapping[str, Method] = {
 _OF_QUEUE_SORT: Mapping[str, Method] = {
     **CONTRACT,
     "entitlements": Method(
-        1, "a list of Entitlement, with held and amounts in the order of handle.accounts.names", _are_entitlements
+        1,
+        "a list of Entitlement, each with a Queue object, and held and amounts in the order of handle.accounts.names",
+        _are_entitlements,
     ),
 }
 """The methods of a plugin that has ``tenant_key``. Any other plugin may have a helper of the added name."""

@@ -6,9 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from gangsched_framework.accounting.account import TenantAccount
-from gangsched_framework.accounting.past_use import PastUse, without_noise
+from gangsched_framework.accounting.past_use import without_noise
 from gangsched_framework.accounting.vectors import Vector
-from gangsched_framework.durations import parse_duration
 from gangsched_framework.fair_order import Key
 from gangsched_framework.handle import Handle
 from gangsched_framework.saved_state import State
@@ -28,15 +27,15 @@ class DecayedUsage:
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._clock = handle.clock
         self._accounts = handle.accounts
-        # The plugin saves this sum itself, so that it outlasts a change of halfLife.
-        self._past = PastUse(handle.accounts, handle.clock, parse_duration(args.get("halfLife", DEFAULT_HALF_LIFE)))
+        self._past = handle.past_use(args.get("halfLife", DEFAULT_HALF_LIFE))
         self._settled_for: tuple[int, Vector] | None = None
 
     def export_state(self) -> State:
-        return {"usage": self._past.records}
+        return {}  # the accounts save the past use
 
     def restore_state(self, state: State) -> None:
-        self._past.records = state["usage"]
+        if "usage" in state:  # from a checkpoint of 0.8.0 or earlier
+            self._past.records = state["usage"]
 
     def tenant_key(self, tenant: TenantAccount) -> Key:
         amounts = zip(self._past.sums(tenant.name), self._accounts.total, strict=False)

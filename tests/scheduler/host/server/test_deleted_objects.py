@@ -24,7 +24,7 @@ BOUNDED = {
     *("Capabilities.for_spec", "SumsCache._sums", "FactsOfTable._known"),
 }
 """Caches by the shape of a pod, each with a limit of its own."""
-RESULTS = {"Host.evicted", "DecayedUsage._records"}
+RESULTS = {"Host.evicted", "PastUse.records"}
 """``Engine.evicted`` promises every victim, and the policy ``fairshare`` ranks a queue's name by its past usage."""
 
 
