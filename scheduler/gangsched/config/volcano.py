@@ -51,11 +51,10 @@ _TYPES = {
 
 
 def is_volcano(content: object) -> bool:
-    """A volcano-scheduler.conf has no ``kind``, so its fields give it away. A chart's values have ``metrics`` too."""
+    """A volcano-scheduler.conf has no ``kind``, so its fields give it away. A chart's values have some of them too."""
     if not isinstance(content, dict) or "kind" in content:
         return False
-    own = content.keys() & set(_FIELDS)
-    return bool(own) and (own != {"metrics"} or len(content) == 1)
+    return "actions" in content or "tiers" in content or (bool(content) and content.keys() <= set(_FIELDS))
 
 
 class VolcanoReader:

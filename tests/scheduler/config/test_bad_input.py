@@ -31,6 +31,10 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     "an empty file": ("", ": Object 'Kind' is missing in ''; the file holds no scheduler configuration; pass a Kube"),
     "only a comment": ("# nothing\n", ": Object 'Kind' is missing in ''; the file holds no scheduler configuration"),
     "a chart's values": ("image: a\nleaderElection: {}\nmetrics: {}", ":1: the file holds no scheduler configuration;"),
+    "a field of Volcano's": (
+        "image: a\nconfigurations: [b]",
+        ":1: the file holds no scheduler configuration;",
+    ),
     "a configuration as text in a chart's values": (
         "custom:\n  override: |\n    actions: allocate\n    tiers: []",
         ":1: the file holds no scheduler configuration at its top level; save the text of custom.override as a file",
