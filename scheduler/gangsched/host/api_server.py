@@ -50,7 +50,7 @@ from gangsched.manifests.objects.pools import check_pool
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.workloads.idle_fields import idle_at_creation, idle_at_deletion
-from gangsched.manifests.workloads.keys import key_of_manifest, workload_key
+from gangsched.manifests.workloads.keys import key_of, key_of_manifest, workload_key
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import (
     ClusterObject,
@@ -120,6 +120,10 @@ class ApiServer:
         """True inside ``admitting_later``."""
         self.requests = 0
         """Grows with each request, so that a caller can tell whether there was one."""
+        self.stopped_at: int | None = None
+        """The time of ``stop_clock``, while that is in effect. A fork inherits it."""
+        self.user_timers: dict[str, int] = {}
+        """When the timer of each user's controller is due, by the controller's name."""
 
     # --- options, observers and controllers ---------------------------------------------------------------------------
 
@@ -139,16 +143,14 @@ class ApiServer:
         """End work by its duration from now on. ``start_of`` says when each bound one of ``pods`` has started."""
         self.lifecycle.start_clock(pods, start_of)
         self.deadlines.resume()
+        self.stopped_at = None
 
     def stop_clock(self) -> None:
-        """Until ``start_clock``, no work ends by itself, and no deadline or timer of a user's controller passes."""
+        """Until ``start_clock``, no work ends by itself, no deadline passes, and time stands for users' controllers."""
         self.lifecycle.clock.switch_off()
         self.deadlines.pause()
-
-    @property
-    def is_clock_stopped(self) -> bool:
-        """Whether ``stop_clock`` is in effect. A fork inherits that."""
-        return self.deadlines.is_paused
+        if self.stopped_at is None:
+            self.stopped_at = self._core.now
 
     def watch(self, observer: Observer) -> None:
         self.lifecycle.observers.append(observer)
@@ -206,12 +208,14 @@ class ApiServer:
         """The state of each controller that has any, by its name, and that of the outages."""
         states = {controller.name: controller.export_state() for controller in self.lifecycle.controllers}
         states["outages"] = self.outages.export_state()
+        states["stopped"] = None if self.stopped_at is None else {"at": self.stopped_at}
         states[self.expiring_refusals.name] = self.expiring_refusals.export_state()  # even if it is not running
         return {name: state for name, state in states.items() if state is not None}
 
     def restore_controllers(self, states: State) -> None:
         self._note_dump()
         self.outages.restore_state(states.get("outages"))
+        self.stopped_at = states.get("stopped", {}).get("at")
         if "kueue" in states:
             self._add_kueue()
         if "pools" in states:
@@ -604,12 +608,17 @@ class ApiServer:
             _, found = self.targets.pod_or_job("finish", target)
         except AlreadyRemoved:
             return
+        facts = Facts(self._decoder.context.facts)
         for obj in self.targets.with_dependents(found):
             if isinstance(obj, Pod):
+                if obj.group_key is not None and self._core.world.forest.group(obj.group_key) is not None:
+                    count = facts.succeeded_members(obj.namespace, obj.group_name)
+                    facts.note_succeeded(f"{obj.namespace}/{obj.group_name}", count + 1)
                 self._put(obj.with_status(evolve(obj.status, phase="Succeeded")), replace=True)
                 self._settle()
             elif isinstance(obj, Group):
                 self.lifecycle.delete(obj)
+                facts.forget_deleted(key_of(type(obj).__name__, obj.namespace, obj.name))
         if isinstance(found, Expansion):
             self.job_ends.finish(found.key)
         self._end_request()

@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 
 from gangsched.documents.columns import counted, fitted_columns
 from gangsched.host.jobs.owners import belongs_to_node
+from gangsched.host.losses.eviction_effects import Sentence
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
@@ -105,7 +106,7 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
     had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
     autoscalers = Autoscalers(Cluster(unchanged.fork())) if has_autoscaler(Cluster(unchanged).facts) else None
     for engine in (unchanged, changed):
-        engine.api_server.deadlines.pause()  # the question is about now, although a run may wait for a node to boot
+        engine.api_server.stop_clock()  # the question is about now, although a run may wait for a node to boot
         engine.run()
     after_run = Cluster(changed)
     answers = _answers(after_run, had_pods, autoscalers)
@@ -175,14 +176,14 @@ def _aftermath(unchanged: Simulator, after_run: Cluster, job: Job, *, is_victim:
     return failure, restart if has_stopped and not failure else ""
 
 
-def _sentence(engine: Simulator, job: Job, sentences: Mapping[str, str], *, unless: Container[str]) -> str:
+def _sentence(engine: Simulator, job: Job, sentences: Mapping[str, Sentence], *, unless: Container[str]) -> str:
     """The sentence on the job's workload, without its key, or ''. The workloads in ``unless`` give ''."""
     keys = (
         key
         for key in engine.api_server.eviction_effects.keys_of(job.pods[:1])
         if key in sentences and key not in unless
     )
-    return next((sentences[key].removeprefix(f"{key}: ") for key in keys), "")
+    return next((sentences[key].text().removeprefix(f"{key}: ") for key in keys), "")
 
 
 def disagreements(unchanged: Simulator) -> list[str]:

@@ -13,13 +13,13 @@ from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
 from gangsched.host.time.playback import Playback
-from gangsched.host.user_controllers.adapter import MOST_TIMERS, UserController
+from gangsched.host.user_controllers.adapter import MOST_TIMERS
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.dumps.present import shift_of_dump
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.keys import keys_of, workload_key
-from gangsched.why.model import Forecast, Simulator
+from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import listed
@@ -53,7 +53,7 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     ends = _Ends(given)
     running = [pod for pod in after_run.view.pods.values() if pod.node_name]
     has_end = any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running)
-    has_timer = any(each.has_timer for each in _user_controllers(after_run.engine))
+    has_timer = bool(after_run.engine.api_server.user_timers)
     deadlines = after_run.engine.api_server.deadlines
     if not (has_end or has_timer or any(map(deadlines.covers, _other_pods(after_run, goal)))):
         return evolve(place, reason="no running job has a known end")
@@ -62,9 +62,9 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     if run.missed_deadline:
         return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
     if start is None and run.cycles > MAX_CYCLES:
-        return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles")
+        return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles", gave_up=True)
     if start is None and run.timers > MAX_TIMERS:
-        return evolve(place, reason=f"it does not start within {MAX_TIMERS:,} timers of a controller")
+        return evolve(place, reason=f"it does not start within {MAX_TIMERS:,} timers of a controller", gave_up=True)
     if start is None:
         return evolve(place, reason="it still waits after all jobs with a known end have ended")
     seconds, rest = divmod(start - given.engine.now, SECOND)
@@ -85,10 +85,6 @@ def forecast_doubts(given: Cluster, after_run: Cluster, goal: Goal) -> Iterator[
 def _other_pods(cluster: Cluster, goal: Goal) -> Iterator[Pod]:
     asked = {pod.key for pod in goal.pending}
     return (pod for pod in cluster.pods.values() if pod.key not in asked)
-
-
-def _user_controllers(engine: Simulator) -> list[UserController]:
-    return [each for each in engine.api_server.lifecycle.controllers if isinstance(each, UserController)]
 
 
 def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
@@ -200,10 +196,10 @@ class _Run(Observer):
 
     def play(self) -> int | None:
         """The time at which the job starts."""
-        playback, controllers = Playback(self._engine), _user_controllers(self._engine)
+        playback = Playback(self._engine)
         time: int | None = self._engine.now
         while time is not None and self.cycles <= MAX_CYCLES and self.timers <= MAX_TIMERS and not self.missed_deadline:
-            self._is_at_timer = any(each.next_due() == time for each in controllers)
+            self._is_at_timer = time in self._api.user_timers.values()
             self.timers += self._is_at_timer
             playback.pass_time(time)
             self._engine.run_until(time, None, jump=True)

@@ -270,14 +270,15 @@ class Forecast:
     position: int | None = None
     waiting: int = 0
     _unfinished: tuple[str, ...] = field(default=(), alias="unfinished", repr=False, eq=False)
+    _gave_up: bool = field(default=False, alias="gave_up", repr=False, eq=False)
 
     def text(self) -> str:
-        """Return the forecast as one line, or '' if there is neither a start time nor another job in the queue."""
+        """Return the forecast as one line, or '' if it has no start time, other job or reached limit to tell of."""
         queue = f"queue {self.queue}" if self.queue else "the queue"
         has_rivals = self.position and self.waiting > 1
         place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if has_rivals else ""
         if self.starts_in_seconds is None:
-            return place.rstrip()
+            return f"{place}The forecast has stopped: {self.reason}." if self._gave_up else place.rstrip()
         ended = [f"some pods of {job}" if job in self._unfinished else job for job in self.after]
         after = f", after the end of {listed(ended)}" if ended else ""
         return f"{place}If no new job arrives, it starts in {duration(round(self.starts_in_seconds * SECOND))}{after}."

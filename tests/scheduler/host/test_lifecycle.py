@@ -113,7 +113,7 @@ def test_why_says_that_an_eviction_has_ended_a_job():
     engine = then(ran(node("a"), node("b"), HIGH, job("train", scheduling=None, backoffLimit=0)), URGENT)
     answer = engine.why("job/train")
     assert (answer.job, answer.state) == ("job/default/train", "finished")
-    assert answer.summary == "The eviction of train-00000 ends it (backoffLimit), so no pod of it returns."
+    assert answer.summary == "The eviction of train-00000 ended it (backoffLimit), so no pod of it returns."
 
 
 def test_the_shares_list_a_job_that_is_not_admitted():

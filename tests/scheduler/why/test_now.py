@@ -90,6 +90,16 @@ def test_timers_without_end_leave_the_answer_without_a_start_time(monkeypatch):
     monkeypatch.setattr(forecast, "MAX_TIMERS", 20)
     answer = after_a_minute(pod("first"), pod("second"), plugins=[Polls]).why("second")
     assert (answer.state, answer.forecast.reason) == ("waiting", "it does not start within 20 timers of a controller")
+    assert "The forecast has stopped: it does not start within 20 timers of a controller." in answer.text()
+
+
+def test_a_controller_does_not_see_the_time_at_which_a_pool_has_booted():
+    template = {"status": {"allocatable": {"cpu": 8, "pods": 110, "nvidia.com/gpu": 8}}}
+    pool = {"apiVersion": "gangsched.dev/v1alpha1", "kind": "Pool", "metadata": {"name": "spare"}}
+    pool["spec"] = {"max": 1, "boot": "9h", "template": template}
+    engine = after_a_minute(pool, pod("first"), pod("second"), plugins=[Curfew])
+    assert engine.why("first").state == "running"
+    assert engine.whatif(fit=pod("q", 1)).document()["fit"]["copies"] == 0
 
 
 def test_only_an_eviction_that_is_still_to_come_has_the_present_tense():
@@ -110,6 +120,22 @@ def test_what_an_eviction_has_done_to_a_workload_has_the_past_tense_too():
     assert " restarts 2 of its pods" in engine.why("high").text(300)
     engine.run()
     assert " restarted 2 of its pods" in engine.why("high").text(300)
+
+
+def test_a_job_that_an_eviction_has_ended_is_told_so_in_the_past_tense(tmp_path):
+    container = {"name": "main", "image": "work", "resources": {"limits": {"nvidia.com/gpu": 8}}}
+    spec = {"backoffLimit": 0, "template": {"spec": {"restartPolicy": "Never", "containers": [container]}}}
+    engine = after_a_minute({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "low"}, "spec": spec})
+    engine.evict("pod/low-00000")
+    engine.save(tmp_path / "saved")
+    summary = "The eviction of low-00000 ended it (backoffLimit), so no pod of it returns."
+    assert Engine.load(tmp_path / "saved").why("low").summary == summary
+
+
+def test_a_sentence_from_an_older_checkpoint_stays_whole():
+    effects = Engine().api_server.eviction_effects
+    effects.restore_state({"failed": {"Job/default/low": "Job/default/low: the loss of low-00000 ends it"}})
+    assert effects.failed["Job/default/low"].text(is_past=True) == "Job/default/low: the loss of low-00000 ends it"
 
 
 def tree(**options):
@@ -133,7 +159,25 @@ def test_a_child_below_its_minimum_is_named(lose, lost, finish_by_duration):
     assert engine.why("pod/a-0").summary == "Nothing waits: it is on n."
 
 
-def test_a_child_whose_pod_has_succeeded_is_not_below_its_minimum():
-    engine = tree(finish_by_duration=True)
-    engine.finish("pod/b-0")
+def nested_tree(**options):
+    objects = [make_composite_pod_group("tree").min_group_count(1).obj()]
+    for replica in "ab":
+        objects.append(make_composite_pod_group(replica).parent("tree").min_group_count(2).obj())
+        for name in (f"{replica}p", f"{replica}d"):
+            objects.append(make_pod_group(name).parent(replica).min_count(2).obj())
+            objects += make_pods(2, name).in_group(name).requests(gpu=1).obj()
+    return after_a_minute(*objects, **options)
+
+
+@pytest.mark.parametrize("finish_by_duration", [False, True])
+@pytest.mark.parametrize("finished", ["pod/bp-0", "podgroup/bp"])
+def test_a_child_whose_pods_have_succeeded_is_not_below_its_minimum(finished, finish_by_duration):
+    engine = nested_tree(finish_by_duration=finish_by_duration)
+    engine.finish(finished)
     assert engine.why("tree").summary == "Nothing waits: it is on n."
+
+
+def test_the_deepest_short_group_is_named_first():
+    engine = nested_tree()
+    engine.evict("pod/bp-0")
+    assert engine.why("podgroup/bp").summary.startswith("No pod waits for a node, but child bp is below its minimum")

@@ -34,14 +34,26 @@ class Removal(NamedTuple):
     """How many pods that group had, with this one."""
 
 
+class Sentence(NamedTuple):
+    """A sentence on what has become of a workload. It keeps its regular ``verb`` apart, so that it has either tense."""
+
+    start: str
+    """The whole sentence if there is no ``verb``, as in a checkpoint of 0.8.0 or earlier."""
+    verb: str = ""
+    rest: str = ""
+
+    def text(self, *, is_past: bool = False) -> str:
+        return f"{self.start} {self.verb}{'ed' if is_past else 's'} {self.rest}" if self.verb else self.start
+
+
 class EvictionEffects:
     """Workloads are keyed by ``Kind/namespace/name``."""
 
     def __init__(self, workloads: Workloads) -> None:
         self._workloads = workloads
-        self.failed: dict[str, str] = {}
+        self.failed: dict[str, Sentence] = {}
         """The workloads that an eviction has ended, each with a sentence that says why."""
-        self.restarted: dict[str, str] = {}
+        self.restarted: dict[str, Sentence] = {}
         """The workloads that have restarted more than a victim, each with a sentence on the latest time."""
         self.explanations: dict[str, str] = {}
         """For the workloads of ``failed`` and ``restarted``, what their rule says."""
@@ -91,15 +103,18 @@ class EvictionEffects:
 
     def export_state(self) -> State:
         return {
-            "failed": self.failed.copy(),
-            "restarted": self.restarted.copy(),
+            "failed": {key: tuple(effect) for key, effect in self.failed.items()},
+            "restarted": {key: tuple(effect) for key, effect in self.restarted.items()},
             "explanations": self.explanations.copy(),
             "caveats": self.caveats.copy(),
             "removals": [(key, pod, *each) for key, pods in self.removals.items() for pod, each in pods.items()],
         }
 
     def restore_state(self, state: State) -> None:
-        self.failed, self.restarted = dict(state["failed"]), dict(state.get("restarted", {}))
+        self.failed, self.restarted = (
+            {key: Sentence(each) if isinstance(each, str) else Sentence(*each) for key, each in saved.items()}
+            for saved in (state["failed"], state.get("restarted", {}))
+        )
         self.explanations, self.caveats = dict(state.get("explanations", {})), dict(state.get("caveats", {}))
         self.removals, self._plain_pods = {}, {}
         for key, pod, *fields in state.get("removals", ()):

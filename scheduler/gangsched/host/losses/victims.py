@@ -16,7 +16,7 @@ from gangsched.host.jobs.needs import meets_needs
 from gangsched.host.jobs.owners import owner_chain, owner_keys, top_owner_key
 from gangsched.host.jobs.submitted_job import POD_LOST
 from gangsched.host.jobs.workloads import Workloads
-from gangsched.host.losses.eviction_effects import EvictionEffects, Removal, holder_of
+from gangsched.host.losses.eviction_effects import EvictionEffects, Removal, Sentence, holder_of
 from gangsched.host.losses.pod_failure import JOB_DEADLINE, PodFailure
 from gangsched.host.losses.reactions import Reactions
 from gangsched.host.losses.stopped_gangs import finished_children, highest_stopped_group
@@ -200,7 +200,7 @@ class Victims:
         keeps_pods = workloads.kinds.of_key(key).keeps_pods_after_end(manifest)
         if ending.state == "failed":
             effect = "but its pods stay" if keeps_pods else "so no pod of it returns"
-            effects.failed[key] = f"{key}: it has failed ({ending.rule}), {effect}"
+            effects.failed[key] = Sentence(f"{key}: it has failed ({ending.rule}), {effect}")
             effects.explanations[key] = ending.text
             effects.restarted.pop(key, None)
         if keeps_pods:
@@ -306,7 +306,7 @@ class Victims:
             now = self._jobs.core.now
             self._workloads.starts.restart(key, reaction.restarts, now, children_only=not reaction.resets_deadline)
         if others:
-            self.effects.restarted[key] = f"{cause} restarts {len(others) + 1} of its pods ({reaction.rule})"
+            self.effects.restarted[key] = Sentence(cause, "restart", f"{len(others) + 1} of its pods ({reaction.rule})")
             self.effects.explanations[key] = reaction.text
             if self._workloads.has_succeeded_pods(key):
                 self.effects.caveats.setdefault(key, _REPEATS_FINISHED_PODS)
@@ -353,7 +353,7 @@ class Victims:
         roots, ending = self._groups_to_remove(key, pods), Ending("failed", reaction.rule, reaction.text)
         self._workloads.note_end(key, ending)
         self._workloads.finished(key, ending)
-        self.effects.failed[key] = f"{cause} ends it ({reaction.rule}), so no pod of it returns"
+        self.effects.failed[key] = Sentence(cause, "end", f"it ({reaction.rule}), so no pod of it returns")
         self.effects.explanations[key] = reaction.text
         self.effects.restarted.pop(key, None)
         return Outcome(lost=pods, ends_job=True, ended_roots=roots, had_failed=had_failed)
@@ -363,7 +363,8 @@ class Victims:
         self._workloads.abandon(victim)
         if not reaction.abandons_pod:
             self._workloads.note_end(key, Ending("failed", reaction.rule, reaction.text))
-        self.effects.failed[key] = f"{cause} fails it ({reaction.rule}); that pod does not return, and the others stay"
+        rest = f"it ({reaction.rule}); that pod does not return, and the others stay"
+        self.effects.failed[key] = Sentence(cause, "fail", rest)
         self.effects.explanations[key] = reaction.text
         return Outcome(lost=[victim], ends_job=True, had_failed=had_failed)
 

@@ -51,7 +51,7 @@ class UserController(Gate):
         self._key = EntityKey(f"controller/{self.name}")
         self._changes: list[tuple[str, ClusterObject]] = []
         self._is_due = True
-        self._timer: int | None = None
+        self._timers = api.user_timers
         self._timers_alone = 0
 
     # --- what the host tells ------------------------------------------------------------------------------------------
@@ -93,7 +93,8 @@ class UserController(Gate):
         if not (self._changes or self._is_due or timer_fires):
             return
         changes, self._changes, self._is_due = self._changes, [], False
-        self._timer = None if timer_fires else self._timer
+        if timer_fires:
+            del self._timers[self.name]
         for method, obj in changes:
             self._call(method, obj)
         with self._client.opened():
@@ -125,15 +126,10 @@ class UserController(Gate):
     # --- timers -------------------------------------------------------------------------------------------------------
 
     def set_timer(self, time: int) -> None:
-        self._timer = time if self._timer is None else min(time, self._timer)
-
-    @property
-    def has_timer(self) -> bool:
-        """Whether a timer is set, even while the clock is stopped."""
-        return self._timer is not None
+        self._timers[self.name] = min(time, self._timers.get(self.name, time))
 
     def next_due(self) -> int | None:
-        return None if self._api.is_clock_stopped else self._timer
+        return self._timers.get(self.name) if self._api.stopped_at is None else None
 
     def check_timers(self, *, has_end: bool) -> None:
         if has_end:
@@ -167,10 +163,13 @@ class UserController(Gate):
 
     def export_own_state(self) -> State:
         own = None if self._is_plugin else self._guarded("export_state", lambda: export_plugin(self._own))
-        return {"own": own, "changes": self._changes.copy(), "is_due": self._is_due, "timer": self._timer}
+        timer = self._timers.get(self.name)
+        return {"own": own, "changes": self._changes.copy(), "is_due": self._is_due, "timer": timer}
 
     def restore_own_state(self, state: State) -> None:
-        self._changes, self._is_due, self._timer = list(state["changes"]), state["is_due"], state["timer"]
+        self._changes, self._is_due = list(state["changes"]), state["is_due"]
+        if state["timer"] is not None:
+            self.set_timer(state["timer"])
         if (own := state["own"]) is not None:
             self._guarded("restore_state", lambda: restore_plugins({self.name: self._own}, {self.name: own}))
 
@@ -196,7 +195,7 @@ class _Client:
 
     @property
     def now(self) -> int:
-        return self._api.jobs.core.now
+        return self._api.jobs.core.now if self._api.stopped_at is None else self._api.stopped_at
 
     def apply(self, *sources: Source | Iterable[Source]) -> None:
         self._require_open("apply")

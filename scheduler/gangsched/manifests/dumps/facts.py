@@ -281,7 +281,7 @@ class Facts:
         self._set("succeeded members", group, str(count))
 
     def succeeded_members(self, namespace: str, group: str) -> int:
-        """How many pods have succeeded by the status of this PodGroup. They may be deleted by now."""
+        """How many pods have succeeded by this PodGroup's status, or by ``Engine.finish``. They may be gone by now."""
         return int(self._get("succeeded members", f"{namespace}/{group}") or 0)
 
     def ended_members(self) -> dict[tuple[str, str], dict[str, str]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.host.jobs.owners import owner_chain, top_owner_key
-from gangsched.host.losses.eviction_effects import holder_of
+from gangsched.host.losses.eviction_effects import Sentence, holder_of
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.answers.case import Case
@@ -90,7 +90,7 @@ def _leaves(case: Case) -> list[EntityKey]:
     return [group.key for job in case.jobs for group in job.groups if group.kind == POD_GROUP]
 
 
-def _failed_in_model(case: Case) -> dict[str, str]:
+def _failed_in_model(case: Case) -> dict[str, Sentence]:
     return case.given.engine.api_server.eviction_effects.failed
 
 

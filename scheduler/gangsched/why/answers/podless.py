@@ -61,9 +61,10 @@ def finished(case: Case) -> Answer | None:
 
 
 def failed_by_eviction(case: Case) -> Answer | None:
-    reason = case.given.engine.api_server.eviction_effects.failed.get(case.workload, "").partition(": ")[2]
-    if not reason or case.given.engine.api_server.job_ends.state(case.workload) == "active":
+    effect = case.given.engine.api_server.eviction_effects.failed.get(case.workload)
+    if effect is None or case.given.engine.api_server.job_ends.state(case.workload) == "active":
         return None
+    reason = effect.text(is_past=True).partition(": ")[2]
     return _answer(case, "finished", None, f"{capitalized(reason)}.", details=_deletion_note(case))
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from gangsched.host.jobs.owners import owner_keys
@@ -107,20 +107,27 @@ def lost_minimum(cluster: Cluster, job: Job) -> str:
 def short_children(cluster: Cluster, job: Job, pods: Sequence[Pod]) -> list[str]:
     """Return a clause for each child of the tree that is below its minimum, although none of its pods waits.
 
-    A child that has succeeded is not below it. If ``pods`` are only a part of the job, only their groups count.
+    A child that has succeeded is not below it. If ``pods`` are only a part of the job, only their groups count. A child
+    comes before its parent, because it is the cause.
     """
     if (root := _enforced_root(cluster, job)) is None:
         return []
     jobs, asked = cluster.jobs, {pod.key for pod in pods}
     is_whole_job = asked.issuperset(pod.key for pod in job.pods)
     clauses = []
-    for child in job.groups:
+    for child in _descendants(cluster, root):
         below = jobs.below(child.key)
-        if child.key == root.key or not (is_whole_job or any(pod.key in asked for pod in below)):
+        if not (is_whole_job or any(pod.key in asked for pod in below)):
             continue
         if child.gang and not jobs.pending(below) and _is_short(cluster, job, child):
             clauses.append(f"child {child.name} is below its minimum of {_minimum_of(child)}")
     return clauses
+
+
+def _descendants(cluster: Cluster, group: Group) -> Iterator[Group]:
+    for child in cluster.jobs.forest.child_groups(group):
+        yield from _descendants(cluster, child)
+        yield child
 
 
 def _minimum_of(group: Group) -> str:
@@ -133,10 +140,9 @@ def _is_short(cluster: Cluster, job: Job, group: Group) -> bool:
     if (record := api.job_records.member(group.key)) is not None:
         return not record.has_minimum
     if group.kind != POD_GROUP:
-        return (
-            sum(not _is_short(cluster, job, each) for each in cluster.jobs.forest.child_groups(group)) < group.required
-        )
+        are_short = [_is_short(cluster, job, each) for each in cluster.jobs.forest.child_groups(group)]
+        return any(are_short) and are_short.count(False) < group.required  # a child that is gone may have succeeded
     members = cluster.jobs.members.get(group.key, [])
     if group.key in cluster.lost_members or workload_key(group) in api.eviction_effects.failed:
-        return len(members) < group.required
+        return len(members) + cluster.facts.succeeded_members(group.namespace, group.name) < group.required
     return _of_group(cluster, job, group.name, group.required, members) is not None

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import capitalized, counted, listed
 from gangsched_framework.objects import Pod
-
-_EFFECT = re.compile(r"(?<= )(end|fail|restart)s(?= )")
-"""The verb with which the host says what an eviction does to a workload, as in "the eviction of … ends it"."""
 
 
 def victims_of(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
@@ -45,10 +41,10 @@ def _loses_node(given: Cluster, after_run: Cluster, key: str) -> bool:
 def failure_lines(given: Cluster, after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
     """A line for each workload of these pods that fails or restarts after an eviction, and for each doubt about it."""
     effects, earlier = after_run.engine.api_server.eviction_effects, given.engine.api_server.eviction_effects
-    sentences = effects.restarted | effects.failed
-    for key, sentence in (earlier.restarted | earlier.failed).items():
-        if sentences.get(key) == sentence:
-            sentences[key] = _EFFECT.sub(lambda verb: f"{verb[1]}ed", sentence, count=1)
-    keys = filter(sentences.__contains__, effects.keys_of(pods))
-    lines = [f"{sentences[key]}. {effects.explanations.get(key, '')}".rstrip() for key in keys]
+    latest, past = effects.restarted | effects.failed, earlier.restarted | earlier.failed
+    lines = [
+        f"{effect.text(is_past=effect == past.get(key))}. {effects.explanations.get(key, '')}".rstrip()
+        for key in effects.keys_of(pods)
+        if (effect := latest.get(key)) is not None
+    ]
     return [*lines, *(f"{capitalized(line)}." for line in effects.caveat_lines(pods))]

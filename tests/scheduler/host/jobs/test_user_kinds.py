@@ -288,7 +288,7 @@ def test_a_faulty_failure_rule_is_named_with_the_object(rule, message):
 def test_a_pod_that_a_reaction_lists_twice_restarts_once():
     engine = drained_under(lambda loss: Reaction(rule="all", restarts=iter(loss.pods() * 2)))
     assert engine.bindings == {}
-    assert "restarts 3 of its pods (all)" in engine.api_server.eviction_effects.restarted["Render/default/film"]
+    assert "restarts 3 of its pods (all)" in engine.api_server.eviction_effects.restarted["Render/default/film"].text()
 
 
 @pytest.mark.parametrize(
