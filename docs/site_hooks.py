@@ -44,6 +44,7 @@ MEMBERS = {
     "NodeClasses": "by_labels",
     "Speeds": "on cells_of",
     "PastUse": "seconds",
+    "Entitlement": "queue held amounts share",
     "TenantAccount": "name queue weight pods allocated holds demands",
 }
 """What to show of the classes whose other methods only the engine calls."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from gangsched_framework.accounting.account import JobAccount
@@ -10,7 +10,7 @@ from gangsched_framework.accounting.vectors import Vector, above, plus, share_of
 from gangsched_framework.backfill import missing_pods
 from gangsched_framework.handle import Handle
 from gangsched_framework.resources import PODS
-from gangsched_plugins.reclaim.rule import Rights, amount_at
+from gangsched_plugins.reclaim.rule import amount_at
 
 
 class _Rival(NamedTuple):
@@ -28,16 +28,18 @@ class Rivals:
     that holds less than the job does not count. The queue has tried it first, so it cannot use its part now.
     """
 
-    def __init__(self, handle: Handle, job: JobAccount, nominated: Mapping[JobAccount, Vector], rights: Rights) -> None:
+    def __init__(self, handle: Handle, job: JobAccount, nominated: Mapping[JobAccount, Vector]) -> None:
         self._handle = handle
         self._job = job
         own_share = share_of(job.allocated, handle.accounts.total)
         others = (each for each in handle.accounts.jobs.values() if each.tenant is job.tenant and each is not job)
         rivals = (self._rival(each, nominated.get(each, ())) for each in others if each.request != each.allocated)
+        self._rivals = [rival for rival in rivals if rival.share >= own_share]
+
+    def keep_if(self, may_get: Callable[[Vector], bool]) -> None:
+        """Leave out the rivals that could not get their minimum even if they were alone."""
         self._rivals = [
-            rival
-            for rival in rivals
-            if rival.share >= own_share and rights.to(_fraction_of(rival.waiting, rival.least)) is not None
+            each for each in self._rivals if not each.least or may_get(_fraction_of(each.waiting, each.least))
         ]
 
     def with_theirs(self, request: Vector) -> Vector:

@@ -2,6 +2,9 @@
 
 A skipped job keeps the messages of its last attempt. So it gets only the test for what rejected it then. If the other
 obstacle takes over, the job is tried, and its messages say so.
+
+Reclaim keeps the queues at their limits. There, a tree's messages quote its first rack, which is mostly full, although
+the limit is what refuses it in the others. So with Reclaim, a job at its limit gets both tests.
 """
 
 from __future__ import annotations
@@ -47,6 +50,10 @@ def with_step(traits: Traits, entity: Entity, forest: Forest, fair: FairOrder | 
         return traits
     anchors = tuple(anchor for info in tree.walk() if (anchor := Anchor.of(info, forest)) is not None)
     rejectors = {plugin for info in entity.members() for plugin in info.unschedulable_plugins} - _OF_MINIMUMS
+    if fair is not None and fair.reclaim is not None and test.exact_limits:
+        request = step.least_request(fair.accounts.vector)
+        if fair.refuses(fair.account(traits.tenant), request):
+            return traits._replace(step=step, step_request=request, anchors=anchors)
     if fair is None or rejectors.isdisjoint(plugin.name for plugin in fair.plugins):
         return traits._replace(step=step, anchors=anchors)
     if rejectors <= test.exact_limits:

@@ -52,6 +52,6 @@ class Case:
             return SchedulingTrial(workload, patient=self.patient, oracle=oracle, plugins=self.plugins, timer=timer)
         # A SchedulingTrial drives the bare scheduler, which has no controllers.
         new_engine = Engine if timer is None else timer.engine
-        config = document_of(workload.tiers) if workload.tiers else None
+        config = document_of(workload.tiers, workload.post_filters) if workload.tiers else None
         engine = new_engine(config, retry=workload.retry, plugins=self.plugins, accelerators=not oracle)
         return trial_of_workload(engine, workload, timer)

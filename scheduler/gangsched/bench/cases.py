@@ -92,6 +92,13 @@ SCHEDULING: tuple[Case, ...] = (
         workloads.gang_preemption,
         patient=True,
     ),
+    Case(
+        "Reclaim",
+        "gangs in racks whose members take their queue's share from four others each",
+        Sizes(2000, 50, 0, 4),
+        racks.reclaim,
+        patient=True,
+    ),
 )
 
 UPSTREAM_FAMILIES = {"CPGGangScheduling": "CPGGang", "CPGTopologyAwareScheduling": "CPGTopologyAware"}

@@ -48,7 +48,7 @@ def benchmark_engine(
         raise GangschedError("gangsched_benchmark takes either manifests or case=, such as case='Churn'")
     workload = None if case is None else _workload(case)
     if workload is not None and workload.tiers:
-        options.setdefault("config", document_of(workload.tiers))
+        options.setdefault("config", document_of(workload.tiers, workload.post_filters))
     given = flat(sources)  # a generator can be read only once
     warmup_rounds = 1 if warmup and not benchmark.disabled else 0
     last_timed_round = 1 if benchmark.disabled else warmup_rounds + rounds

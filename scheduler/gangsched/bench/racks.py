@@ -10,14 +10,18 @@ from attrs import evolve
 from gangsched.bench.nodes import HOSTNAME, RACK
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.tenants import tenants
+from gangsched.bench.tiers import FAIR
 from gangsched.bench.workload import Step, Workload
 from gangsched.bench.workloads import pods_like
-from gangsched_framework.objects import QUEUE_NAME, Group, Node, Pod
+from gangsched_framework.objects import QUEUE_NAME, Group, Node, Pod, Queue
 from gangsched_framework.testing import PodBuilder, make_composite_pod_group, make_node, make_pod, make_pod_group
+from gangsched_plugins.names import RECLAIM
 
 RACK_NODES = 16
 _NODE_GPUS = 8
 _BACKLOG_TENANTS = 10
+_VICTIMS = 4
+"""How many pods one pod evicts in the case of Reclaim."""
 
 
 def unlike_gangs(sizes: Sizes) -> Workload:
@@ -48,6 +52,25 @@ def tree_backlog(sizes: Sizes) -> Workload:
     releases = (Step(add=(), delete=(pod,)) for pod in dice.sample(running, len(running)))
     steps = (Step(pods), *releases)
     return Workload(nodes, steps, owned, before=running, queues=queues, tiers=("DRF",), retry="on-release")
+
+
+def reclaim(sizes: Sizes) -> Workload:
+    """Elastic gangs of one queue fill the racks. Each pod of another queue's gangs needs the GPUs of four of them."""
+    nodes, (borrower, owner) = _nodes(sizes.nodes), (Queue("borrower"), Queue("owner", weight=3))
+    groups: list[Group] = []
+    running: list[Pod] = []
+    for first in range(0, len(nodes), RACK_NODES):
+        name, rack = f"elastic-{first:06}", nodes[first : first + RACK_NODES]
+        groups.append(make_pod_group(name).min_count(1).annotation(QUEUE_NAME, borrower.name).obj())
+        pods = pods_like(make_pod("template").requests(gpu=_NODE_GPUS // _VICTIMS), _VICTIMS * len(rack), name, name)
+        running += (pod.bound_to(rack[at // _VICTIMS].name) for at, pod in enumerate(pods))
+    names = [f"gang-{number:06}" for number in range(sizes.entities)]
+    gangs = (make_pod_group(name).min_count(sizes.members).topology(RACK) for name in names)
+    groups += (each.annotation(QUEUE_NAME, owner.name).obj() for each in gangs)
+    whole_node = make_pod("template").requests(gpu=_NODE_GPUS)
+    step = Step(tuple(pod for name in names for pod in pods_like(whole_node, sizes.members, name, name)))
+    shared = Workload(nodes, (step,), tuple(groups), before=tuple(running), queues=(borrower, owner))
+    return evolve(shared, tiers=FAIR, retry="on-release", post_filters=(RECLAIM,))
 
 
 def _nodes(count: int) -> tuple[Node, ...]:

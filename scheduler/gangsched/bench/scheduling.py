@@ -33,7 +33,7 @@ class SchedulingTrial:
         timer: PluginTimer | None = None,
     ) -> None:
         registry = plugin_registry(plugins) if timer is None else timer.registry(plugin_registry(plugins))
-        config = enable_supplied(profile_of(workload.tiers, registry), registry)
+        config = enable_supplied(profile_of(workload.tiers, registry, workload.post_filters), registry)
         settings = Settings(
             initial_backoff=config.initial_backoff, max_backoff=config.max_backoff, oracle=oracle, retry=workload.retry
         )

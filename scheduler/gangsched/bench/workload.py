@@ -21,7 +21,7 @@ class Workload:
     """The objects of a case. Only its ``steps`` are timed.
 
     ``owners`` are Services and controllers. ``before`` holds the pods that are already assigned, or are tried before
-    the clock starts. ``queues`` share the cluster by the sort plugins in ``tiers``.
+    the clock starts. ``queues`` share the cluster by the sort plugins in ``tiers``, which ``post_filters`` can join.
     """
 
     nodes: tuple[Node, ...]
@@ -32,6 +32,7 @@ class Workload:
     queues: tuple[Queue, ...] = ()
     tiers: tuple[str, ...] = ()
     retry: Retry = "backoff"
+    post_filters: tuple[str, ...] = ()
 
     @property
     def pods(self) -> int:

@@ -48,3 +48,25 @@ def test_why_says_what_keeps_a_job_from_reclaiming(edit, reason, remedy, tmp_pat
     result = gangsched("why", "podgroup/train", "-f", str(tmp_path / "cluster.yaml"), *RECLAIM, "-o", "json")
     assert reason in result.stdout
     assert f'"kind": "{remedy}' in result.stdout
+
+
+@pytest.mark.parametrize(
+    ("policy", "gpus", "reason"),
+    [
+        ("proportion", 3, "queue research would then hold more than its share of nvidia.com/gpu: 6, but it deserves 4"),
+        ("drf", 4, "the job lacks nvidia.com/gpu, and no other queue holds more of that than the share that research"),
+    ],
+)
+def test_why_names_the_sentence_of_the_rule_that_stops_a_job(policy, gpus, reason, tmp_path):
+    before, name, train = EXAMPLE.read_text().partition("  name: train\n")
+    (tmp_path / "cluster.yaml").write_text(before + name + train.replace("gpu: 2", f"gpu: {gpus}"))
+    arguments = "-f", str(tmp_path / "cluster.yaml"), "--policy", policy, "--plugin", "Reclaim", "-o", "json"
+    assert reason in gangsched("why", "podgroup/train", *arguments).stdout
+
+
+@pytest.mark.parametrize("plugins", [(), ("--plugin", "Reclaim")])
+def test_only_without_reclaim_is_a_guarantee_called_unhonoured_under_drf(plugins, tmp_path):
+    guarantee = "{weight: 1, guarantee: {resource: {nvidia.com/gpu: 2}}}"
+    (tmp_path / "cluster.yaml").write_text(EXAMPLE.read_text().replace("{weight: 1}", guarantee))
+    result = gangsched("why", "podgroup/train", "-f", str(tmp_path / "cluster.yaml"), "--policy", "drf", *plugins)
+    assert ("spec.guarantee is not honoured" in result.stdout + result.stderr) == (not plugins)

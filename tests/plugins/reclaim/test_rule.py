@@ -4,8 +4,18 @@ import pytest
 from attrs import evolve
 
 from gangsched_framework.objects import Queue
-from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue, sorted_by, victims
-from tests.plugins.reclaim.borrowers import IN_HIERARCHY, POLICIES, TWO_QUEUES, owned, reclaim, running, stop_slowly
+from tests.plugins.queue_sort.elastic import GPU, by_job, gang, node, play, queue, sorted_by, victims
+from tests.plugins.reclaim.borrowers import (
+    IN_HIERARCHY,
+    POLICIES,
+    TWO_QUEUES,
+    evicted,
+    owned,
+    reclaim,
+    running,
+    single,
+    stop_slowly,
+)
 
 BORROWER = owned(gang("old", "a", 8, 1))
 
@@ -153,3 +163,77 @@ def test_a_department_keeps_its_share_and_guarantee_against_other_departments(ea
     first = [node("n0", 8), *departments(east, {"deserved": 4}), *running(BORROWER, *["n0"] * 8)]
     assert victims(reclaim(first, gang("new", "c", 4, 4), config=IN_HIERARCHY)[1])["old"] == evictions
     assert victims(reclaim(first, gang("new", "b", 4, 4), config=IN_HIERARCHY)[1])["old"] == 4
+
+
+# --- the last victim --------------------------------------------------------------------------------------------------
+
+FOUR_NODES = [*(node(f"n{n}", 8) for n in range(4)), *TWO_QUEUES[1:]]
+CAPACITY = {"config": sorted_by("Capacity"), "retry": "on-release"}
+
+
+def with_quota(name, **amounts):
+    return Queue(name, deserved={GPU if key == "gpu" else key: count * 10**9 for key, count in amounts.items()})
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_a_small_job_takes_its_share_from_larger_ones(policy):
+    first = [*FOUR_NODES, *(single(f"old{n}", "a", 8).obj() for n in range(4))]
+    engine, reports = reclaim(first, [single("new", "b", 4).obj()], policy=policy)
+    assert len(evicted(reports)) == 1
+    assert "default/new" in engine.bindings
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_a_queue_keeps_its_only_job(policy):
+    assert evicted(reclaim([*TWO_QUEUES, *gang("old", "a", 8, 8)], [single("new", "b").obj()], policy=policy)[1]) == []
+
+
+@pytest.mark.parametrize(("own", "evictions"), [(1, {"large": 5}), (2, {})])
+def test_the_last_victims_queue_must_end_better_off_than_the_jobs_queue_was(own, evictions):
+    """Queue a would keep 2 of its 4 GPUs. The pods that stay are not preemptable."""
+    kept = single("kept", "a", 2).label("volcano.sh/preemptable", "false").obj()
+    first = [node("n0", 7 + own), queue("a", deserved=4), queue("b", deserved=4), kept, *gang("large", "a", 5, 5)]
+    _, reports = reclaim([*first, single("own", "b", own).obj()], [single("new", "b").obj()], **CAPACITY)
+    assert victims(reports) == evictions
+
+
+def test_only_the_last_victim_takes_its_queue_below_its_share():
+    first = [node("n0", 8), queue("a", deserved=6), queue("b", deserved=6), *gang("old", "a", 4, 1, gpu=2)]
+    assert victims(reclaim(first, gang("new", "b", 2, 2), **CAPACITY)[1]) == {"old": 1}
+    assert victims(reclaim(first, gang("new", "b", 3, 3), **CAPACITY)[1]) == {}
+
+
+def test_a_queue_that_keeps_its_share_loses_before_one_that_would_not():
+    queues = [queue("a", deserved=3), queue("b", deserved=2), queue("c", deserved=2)]
+    first = [node("n0", 8), *queues, *gang("crossing", "a", 2, 1, gpu=2), *gang("ample", "c", 2, 1, priority=5, gpu=2)]
+    assert victims(reclaim(first, [single("new", "b", 2).obj()], **CAPACITY)[1]) == {"ample": 1}
+
+
+# --- what the job lacks -----------------------------------------------------------------------------------------------
+
+
+def test_an_excess_of_idle_cpus_is_no_reason_to_take_gpus():
+    queues = [with_quota("a", gpu=4, cpu=4), with_quota("b", gpu=4, cpu=8), with_quota("c", gpu=0, cpu=8)]
+    first = [node("n0", 8), *queues, *gang("own", "a", 4, 1, gpu=1, cpu=4), *gang("lent", "c", 4, 1, priority=5)]
+    assert victims(reclaim(first, gang("new", "b", 4, 4, gpu=1, cpu=1), **CAPACITY)[1]) == {"lent": 4}
+
+
+def test_a_job_stays_within_its_share_of_all_that_it_requests():
+    first = [node("n0", 8), with_quota("a", gpu=4), with_quota("b", gpu=4, cpu=2), *gang("old", "a", 8, 1)]
+    assert victims(reclaim(first, gang("new", "b", 1, 1, gpu=1, cpu=2), **CAPACITY)[1]) == {"old": 1}
+    assert victims(reclaim(first, gang("new", "b", 1, 1, gpu=1, cpu=3), **CAPACITY)[1]) == {}
+
+
+def test_a_quota_of_one_device_gives_no_other():
+    first = [node("n0", 8), with_quota("a", gpu=4), with_quota("b", **{"example.com/tpu": 4}), *gang("old", "a", 8, 1)]
+    assert victims(reclaim(first, gang("new", "b", 1, 1), **CAPACITY)[1]) == {}
+
+
+def test_two_queues_that_borrow_each_others_resource_come_to_rest():
+    queues = [with_quota("a", gpu=7, cpu=8), with_quota("b", gpu=1, cpu=56)]
+    of_a = [*gang("cpus", "a", 2, 1, cpu=28), *gang("gpus", "a", 2, 1, gpu=4, cpu=1)]
+    of_b = [*gang("devices", "b", 2, 1, gpu=4, cpu=1), *gang("cores", "b", 2, 1, cpu=28)]
+    engine, _ = reclaim([node("n0", 8), *queues], **CAPACITY)
+    engine.apply(owned(of_a), owned(of_b))
+    assert len(engine.run(max_cycles=200)) < 200
+    assert engine.eviction_loop is None

@@ -160,3 +160,55 @@ def test_a_budget_allows_more_once_the_victims_run_again():
     engine.run()
     engine.apply(gang("later", "b", 2, 2))
     assert victims(engine.run()) == {"web": 2}
+
+
+@pytest.mark.parametrize("nodes", [0, 40], ids=["few nodes", "many nodes"])
+@pytest.mark.parametrize("policy", ["proportion", "drf"])
+def test_a_victim_far_larger_than_the_job_goes_last(policy, nodes):
+    large = [gang(f"large{n}", "a", 8, 8, gpu=8) for n in range(1 + nodes // 8)]
+    cluster = [node(f"n{n:02}", 8) for n in range(9 + nodes)]
+    steps = [*cluster, *TWO_QUEUES[1:]], *large, gang("small", "a", 8, 8, priority=5), [single("new", "b").obj()]
+    assert victims(reclaim(*steps, policy=policy)[1]) == {"small": 8}
+
+
+@pytest.mark.parametrize("nodes", [0, 40], ids=["few nodes", "many nodes"])
+def test_the_pods_of_a_gang_that_waits_for_its_minimum_go_first(nodes):
+    cluster = [node(f"n{n:02}", 8) for n in range(1 + nodes)]
+    stalled = running(gang("stalled", "a", 3, 3, priority=5), *[cluster[-1].name] * 2)
+    working = running(gang("working", "a", 8 * nodes + 6, 1), *(each.name for each in cluster for _ in range(8)))
+    _, reports = reclaim([*cluster, *TWO_QUEUES[1:], *stalled, *working, *gang("new", "b", 2, 2)])
+    assert victims(reports) == {"stalled": 2}
+
+
+def test_a_gang_below_its_minimum_without_a_waiting_pod_may_be_finishing():
+    finishing = running(gang("finishing", "a", 2, 3), "n0", "n0")
+    first = [*TWO_QUEUES, *finishing, *gang("elastic", "a", 6, 1, priority=5)]
+    assert victims(reclaim(first, gang("new", "b", 2, 2))[1]) == {"elastic": 2}
+
+
+def test_a_stalled_child_does_not_hide_that_its_tree_would_break():
+    root = with_groups(composite("tree", "a", 1), disruption_mode="all")
+    children = [*running(gang("tree-x", "a", 2, 2), "n0", "n0"), *running(gang("tree-y", "a", 3, 3, gpu=2), "n0")]
+    elastic = running(gang("elastic", "a", 4, 1, priority=5), *["n0"] * 4)
+    objects = [*TWO_QUEUES, *root, *with_groups(children, disruption_mode="all"), *elastic, *gang("new", "b", 2, 2)]
+    assert victims(reclaim(objects)[1]) == {"elastic": 2}
+
+
+@pytest.mark.parametrize("spared", range(3))
+def test_a_pod_that_is_not_preemptable_stays(spared):
+    pods = [single(f"p{n}", "a", 2).annotation("volcano.sh/preemptable", str(n == spared)).obj() for n in range(4)]
+    assert evicted(reclaim([*TWO_QUEUES, *pods], [single("new", "b", 2).obj()])[1]) == [f"p{spared}"]
+
+
+@pytest.mark.parametrize("above", ["a", "c"])
+def test_the_queue_that_is_furthest_above_its_share_loses_first(above):
+    queues = [queue(name, deserved=1 if name == above else 3) for name in "abc"]
+    first = [node("n0", 8), *queues, *gang("a", "a", 4, 1), *gang("c", "c", 4, 1)]
+    assert victims(reclaim(first, [single("new", "b").obj()], config=sorted_by("Capacity"))[1]) == {above: 1}
+
+
+@pytest.mark.parametrize(("priority", "evictions"), [(1_000_000_000, 0), (2_000_000_000, 1)])
+def test_only_a_system_critical_pod_preempts_in_another_queue(priority, evictions):
+    first = [node("n0", 8), evolve(queue("a"), reclaimable=False), queue("b"), *gang("old", "a", 8, 1)]
+    urgent = single("new", "b").priority(priority).obj()
+    assert len(evicted(reclaim(first, [urgent], config=sorted_by("QueueDRF"))[1])) == evictions

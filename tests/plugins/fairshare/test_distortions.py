@@ -1,0 +1,109 @@
+"""An answer names what distorts a share, and what a queue deserves has one owner."""
+
+import pytest
+from attrs import evolve
+
+from gangsched import replay_trace
+from gangsched_framework.objects import Queue
+from gangsched_framework.testing import make_node, make_pod
+from tests.plugins.queue_sort.elastic import GPU, gang, node, play, queue, sorted_by
+from tests.plugins.reclaim.borrowers import with_pods
+
+FULL = [node("n0", 8), queue("a"), queue("b"), *gang("a", "a", 16, 1), *gang("b", "b", 16, 1)]
+SPARE = make_node("spare").capacity(gpu=8, cpu=64, pods=110)
+FOREIGN = make_pod("foreign").scheduler("other").node("spare")
+
+
+def warnings_of(*objects, policy="proportion"):
+    return "\n".join(play(objects, policy=policy)[0].warnings)
+
+
+@pytest.mark.parametrize(
+    ("objects", "text"),
+    [
+        ([evolve(SPARE.obj(), unschedulable=True)], "node spare is cordoned"),
+        ([SPARE.taint("node.kubernetes.io/not-ready").obj()], "node spare is not ready"),
+        ([SPARE.obj(), FOREIGN.requests(gpu=8).obj()], "node spare runs large pods of another scheduler"),
+        ([queue("c"), *gang("c", "c", 9, 9)], "podgroup/default/c would not fit even the empty cluster"),
+        (
+            [evolve(queue("c"), state="Closed"), *gang("c", "c", 1, 1)],
+            "podgroup/default/c waits in a queue that is not",
+        ),
+        ([queue("c"), *with_pods(gang("c", "c", 1, 1), scheduling_gates=("x",))], "podgroup/default/c has scheduling"),
+    ],
+    ids=["cordoned", "not ready", "foreign", "too large", "closed", "gated"],
+)
+def test_proportion_names_a_node_or_a_job_that_takes_a_share_in_vain(objects, text):
+    assert text in warnings_of(*FULL, *objects)
+    assert text not in warnings_of(*FULL, *objects, policy="drf")
+
+
+def test_nothing_is_named_if_no_share_is_distorted():
+    assert not warnings_of(*FULL, SPARE.obj(), FOREIGN.requests(cpu=1).obj())
+    assert not warnings_of(*FULL[:3], *gang("a", "a", 16, 1), evolve(SPARE.obj(), unschedulable=True))
+
+
+def jobs(queues, gpus=1, count=16):
+    return [{"submit": 0, "duration": 100, "gpus": gpus, "queue": name} for name in queues for _ in range(count)]
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_replay_names_a_cordoned_node_although_nothing_waits_at_its_end(full_engine, capsys):
+    nodes = [node("n0", 8), evolve(SPARE.obj(), unschedulable=True)]
+    replay_trace(jobs("ab"), nodes, policy="proportion", full_engine=full_engine)
+    assert "node spare is cordoned" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+@pytest.mark.parametrize("policy", ["proportion", "drf", "hdrf", "fairshare"])
+def test_a_replay_names_a_job_that_needs_more_gpus_than_the_cluster_has(policy, full_engine, capsys):
+    huge = {"name": "huge", "submit": 0, "duration": 100, "gpus": 24, "queue": "c"}
+    replay_trace([*jobs("a"), huge], "2x8gpu", policy=policy, full_engine=full_engine)
+    assert "job huge of queue c needs more GPUs than the cluster has" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_replay_under_proportion_names_a_pod_that_fits_no_node(full_engine, capsys):
+    wide = {"name": "wide", "submit": 0, "duration": 100, "pods": 1, "gpus_per_pod": 12, "queue": "c"}
+    rows = [{"name": f"j{n}", "submit": 0, "duration": 9, "pods": 1, "gpus_per_pod": 1, "queue": "a"} for n in range(4)]
+    replay_trace([*rows, wide], "2x8gpu", policy="proportion", full_engine=full_engine)
+    assert "job wide of queue c has a pod that fits no node" in capsys.readouterr().err
+
+
+# --- what a queue deserves --------------------------------------------------------------------------------------------
+
+
+def in_department(name, department):
+    path = {"volcano.sh/hierarchy": f"root/{department}/{name}", "volcano.sh/hierarchy-weights": "1/1/1"}
+    return Queue(name, annotations=path)
+
+
+DEPARTMENTS = [in_department("a", "east"), *(in_department(name, "west") for name in "bcd")]
+
+
+@pytest.mark.parametrize(
+    ("policy", "of_b", "deserved"),
+    [("hdrf", 12, [6, 2, 2, 2]), ("hdrf", 1, [6, 1, 2.5, 2.5]), ("drf", 12, [3, 3, 3, 3])],
+)
+def test_only_hdrf_divides_along_the_hierarchy(policy, of_b, deserved):
+    gangs = [each for name in "abcd" for each in gang(name, name, of_b if name == "b" else 12, 1)]
+    engine, _ = play([node("n0", 12), *DEPARTMENTS, *gangs], policy=policy)
+    assert [each.deserved[GPU] for each in engine.shares().queues if each.pods] == pytest.approx(deserved)
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_what_hdrf_divides_exactly_is_no_excess(full_engine):
+    rows = [*jobs("a", count=12), *jobs("bcd", count=4)]
+    result = replay_trace(rows, [node("n0", 12)], policy="hdrf", queues=DEPARTMENTS, full_engine=full_engine)
+    assert result.summary["excess_gpu_seconds"] == pytest.approx(0, abs=1e-6)
+
+
+@pytest.mark.parametrize(
+    ("quota", "excess"),
+    [({"cpu": 32}, 0), ({"cpu": 32, GPU: 0}, 200), ({"example.com/tpu": 1}, 200), ({GPU: 1}, 100), ({}, 200)],
+    ids=["left out", "written 0", "another device", "one GPU", "no quota"],
+)
+def test_the_excess_reads_a_quota_as_reclaim_does(quota, excess):
+    own = Queue("a", deserved={name: amount * 10**9 for name, amount in quota.items()})
+    result = replay_trace(jobs("a", count=2), "1x8gpu", config=sorted_by("Capacity"), queues=[own])
+    assert result.summary["excess_gpu_seconds"] == excess

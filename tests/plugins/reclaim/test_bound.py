@@ -1,0 +1,103 @@
+"""The count that rules out a job without a search changes no decision, and saves the searches that it should."""
+
+import pytest
+from attrs import evolve
+
+from gangsched import Engine
+from gangsched_plugins.reclaim.search import VictimSearch
+from tests.plugins.queue_sort.elastic import GPU, composite, gang, node, queue, replicas, victims
+from tests.plugins.reclaim.borrowers import reclaim, running
+
+QUEUES = [queue("a"), queue("b")]
+BOTH_ENGINES = pytest.mark.parametrize("accelerators", [True, False])
+
+
+@pytest.fixture
+def searched(monkeypatch):
+    """The number of nodes in each search."""
+    counts, start = [], VictimSearch.__init__
+
+    def counting(self, handle, reclaimer, place, candidates, rights):
+        counts.append(len(candidates.nodes))
+        start(self, handle, reclaimer, place, candidates, rights)
+
+    monkeypatch.setattr(VictimSearch, "__init__", counting)
+    return counts
+
+
+@BOTH_ENGINES
+def test_a_replica_frees_the_cpus_of_its_head(accelerators):
+    def replica(name, on):
+        head, worker = gang(f"{name}-head", "a", 1, 1, cpu=40), gang(f"{name}-worker", "a", 1, 1, gpu=8)
+        return [*composite(name, "a", 2), *running(head, on), *running(worker, on)]
+
+    first = [node("n0", 8), node("n1", 8), *QUEUES, *composite("old", "a", 1), *replica("old-x", "n0")]
+    new = gang("new", "b", 1, 1, gpu=8, cpu=32)
+    assert victims(reclaim([*first, *replica("old-y", "n1")], new, accelerators=accelerators)[1]) == {"old": 2}
+
+
+@BOTH_ENGINES
+def test_a_resized_pod_frees_what_it_still_holds(accelerators):
+    def resized(name, on):
+        held = {"requests": {"cpu": 60, GPU: 8}, "limits": {GPU: 8}}
+        container = {"name": "c", "image": "x", "resources": {**held, "requests": {"cpu": 4, GPU: 8}}}
+        status = {"name": "c", "allocatedResources": held["requests"], "resources": held}
+        return {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": name, "annotations": {"scheduling.volcano.sh/queue-name": "a"}},
+            "spec": {"nodeName": on, "containers": [container]},
+            "status": {"phase": "Running", "containerStatuses": [status]},
+        }
+
+    first = [node("n0", 8), node("n1", 8), *QUEUES, resized("old-0", "n0"), resized("old-1", "n1")]
+    new = gang("new", "b", 1, 1, gpu=8, cpu=32)
+    assert victims(reclaim(first, new, accelerators=accelerators)[1]) == {"old": 1}
+
+
+def test_a_lowered_minimum_gives_a_waiting_job_its_victims():
+    root, *rest = replicas("old", "a", 4)
+    rigid = composite("old", "a", 4)[0]
+    engine, reports = reclaim([node("n0", 8), *QUEUES, rigid, *rest], gang("new", "b", 2, 2))
+    assert victims(reports) == {}
+    engine.apply(evolve(root, uid=rigid.uid))
+    assert victims(engine.run()) == {"old": 2}
+
+
+def full_racks(count):
+    """Racks of four nodes. An elastic gang fills each node."""
+    nodes = [node(f"n{n:03}", 4, f"r{n // 4:02}") for n in range(4 * count)]
+    gangs = [running(gang(f"old{each.name}", "a", 2, 1, gpu=2), each.name, each.name) for each in nodes]
+    engine = Engine(policy="proportion", plugins=["Reclaim"], on_warning=lambda _: None)
+    engine.apply(nodes, QUEUES, *gangs)
+    return engine
+
+
+def test_a_large_cluster_is_searched_in_a_few_racks(searched):
+    engine = full_racks(30)
+    engine.apply(gang("new", "b", 4, 4, in_rack=True, gpu=2))
+    assert victims(engine.run()).total() == 4
+    assert searched == [32]
+
+
+def test_a_job_that_no_rack_could_take_is_not_searched_for(searched):
+    engine = full_racks(30)
+    engine.apply(gang("new", "b", 5, 5, in_rack=True, gpu=4))
+    assert victims(engine.run()) == {}
+    assert searched == []
+
+
+def test_the_search_widens_to_the_only_rack_whose_pods_may_go(searched):
+    engine = full_racks(30)
+    for pod in (f"default/oldn{n:03}-{index}" for n in range(119) for index in range(2)):
+        engine.apply(evolve(engine.core.pod(pod), labels={"volcano.sh/preemptable": "false"}))
+    engine.apply(gang("new", "b", 1, 1, in_rack=True, gpu=2))
+    assert victims(engine.run()) == {"oldn119": 1}
+    assert searched == [32, 120]
+
+
+def test_a_running_gang_has_victims_only_in_its_own_rack():
+    nodes = [node("n0", 4, "r0"), node("n1", 8, "r1")]
+    near, far = gang("near", "a", 3, 1, priority=5), gang("far", "a", 8, 1)
+    first = [*nodes, *QUEUES, *running(near, *["n0"] * 3), *running(far, *["n1"] * 8)]
+    assert victims(reclaim([*first, *running(gang("new", "b", 3, 1, in_rack=True), "n0")])[1]) == {"near": 2}

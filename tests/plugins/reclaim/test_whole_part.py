@@ -1,0 +1,51 @@
+"""A job evicts at once for its whole part of its queue's share, and leaves the queue's other jobs theirs."""
+
+import pytest
+
+from tests.plugins.queue_sort.elastic import by_job, gang, node, queue, replicas, victims
+from tests.plugins.reclaim.borrowers import POLICIES, owned, reclaim, single, stop_slowly
+
+SECOND = 10**9
+CLUSTER = [*(node(f"n{n}", 8) for n in range(4)), queue("a"), queue("b")]
+
+
+def after_one_grace_period(borrowers, *jobs, **options):
+    engine, _ = reclaim([*CLUSTER, *owned(borrowers)], **options)
+    stop_slowly(engine)
+    engine.run_until(0, lambda: engine.apply(*jobs))
+    engine.run_until(31 * SECOND)
+    return by_job(engine.bindings)
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+@pytest.mark.parametrize("job", [gang("new", "b", 32, 1), replicas("new", "b", 16)], ids=["gang", "tree"])
+def test_an_elastic_job_has_its_share_after_one_grace_period(job, policy):
+    assert after_one_grace_period(gang("old", "a", 32, 1), job, policy=policy) == {"old": 16, "new": 16}
+
+
+def test_pods_without_a_group_go_together_too():
+    borrowers = [single(f"old-{n}", "a").obj() for n in range(32)]
+    assert after_one_grace_period(borrowers, gang("new", "b", 32, 1)) == {"old": 16, "new": 16}
+
+
+def test_the_later_turns_break_no_further_gang():
+    engine, _ = reclaim([*CLUSTER, *(each for n in range(8) for each in gang(f"old{n}", "a", 4, 4))])
+    engine.apply(gang("new", "b", 32, 1))
+    assert list(victims([engine.step()]).values()) == [4]
+
+
+def test_the_later_turns_break_no_job_if_optional_pods_do_for_the_first():
+    engine, _ = reclaim([*CLUSTER, *gang("elastic", "a", 5, 1), *(single(f"lone-{n}", "a").obj() for n in range(27))])
+    engine.apply(gang("new", "b", 32, 1))
+    assert victims([engine.step()]) == {"elastic": 4}
+
+
+@pytest.mark.parametrize("policy", ["proportion", "drf"])
+@pytest.mark.parametrize(
+    ("other", "expected"),
+    [((32, 1), (8, 8)), ((12, 12), (4, 12)), ((2, 1), (14, 2)), ((24, 24), (16, 0))],
+    ids=["equal", "rigid", "small", "beyond the share"],
+)
+def test_the_other_waiting_jobs_of_the_queue_get_their_part(other, expected, policy):
+    held = after_one_grace_period(gang("old", "a", 32, 1), gang("x", "b", 32, 1), gang("y", "b", *other), policy=policy)
+    assert (held["x"], held["y"]) == expected
