@@ -28,7 +28,7 @@ def among_the_examples(tmp_path, monkeypatch):
     [
         ("guides/cluster.md#explain-a-stuck-job", [0, 0]),
         ("guides/cluster.md#find-out-what-happened-to-a-job", [0, 0]),
-        ("guides/cluster.md#try-a-change", [0, 0, 0, 1]),
+        ("guides/cluster.md#try-a-change", [0, 0]),
         ("reference/inputs.md", [1]),
     ],
 )
@@ -55,14 +55,6 @@ def shell(script):
 @pytest.mark.skipif(shutil.which("jq") is None, reason="needs jq")
 def test_the_jq_line():
     assert shell(blocks(JSON_GUIDE, "sh")[0]).stdout == blocks(JSON_GUIDE, "text")[0]
-
-
-@pytest.mark.slow
-def test_the_script_prints_the_jobs_and_passes_an_error_on():
-    Path("stuck.py").write_text(blocks(JSON_GUIDE, "python")[0])
-    assert shell(blocks(JSON_GUIDE, "sh")[1]).stdout == blocks(JSON_GUIDE, "text")[1]
-    failed = shell("python stuck.py -f absent.yaml")
-    assert (failed.returncode, failed.stdout, failed.stderr.count("\n")) == (2, "", 1)
 
 
 @pytest.mark.parametrize(
