@@ -54,4 +54,4 @@ class Case:
         new_engine = Engine if timer is None else timer.engine
         config = document_of(workload.tiers, workload.post_filters) if workload.tiers else None
         engine = new_engine(config, retry=workload.retry, plugins=self.plugins, accelerators=not oracle)
-        return trial_of_workload(engine, workload, timer)
+        return trial_of_workload(engine, workload, timer, "retried" if self.patient else "created")

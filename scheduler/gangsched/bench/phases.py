@@ -27,7 +27,9 @@ ATTEMPT_TIME = SECOND // 200
 It is fixed, so that slow and fast code get the same work.
 """
 PATIENCE = 600 * SECOND
-"""While a ticker runs, a phase gives up after this much virtual time in which none of its pods got a node."""
+"""A phase that waits gives up after this much virtual time. While a ticker runs, each binding starts it anew."""
+
+Until = Literal["attempted", "created", "retried", "settled"]
 
 
 @frozen
@@ -37,15 +39,16 @@ class Phase:
     It deletes and adds objects, starts the ticker ``start``, moves the virtual clock by ``sleep`` nanoseconds, and then
     schedules.
 
-    ``until="attempted"`` tries each ready pod. ``until="settled"`` also waits out backoffs, until nothing changes any
-    more. ``required`` holds the keys of the pods that must have a node afterwards.
+    ``until="attempted"`` tries each ready pod. For up to ``PATIENCE``, ``"created"`` also waits for the pods that a
+    controller holds, and ``"retried"`` for backoffs too. ``"settled"`` waits until nothing changes any more.
+    ``required`` holds the keys of the pods that must have a node afterwards.
     """
 
     add: Sequence[ClusterObject] = ()
     delete: Sequence[ClusterObject] = ()
     start: Ticker | None = None
     sleep: int = 0
-    until: Literal["attempted", "settled"] | None = None
+    until: Until | None = None
     required: Sequence[str] = ()
     timed: bool = False
 
@@ -162,6 +165,8 @@ class PhasedTrial:
             self._sleep_until(self.engine.now + phase.sleep)
         if phase.until == "attempted":
             self.engine.run_ready()
+        elif phase.until in ("created", "retried"):
+            self._schedule_while_pods_wait(with_retries=phase.until == "retried")
         elif phase.until == "settled" and self._background.next_due() is None:
             self.engine.run()
         elif phase.until == "settled":
@@ -188,6 +193,16 @@ class PhasedTrial:
                 change = self._background.pop()
             self._change(change.add, change.delete)
         core.advance(end - core.now)
+
+    def _schedule_while_pods_wait(self, *, with_retries: bool) -> None:
+        """Run cycles while a pod is held or has a retry to come. ``Engine.run`` would follow any controller's timer."""
+        engine = self.engine
+        give_up_at = engine.now + PATIENCE
+        engine.run_ready()
+        while engine.api_server.admission.held or (with_retries and engine.core.next_due() is not None):
+            if (due := engine.next_due()) is None or due > give_up_at:
+                return
+            engine.run_until(due, jump=True)
 
     def _schedule_between_ticks(self, required: Sequence[str]) -> None:
         """Run cycles until the ``required`` pods have nodes. ``Engine.run`` would wait for churn that never ends."""
@@ -217,10 +232,12 @@ class PhasedTrial:
             )
 
 
-def trial_of_workload(engine: Engine, workload: Workload, timer: PluginTimer | None) -> PhasedTrial:
+def trial_of_workload(
+    engine: Engine, workload: Workload, timer: PluginTimer | None, until: Until = "settled"
+) -> PhasedTrial:
     """Return a trial of a built-in case on a whole ``Engine``, whose controllers then run too."""
     cluster = (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before)
     phases = [Phase(cluster, until="attempted")]
-    phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
+    phases += [Phase(step.add, step.delete, until=until, timed=True) for step in workload.steps]
     measured = frozenset(pod.key for step in workload.steps for pod in step.add)
     return PhasedTrial(engine, phases, measured, timer)

@@ -6,6 +6,7 @@ import sys
 from types import SimpleNamespace
 
 import pytest
+from attrs import evolve
 
 from gangsched import Engine
 from gangsched.bench import plugin_times, pytest_plugin
@@ -248,6 +249,35 @@ def test_the_command_runs_and_times_a_controller(tmp_path, half):
     [figures] = gangsched_json("bench", CASE, "--plugin", f"{tmp_path}/mine.py:Mine", "--rounds", "1", "--by-plugin")
     calls = {row["extension_point"]: row["calls"] for row in figures["plugins"] if row["plugin"] == "Mine"}
     assert (figures["pods"], figures["oracle_agrees"], calls["Applied"], "Score" in calls) == (4, True, 4, bool(half))
+
+
+POLLS = """
+from gangsched.controllers import Controller
+class Polls(Controller):
+    now = 0
+    def reconcile(self, client):
+        self.now = client.now // 10**9
+        assert self.now <= 600, "the benchmark follows the timer for too long"
+        client.requeue_after(60)
+    def holds(self, pod):
+        return "it is early" if self.now < 120 else ""
+"""
+
+
+@pytest.mark.parametrize(
+    "case, pods", [(CASE, 4), ("Unschedulable/4Nodes_4Pods", 4), ("PreemptionBasic/4Nodes_4Pods", 4)]
+)
+def test_the_command_waits_for_held_pods_but_not_for_every_timer(tmp_path, case, pods):
+    (tmp_path / "polls.py").write_text(POLLS)
+    [figures] = gangsched_json("bench", case, "--plugin", f"{tmp_path}/polls.py:Polls", "--rounds", "1")
+    assert (figures["pods"], figures["complete"], figures["oracle_agrees"]) == (pods, True, True)
+
+
+def test_with_a_controller_a_patient_case_still_places_its_preemptors(tmp_path):
+    (tmp_path / "polls.py").write_text(POLLS)
+    [case] = find(["PreemptionBasic/4Nodes_4Pods"])
+    with_controller = evolve(case, plugins=(f"{tmp_path}/polls.py:Polls",))
+    assert with_controller.trial().run().bindings.keys() == case.trial().run().bindings.keys()
 
 
 class Holds(Controller):
