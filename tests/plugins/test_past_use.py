@@ -196,9 +196,7 @@ def test_a_bad_half_life_is_refused(half_life):
         def __init__(self, args, handle):
             handle.past_use(half_life)
 
-    with pytest.raises(
-        GangschedError, match=r'found the half-life .* such as "24h" or a timedelta; .* as .168h'
-    ):
+    with pytest.raises(GangschedError, match=r'found the half-life .* such as "24h" or a timedelta; .* as .168h'):
         cluster(Bad)
 
 
