@@ -63,6 +63,17 @@ def test_a_component_may_name_another_scheduler():
     assert trees(engine) == {"g-0": ("", 2, "")}
 
 
+@pytest.mark.parametrize("is_for_the_set", [False, True])
+def test_the_queue_under_volcano(is_for_the_set):
+    manifest = graph(component("a", podTemplate={"spec": {"schedulerName": "volcano"}}))
+    if is_for_the_set:
+        manifest["spec"]["annotations"] = {"scheduling.grove.io/volcano-queue": "q"}
+    else:
+        manifest["metadata"]["annotations"] = {"nvidia.com/volcano-queue": "q"}
+    (group,) = loaded(manifest).cluster.groups.values()
+    assert group.annotations["scheduling.volcano.sh/queue-name"] == "q"
+
+
 def test_an_update_scales_without_a_warning():
     engine = ran(*nodes(3), graph(component("a"), component("b", replicas=0)))
     engine.apply(graph(component("a", replicas=2), component("b", replicas=1)))

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from gangsched.documents.errors import found, invalid, printable
 from gangsched.manifests.reading.fields import Raw, texts
 from gangsched.manifests.reading.unchecked import dig, items_at, text_at
-from gangsched.manifests.workloads.grove import OF_GRAPH
+from gangsched.manifests.workloads.grove import OF_GRAPH, VOLCANO_QUEUE
 from gangsched.manifests.workloads.grove.binding import BINDING
 from gangsched.manifests.workloads.grove.gangs import expand_set, warn_of_rollout
 from gangsched.manifests.workloads.grove.model import (
@@ -110,7 +110,7 @@ def read_graph(manifest: Raw) -> CliqueSet:
         priority_class=spec.get("priorityClassName") or "",
         priority_path=("spec", "priorityClassName"),
         kai_queue=text_at(annotations, _KAI_QUEUE).strip() or _DEFAULT_KAI_QUEUE,
-        volcano_queue=text_at(annotations, _VOLCANO_QUEUE).strip(),
+        volcano_queue=(text_at(annotations, _VOLCANO_QUEUE) or text_at(spec, "annotations", VOLCANO_QUEUE)).strip(),
     )
 
 
