@@ -14,12 +14,12 @@ from attrs import fields
 from gangsched.host.jobs.index import JobIndex
 from gangsched.host.jobs.submitted_job import POD_LOST, JobEnd, JobOutcome, Member, Span, SubmittedJob
 from gangsched.host.observer import Observer, Observers
-from gangsched_framework.durations import FOREVER, duration_of
+from gangsched_framework.durations import DURATION, FOREVER, duration_of
 from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.saved_state import State
 
-_NOT_PLAIN = ("root", "end", "queued_again", "has_waiting_pods")
+_NOT_PLAIN = ("root", "end", "queued_again", "has_waiting_pods", "present_of_size", "missed_pods")
 _PLAIN_FIELDS = [each.name for each in fields(SubmittedJob) if each.name not in _NOT_PLAIN]
 
 
@@ -154,6 +154,7 @@ class JobRecords(Observer):
             if (member := self._member_of_pod.get(obj.key)) is not None and member.is_deleted:
                 self._note_edit(member.job)  # a deleted child counts until its last pod goes
             self._remove_early(obj.key)
+            self.stop_missing(obj.key, obj.group_key)
         elif isinstance(obj, Group) and (member := self._members.get(obj.key)) is not None:
             self._note_edit(member.job)
             member.is_deleted = True
@@ -173,20 +174,33 @@ class JobRecords(Observer):
         if (member := self._take_pod(pod.key)) is not None:
             member.note_success(pod)
             member.job.last_success = self._clock.time
+            if (root := member.job.root.group) is not None and DURATION not in root.annotations:
+                member.job.done_pods += 1
 
     def unneeded(self, pod: Pod) -> None:
         if (member := self._take_pod(pod.key)) is not None:
             member.job.last_removal = self._clock.time
 
     def lost(self, pod: Pod) -> None:
+        if (member := self._member_of_pod.get(pod.key)) is not None:
+            member.job.missed_pods[pod.key] = None
+            self._lose(pod)
+
+    def stop_missing(self, pod_key: str, group: EntityKey | None) -> None:
+        """If the pod was lost, take it out of the size of the job that ``group`` belongs to."""
+        if group is not None and (member := self._members.get(group)) is not None and pod_key in member.job.missed_pods:
+            del member.job.missed_pods[pod_key]
+            self._changed[member] = None
+
+    # --- pods ---------------------------------------------------------------------------------------------------------
+
+    def _lose(self, pod: Pod) -> None:
         if (member := self._member_of_pod.get(pod.key)) is None:
             return
         if member.parent is not None and member.group is not None:
             member.has_failed |= len(member.pods) + len(member.succeeded) <= member.group.required
         self._remove_early(pod.key)
         member.job.lost += 1
-
-    # --- pods ---------------------------------------------------------------------------------------------------------
 
     def _pod_applied(self, pod: Pod) -> None:
         key, member = pod.group_key or pod.entity_key, self._member_of_pod.get(pod.key)
@@ -196,7 +210,7 @@ class JobRecords(Observer):
         if pod.terminal:
             if member is not None and pod.group_key is None and pod.status.phase == "Failed":
                 self.end([pod], "failed", "PodFailed")
-            self.succeeded(pod) if pod.status.phase == "Succeeded" else self.lost(pod)
+            self.succeeded(pod) if pod.status.phase == "Succeeded" else self._lose(pod)
             return
         member = member or self._named(key)
         self._put_pod(member, pod)
@@ -212,6 +226,10 @@ class JobRecords(Observer):
             member.succeeded.pop(key, None)  # it runs again
             member.has_failed = False
             job.pods += 1
+            if key in job.missed_pods:
+                del job.missed_pods[key]
+            elif job.done_pods:  # such as a Job's next completion
+                job.done_pods -= 1
         elif old.node_name:
             started -= 1
         member.pods[key] = pod
@@ -371,7 +389,9 @@ class JobRecords(Observer):
         self._listen()
         self._count = state["count"]
         for saved in state["jobs"]:
-            job = SubmittedJob(**{name: saved[name] for name in _PLAIN_FIELDS})
+            job = SubmittedJob(**{name: saved[name] for name in _PLAIN_FIELDS if name in saved})
+            job.present_of_size = tuple(saved.get("present_of_size", (1, 1)))
+            job.missed_pods = dict.fromkeys(saved.get("missed_pods", ()))
             job.has_waiting_pods = job.pods > job.running
             job.end = saved["end"] and JobEnd(*saved["end"])
             job.queued_again = [Span(*span) for span in saved["queued_again"]]
@@ -440,5 +460,7 @@ def _exported(job: SubmittedJob) -> State:
         **{name: getattr(job, name) for name in _PLAIN_FIELDS},
         "end": job.end and tuple(job.end),
         "queued_again": [tuple(span) for span in job.queued_again],
+        "present_of_size": job.present_of_size,
+        "missed_pods": list(job.missed_pods),
         "members": members,
     }

@@ -163,6 +163,19 @@ class SubmittedJob:
     """Since when it lacks its minimum again. That time counts as queued only if a pod waits now, or comes later."""
     below_full_size: int = 0
     below_full_size_since: int | None = None
+    delay_below_full_size: int = 0
+    """``below_full_size``, with each moment weighted by the fraction of the job's pods that were missing."""
+    present_of_size: tuple[int, int] = (1, 1)
+    """The pods that run or are done, and the ``size``, since ``below_full_size_since``."""
+    missed_pods: dict[str, None] = field(factory=dict)
+    """The lost pods that still count towards its size, because they have neither been deleted nor come back."""
+    done_pods: int = 0
+    """The pods with a duration of their own that have succeeded, and whose place no new pod has taken."""
+
+    @property
+    def size(self) -> int:
+        """How many pods the job has at full size."""
+        return self.pods + len(self.missed_pods) + self.done_pods
 
     def time_of(self, outcome: JobOutcome) -> int | None:
         """Return when the job ended with this outcome, or None if it has not."""
@@ -185,6 +198,13 @@ class SubmittedJob:
         """Return how long the job has had its minimum while another of its pods waited or was lost, up to ``now``."""
         since = self.below_full_size_since
         return self.below_full_size + (0 if since is None else max(0, now - since))
+
+    def weighted_time_below_full_size(self, now: int) -> int:
+        """Return that time, with each moment weighted by the fraction of its pods that waited or were lost."""
+        if self.below_full_size_since is None:
+            return self.delay_below_full_size
+        elapsed, (present, size) = max(0, now - self.below_full_size_since), self.present_of_size
+        return self.delay_below_full_size + elapsed - elapsed * present // size  # rounded like the clock's progress
 
     def update(self, now: int) -> None:
         """Bring the job's start, end and spans up to date with its pods."""
@@ -210,8 +230,11 @@ class SubmittedJob:
             self.queued_since = now
         if self.below_full_size_since is not None:
             self.below_full_size += now - self.below_full_size_since
+            self.delay_below_full_size = self.weighted_time_below_full_size(now)
         is_below_full_size = is_active and self.has_minimum and (has_waiting_pods or self.lost > 0)
         self.below_full_size_since = now if is_below_full_size else None
+        if is_below_full_size:
+            self.present_of_size = (self.running + self.done_pods, self.size) if self.size else (1, 1)
 
     def _end_by_pods(self, now: int) -> JobEnd | None:
         """Return the end of a job in which no pod runs, or None if the job still waits."""

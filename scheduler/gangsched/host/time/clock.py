@@ -211,6 +211,7 @@ class Clock:
             return
         del work.members[key]
         work.running.pop(key, None)
+        self._records.stop_missing(key, work.root)
         if work.members:
             self._changed[work] = None
         else:

@@ -1,4 +1,7 @@
-"""Splits a replay's GPU time into useful, idle, held and lost. Amounts are milli-GPUs × nanoseconds."""
+"""Splits a replay's GPU time into useful, idle, held and lost, and notes the time of the work that jobs redo.
+
+Amounts of GPU time are milli-GPUs × nanoseconds.
+"""
 
 from __future__ import annotations
 
@@ -63,18 +66,41 @@ class Loss:
     """The GPU time that the work used between the time ``decided`` and its stop. ``amount`` does not include it."""
 
 
+class Redone(NamedTuple):
+    """The nanoseconds that some work spent on a restart, or on progress that was thrown away.
+
+    ``run`` is one of its pods. ``among`` is the size of that pod's job if the pod has a duration of its own, and
+    None if the work is the whole job's.
+    """
+
+    run: PodRecord
+    time: int
+    among: int | None
+
+
 class _Stretch(NamedTuple):
-    """A period in which work ran unchanged: its progress before and after, and the GPU time that it used."""
+    """A period in which work ran unchanged: its progress before and after, and the GPU time that it used.
+
+    ``time`` is its length, weighted by the fraction of the work's pods that ran.
+    """
 
     start: int
     end: int
     useful: int
+    time: int
+
+    def part_beyond(self, kept: int, amount: int) -> int:
+        """Return the part of ``amount`` that went into progress beyond ``kept``."""
+        if self.end <= kept:
+            return 0
+        return amount if self.start >= kept else amount * (self.end - kept) // (self.end - self.start)
 
 
 @define(eq=False)
 class _Account:
     """The state of one ``Work`` when the clock last reported it."""
 
+    is_whole_job: bool
     since: int = 0
     milli_gpus: int = 0
     progresses: bool = False
@@ -83,6 +109,9 @@ class _Account:
     setup: int = 0
     slowdown: tuple[int, int] = (1, 1)
     done: int = 0
+    running_of_members: tuple[int, int] = (1, 1)
+    any_run: PodRecord | None = None
+    """One of the pods that last made progress, with or without GPUs."""
     stretches: list[_Stretch] = field(factory=list)
     runs: Sequence[PodRecord] = ()
     """The pods that last made progress on GPUs. They share what the work loses."""
@@ -104,6 +133,7 @@ class GpuMeter:
         """Whether a service's pod keeps its past work despite a duration. In a history, that is only its lifetime."""
         self.lost_by_run: Counter[PodRecord] = Counter()
         """The GPU time that each run of a pod has lost. It is complete after ``close``."""
+        self.redone: list[Redone] = []
         self._clock.on_settled.append(self._settled)
 
     @property
@@ -144,11 +174,12 @@ class GpuMeter:
         if account is None:
             if not work.running:
                 return
-            account = self._accounts[work] = _Account()
+            account = self._accounts[work] = _Account(is_whole_job=work.root is not None)
             if self._abandoned:
                 self._discard_earlier_work(self._job_of(work))
-        if useful := self._count(account, now):
-            account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful))
+        useful, time = self._count(account, now)
+        if useful or time:
+            account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful, time))
         began = work.began if work.broken_at is None else None
         if account.began is not None and began != account.began:
             account.cause, account.threat = account.threat or Loss(decided=now), None
@@ -162,9 +193,11 @@ class GpuMeter:
             account.milli_gpus += record.milli_gpus
             if record.timed is None:
                 record.timed = now
-        account.progresses = work.rate[0] > 0
-        if account.progresses and account.milli_gpus:
-            account.runs = running
+        account.progresses = work.rate[0] > 0 and bool(work.running)  # work that has ended keeps its last rate
+        if account.progresses and running:
+            account.any_run, account.running_of_members = running[0], (len(work.running), len(work.members))
+            if account.milli_gpus:
+                account.runs = running
         account.setup, account.slowdown, account.done = work.setup, work.slowdown, work.done
         if not work.running and not work.setup:
             del self._accounts[work]  # its progress is saved, and it owes no restart cost
@@ -181,35 +214,42 @@ class GpuMeter:
             wasted = sum(stretch.useful for stretch in account.stretches)
             self._useful -= wasted
             self._share_loss(account, wasted)
+            self._redo(account, sum(stretch.time for stretch in account.stretches))
 
-    def _count(self, account: _Account, now: int) -> int:
-        """Count the GPU time since the account's last change. Returns the useful part of that time."""
+    def _count(self, account: _Account, now: int) -> tuple[int, int]:
+        """Count the GPU time since the account's last change. Returns ``useful`` and ``time`` of that stretch."""
         elapsed, account.since = max(0, now - account.since), now
         if not account.progresses:
             self._held += elapsed * account.milli_gpus
-            return 0
-        setup = min(account.setup, elapsed)
-        self._lose(account, setup * account.milli_gpus)
+            return 0, 0
+        setup, (running, members) = min(account.setup, elapsed), account.running_of_members
+        time = (elapsed - setup) * running // members  # what the missing pods would have done is below full size
+        if setup:
+            self._lose(account, setup * account.milli_gpus)
+            self._redo(account, elapsed * running // members - time)
         working = (elapsed - setup) * account.milli_gpus
         slower, faster = account.slowdown
         useful = working * faster // slower
         self._useful += useful
         self._share_loss(account, -(-working * (slower - faster) // slower))
-        return useful
+        return useful, time
 
     def _discard(self, account: _Account, kept: int) -> None:
-        if self.spares_services and all(is_service(record.pod) for record in account.runs):
+        if self.spares_services and account.any_run is not None and is_service(account.any_run.pod):
             account.stretches.clear()
             return
-        wasted = sum(
-            useful if start >= kept else useful * (end - kept) // (end - start)
-            for start, end, useful in account.stretches
-            if end > kept
-        )
+        self._redo(account, sum(stretch.part_beyond(kept, stretch.time) for stretch in account.stretches))
+        wasted = sum(stretch.part_beyond(kept, stretch.useful) for stretch in account.stretches)
         self._useful -= wasted
         self._share_loss(account, wasted)
         account.cause.amount += max(0, wasted - account.cause.in_grace)
         account.stretches.clear()
+
+    def _redo(self, account: _Account, time: int) -> None:
+        if time and (run := account.any_run) is not None:
+            job = run.gang.member.job if run.gang is not None and run.gang.member is not None else None
+            among = None if account.is_whole_job else 1 if job is None else max(1, job.size)
+            self.redone.append(Redone(run, time, among))
 
     def _lose(self, account: _Account, amount: int) -> None:
         self._share_loss(account, amount)

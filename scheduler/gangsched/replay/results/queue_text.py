@@ -9,7 +9,7 @@ from gangsched.documents.columns import columns, duration, grouped
 from gangsched.documents.narrow import blocks, wrapped
 from gangsched.replay.playing.excess import of_gpus
 from gangsched.replay.results.queue_summary import QueuesSummary, QueueSummary
-from gangsched.replay.results.spread import PERCENTS
+from gangsched.replay.results.spread import PERCENTS, Spread
 from gangsched.traces.times import SECOND
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.resources import CPU, MEMORY, PODS
@@ -27,6 +27,7 @@ class _Resource(NamedTuple):
 def queues_text(summary: QueuesSummary, end: int, main: str | None, width: int | None, *, wide: bool) -> str:
     """Return each queue's waits, and what it held, what it deserved and its excess, all summed over the replay.
 
+    The delays replace the waits if they differ from the time queued.
     ``end`` is the replay's length in nanoseconds, and ``main`` its main resource.
     """
     resource, queues = _shown_resource(summary, main), summary.queues
@@ -34,10 +35,13 @@ def queues_text(summary: QueuesSummary, end: int, main: str | None, width: int |
     totals = [sum(column) for column in zip(*amounts, strict=True)]
     unit, size = ("hours", _HOUR) if max(totals) >= _HOUR else ("seconds", 1)
     percents = PERCENTS if wide else (90,)
+    by_delay = any(queue.delay != queue.queued for queue in queues)
+    mean = "DELAY MEAN" if by_delay else "WAIT MEAN"
 
-    rows = [["QUEUE", "PLACED", "WAIT MEAN", *(f"P{percent}" for percent in percents), "HELD", "DESERVED", "EXCESS"]]
+    rows = [["QUEUE", "PLACED", mean, *(f"P{percent}" for percent in percents), "HELD", "DESERVED", "EXCESS"]]
     for queue, own in zip(queues, amounts, strict=True):
-        rows.append([queue.name, *_waits(queue, percents), *(_amount(each / size) for each in own)])
+        times = _times(queue.delay if by_delay else queue.waiting, percents)
+        rows.append([queue.name, grouped(queue.waiting.count), *times, *(_amount(each / size) for each in own)])
     legend = (
         f"HELD, DESERVED and EXCESS are {on_one_line(resource.title)} {unit} over the whole replay.\n"
         f"EXCESS, in all {_amount(totals[-1] / size)}, is what a queue held beyond what it deserved at the time."
@@ -52,11 +56,10 @@ def _held_deserved_excess(queue: QueueSummary, resource: _Resource, end: int) ->
     return [*(mean * end / SECOND for mean in means), resource.amount_in(queue.excess)]
 
 
-def _waits(queue: QueueSummary, percents: tuple[int, ...]) -> list[str]:
-    waiting = queue.waiting
-    by_percent: dict[int, int] = dict(zip(PERCENTS, waiting.percentiles, strict=True))
-    times = [waiting.mean, *(by_percent[percent] for percent in percents)]
-    return [grouped(waiting.count), *(duration(time) if waiting.count else "-" for time in times)]
+def _times(spread: Spread, percents: tuple[int, ...]) -> list[str]:
+    by_percent: dict[int, int] = dict(zip(PERCENTS, spread.percentiles, strict=True))
+    times = [spread.mean, *(by_percent[percent] for percent in percents)]
+    return [duration(time) if spread.count else "-" for time in times]
 
 
 def _amount(amount: float) -> str:

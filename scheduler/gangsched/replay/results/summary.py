@@ -28,6 +28,11 @@ from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, bounded_slow
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
 
+DELAY_DEFINITION = (
+    "The time that a job loses, in three parts: its time queued; its time below full size, weighted by the fraction "
+    "of its pods that wait or are lost; and the time of redone work and of restarts. A job that runs as a whole "
+    "finishes later by that much. A slow GPU model or placement is no delay."
+)
 DEFINITIONS = {
     "gangs": "The PodGroups of the trace. A gang is placed once as many pods as it requires "
     "have run at one time, and finished once all its pods have succeeded. "
@@ -45,6 +50,7 @@ DEFINITIONS = {
     "queued": "The time queued, over all jobs. It is all time between a job's arrival and its end in which it lacks "
     "its minimum number of pods, including time after an eviction or a failure. For a job that never starts, it "
     "lasts until the job's deletion or the replay's end. A tree is queued only while its root lacks its minimum.",
+    "delay": DELAY_DEFINITION,
     "causes": DEFINITION,
     "completion": "For a finished gang, the time from the group's arrival to the end of its last "
     "pod. For a finished pod without a group, the time from its arrival to its end.",
@@ -176,6 +182,7 @@ class ReplaySummary:
     failures: Mapping[str, Any] | None = None
     queued: Spread = field(default=Spread.of(()), kw_only=True)
     """The time queued."""
+    delay: Spread = field(default=Spread.of(()), kw_only=True)
     causes: Causes | None = field(default=None, kw_only=True)
     cost: Cost | None = field(default=None, kw_only=True)
 
@@ -218,6 +225,7 @@ class ReplaySummary:
             "failed": result.failed,
             "waiting_seconds": self.waiting.document(),
             "queued_seconds": self.queued.document(),
+            "delay_seconds": self.delay.document(),
             **(self.causes.document() if self.causes is not None else {}),
             "completion_seconds": self.completion.document(),
             "bounded_slowdown": dict(self.bounded_slowdown),
@@ -292,6 +300,9 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
     jobs, whole = [job for job in records.whole_jobs if job.kind != "orphan"], records.whole
     gangs = [job for job in records.jobs if job.kind == "gang"]
     unplaced = tuple(_never_placed(gang) for gang in gangs if gang.placed is None)
+    queued = Spread.of([job.time_queued(records.end) for job in jobs])
+    # On the job-level path, every job is rigid and none is evicted.
+    delay = queued if records.path == "job-level" else Spread.of([sum(job.delay(records.end)) for job in jobs])
     return ReplaySummary(
         records,
         len(gangs),
@@ -299,7 +310,8 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
         sum(gang.finished is not None for gang in gangs),
         *records.pods.counts(),
         waiting=Spread.of([job.placed - job.created for job in jobs if job.placed is not None]),
-        queued=Spread.of([job.time_queued(records.end) for job in jobs]),
+        queued=queued,
+        delay=delay,
         completion=Spread.of([job.finished - job.created for job in jobs if job.finished is not None]),
         recorded_waiting=Spread.of([job.recorded_wait for job in jobs if job.recorded_wait is not None]),
         bounded_slowdown=spread_of_ratios(_slowdowns(jobs)),
@@ -308,7 +320,7 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
         gpu_utilisation_until_last_arrival=_gpu_share(records.busy),
         utilisation={name: share for name in _used(whole) if (share := _share(whole, name)) is not None},
         never_placed=unplaced,
-        queues=None if shares is None else QueuesSummary.of(shares, records.end),
+        queues=None if shares is None else QueuesSummary.of(shares, records.end, jobs),
         never_placed_pods=records.pods.never_placed(),
         left_out=dict(left_out or {}),
     )

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from textwrap import fill
+from typing import Any
 
 from gangsched.documents.columns import columns, duration, grouped
-from gangsched.documents.narrow import blocks, with_text
+from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.replay.playing.node_time import PoolSummary
-from gangsched.replay.results.causes.text import causes_text
+from gangsched.replay.results.causes.text import causes_text, most_wanted_sentence
 from gangsched.replay.results.cost import money
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.match import Match
@@ -33,8 +34,7 @@ def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool 
     sentences = [fill(text, min(width or 100, 100)) for text in (match.sentence(), Estimated.of(result).sentence())]
     parts[2:2] = filter(None, [sentences[0], match.table(width), sentences[1]])
     if summary.causes is not None:
-        causes = summary.causes.document()
-        parts.append(causes_text(causes["causes"], causes["causes_by_queue"], width))
+        parts.append(_causes(summary, summary.causes.document(), width))
     if result.pools:
         parts.append(_pools(result.pools, width))
     if summary.preemption is not None:
@@ -43,12 +43,25 @@ def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool 
         parts.append(_deadlock(result.deadlock, width))
     if summary.queues is not None and summary.queues.queues:
         parts.append(queues_text(summary.queues, result.end, summary.main_resource, width, wide=wide))
-    unplaced = summary.never_placed + summary.never_placed_pods
-    if needed := [each for each in unplaced if not each.is_optional]:
-        parts.append(_never_placed("NEVER PLACED", needed, width))
-    if optional := [each for each in unplaced if each.is_optional]:
-        parts.append(_never_placed("OPTIONAL, NOT PLACED", optional, width))
+    parts += _without_nodes(summary.never_placed + summary.never_placed_pods, width)
     return "\n\n".join(filter(None, parts))
+
+
+def _causes(summary: ReplaySummary, document: Mapping[str, Any], width: int | None) -> str:
+    if summary.delay.maximum and not summary.queued.maximum:
+        return wrapped("Causes cover only the time queued, and all of this delay is in its other parts.", width)
+    text = causes_text(document["causes"], document["causes_by_queue"], width)
+    wanted = most_wanted_sentence(document)
+    return f"{text}\n\n{wrapped(wanted, min(width or 100, 100))}" if wanted else text
+
+
+def _without_nodes(unplaced: Sequence[NeverPlaced], width: int | None) -> list[str]:
+    """Return a table for each sort of gang or pod that was left without nodes."""
+    sorts: dict[str, list[NeverPlaced]] = {"NEVER PLACED": [], "OPTIONAL, NOT PLACED": [], "RAN, NOT PLACED AGAIN": []}
+    never, optional, evicted = sorts.values()
+    for each in unplaced:
+        (evicted if each.has_run else optional if each.is_optional else never).append(each)
+    return [_never_placed(title, own, width) for title, own in sorts.items() if own]
 
 
 def _counts(summary: ReplaySummary) -> str:
@@ -64,16 +77,24 @@ def _times(summary: ReplaySummary, width: int | None) -> str:
     spreads = {
         "waiting": summary.waiting,
         "recorded waiting": summary.recorded_waiting,
-        "queued": summary.queued,
+        **_delay_or_time_queued(summary),
         "completion": summary.completion,
     }
-    if summary.queued == summary.waiting:
-        del spreads["queued"]
     rows = [(title, *_spread(spread)) for title, spread in spreads.items() if spread.count]
     if summary.bounded_slowdown["count"]:
         rows.append(("bounded slowdown", *_ratios(summary.bounded_slowdown)))
     header = ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX")
     return blocks([header, *rows], width, right=range(1, len(header))) if rows else ""
+
+
+def _delay_or_time_queued(summary: ReplaySummary) -> dict[str, Spread]:
+    """Return the delay with its parts if it differs from the time queued, or else that if it differs from the wait."""
+    if summary.delay == summary.queued:
+        return {} if summary.queued == summary.waiting else {"queued": summary.queued}
+    records = summary.records
+    delays = [job.delay(records.end) for job in records.whole_jobs if job.kind != "orphan"]
+    parts = zip(("  queued", "  below full size", "  redone"), zip(*delays, strict=True), strict=True)
+    return {"delay": summary.delay, **{title: Spread.of(times) for title, times in parts}}
 
 
 def _facts(summary: ReplaySummary, *, wide: bool) -> list[tuple[str, str]]:

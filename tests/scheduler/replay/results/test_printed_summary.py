@@ -28,12 +28,15 @@ TEXT = """\
 gangs           4        3          3
 pods            5        3          3
 
-                     MEAN      P50      P90      P99      MAX
-waiting               10s       0s      30s      30s      30s
-recorded waiting      13s       5s      40s      40s      40s
-queued             1m 35s      50s   3m 10s   3m 10s   3m 10s
-completion         2m 13s   2m 50s   3m 30s   3m 30s   3m 30s
-bounded slowdown     2.30     1.70     4.20     4.20     4.20
+                      MEAN      P50      P90      P99      MAX
+waiting                10s       0s      30s      30s      30s
+recorded waiting       13s       5s      40s      40s      40s
+delay               1m 45s   1m 10s   3m 10s   3m 10s   3m 10s
+  queued            1m 35s      50s   3m 10s   3m 10s   3m 10s
+  below full size       0s       0s       0s       0s       0s
+  redone               10s       0s      20s      20s      20s
+completion          2m 13s   2m 50s   3m 30s   3m 30s   3m 30s
+bounded slowdown      2.30     1.70     4.20     4.20     4.20
 
 The replay's mean wait is 10s, against a recorded 16s; queue y is furthest off, with 15s, against a
 recorded 25s; this leaves out 1 that really started and that the replay never placed.
@@ -58,10 +61,10 @@ victims           1
   of priority 0   1
 lost GPU time     160 GPU seconds
 
-QUEUE   PLACED   WAIT MEAN   P50   P90   P99    HELD   DESERVED   EXCESS
-x            1          0s    0s    0s    0s   960.0      506.7    573.3
-y            2         15s    0s   30s   30s   640.0      626.7    320.0
-z            0           -     -     -     -     0.0      546.7      0.0
+QUEUE   PLACED   DELAY MEAN      P50      P90      P99    HELD   DESERVED   EXCESS
+x            1       1m 10s   1m 10s   1m 10s   1m 10s   960.0      506.7    573.3
+y            2       1m 20s       0s   2m 40s   2m 40s   640.0      626.7    320.0
+z            0       3m 10s   3m 10s   3m 10s   3m 10s     0.0      546.7      0.0
 HELD, DESERVED and EXCESS are GPU seconds over the whole replay.
 EXCESS, in all 893.3, is what a queue held beyond what it deserved at the time.
 

@@ -33,7 +33,7 @@ def test_the_time_after_an_eviction_counts(tmp_path, options):
 
 
 def test_the_table_shows_it_only_if_it_differs_from_the_waits():
-    assert "\nqueued " in repr(replay_trace([LOW, HIGH], "1x8gpu", retry="on-release"))
+    assert "\nqueued " in repr(replay_trace([LOW, HIGH], "1x8gpu", retry="on-release", evicted="resume"))
     assert "\nqueued " not in repr(replay_trace([LOW, HIGH], "1x8gpu", policy="fifo"))
 
 

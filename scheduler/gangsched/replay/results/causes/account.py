@@ -13,6 +13,7 @@ from gangsched.replay.results.causes.clocks import Clocks
 from gangsched.replay.results.causes.fit import wanted_by
 from gangsched.replay.results.causes.free import MILLI_GPUS, Amounts, FreeSpace, Indexes, Pool
 from gangsched.replay.results.causes.model import BLAME_ORDER, Cause, History, Wait
+from gangsched.replay.results.causes.most_wanted import most_wanted_nodes
 from gangsched.replay.results.causes.result import Bin, Causes, Share, Split
 from gangsched.traces.times import SECOND
 from gangsched_framework.gpus import WHOLE_GPU
@@ -46,17 +47,13 @@ def account_for(history: History) -> Causes:
         jobs=[wait.job for wait in waits],
         queued=in_line,
         timeline=clocks.timeline(),
+        most_wanted=most_wanted_nodes(history, space, clocks),
     )
 
 
 def _sum(nanoseconds: NDArray[Any]) -> int:
     """With Python's integers, since a backlog's time queued may pass 64 bits."""
     return int(sum(nanoseconds.tolist()))
-
-
-def _integral(space: FreeSpace, series: Amounts) -> Amounts:
-    """For each instant, the integral of a series up to its start, in seconds."""
-    return np.concatenate(([0], np.cumsum(series[:-1] * (np.diff(space.times).astype(float) / SECOND))))
 
 
 def _blame(space: FreeSpace, clocks: Clocks) -> tuple[Amounts, Amounts]:
@@ -92,7 +89,7 @@ def _blame(space: FreeSpace, clocks: Clocks) -> tuple[Amounts, Amounts]:
                 unblamed[part] -= taken
                 blamed += taken
             over_time[cause] += blamed / WHOLE_GPU
-            clock = _integral(space, blamed / np.maximum(wanted, 1))
+            clock = space.integral(blamed / np.maximum(wanted, 1))
             of_periods[periods] = (clock[clocks.end[periods]] - clock[clocks.first[periods]]) * of_one_job / WHOLE_GPU
     return of_periods, over_time
 
@@ -104,7 +101,7 @@ def _bins(space: FreeSpace, clocks: Clocks, waits: Sequence[Wait], idle_over_tim
     edges, times = [*range(start, end, width), end], space.times.astype(float) / SECOND
 
     def binned(series: Amounts) -> list[float]:
-        amounts: list[float] = np.diff(np.interp(np.array(edges, float), times, _integral(space, series))).tolist()
+        amounts: list[float] = np.diff(np.interp(np.array(edges, float), times, space.integral(series))).tolist()
         return amounts
 
     columns = {}

@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 
 from gangsched.replay.playing.ledger import milli_gpus_in
 from gangsched.replay.results.causes.model import ABSENT, History, NodeChange
+from gangsched.traces.times import SECOND
 from gangsched_framework.backfill import Need, Request
 from gangsched_framework.columns import Mask
 from gangsched_framework.gpus import GPU_MILLI
@@ -106,6 +107,10 @@ class FreeSpace:
         gpus = milli_gpus_in(amounts) if self._counts_gpus else 0
         return np.array([gpus, *(amounts.get(name, 0) for name in self._resources)], float)
 
+    def position_of(self, resource: str) -> int | None:
+        """The row of a resource in ``free``. It has none if no waiting job asks for it."""
+        return 1 + self._resources.index(resource) if resource in self._resources else None
+
     # --- sets of nodes ----------------------------------------------------------------------------------------------
 
     def pool(self, accepts: Mask) -> Pool:
@@ -145,6 +150,10 @@ class FreeSpace:
         changes = value_of(new) - value_of(new - 1)  # a node's previous state stands just before its new one
         sums: Amounts = np.concatenate(([at_first], changes)).cumsum()[begun - begun[0]]
         return sums
+
+    def integral(self, series: Amounts) -> Amounts:
+        """For each instant, the integral of a series up to its start, in seconds."""
+        return np.concatenate(([0], np.cumsum(series[:-1] * (np.diff(self.times).astype(float) / SECOND))))
 
     def _total(self, pool: Pool, resource: int) -> Amounts:
         """How much of a resource the pool has free at each instant."""

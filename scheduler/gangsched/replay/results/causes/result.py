@@ -60,6 +60,20 @@ class Timeline(NamedTuple):
     after: NDArray[Any]
 
 
+class WantedNodes(NamedTuple):
+    """The part of the cluster for which jobs were queued longest, while other nodes had ``resource`` free.
+
+    ``name`` says which nodes those are, as in ``GPU model A10``. ``job_seconds`` is the time queued for space on them,
+    and ``free_elsewhere`` the mean number of GPUs or CPUs that were free on the other nodes in that time.
+    """
+
+    name: str
+    nodes: int
+    job_seconds: float
+    resource: str
+    free_elsewhere: float
+
+
 @frozen(eq=False, kw_only=True)
 class Causes:
     """``by_queue`` has the queues in which a job was in line."""
@@ -72,11 +86,13 @@ class Causes:
     """Nanoseconds, with a row for each cause and a column for each of ``jobs``. A job may stand there repeatedly."""
     timeline: Timeline | None = None
     """It has a wait for each of ``jobs``."""
+    most_wanted: WantedNodes | None = None
 
     def document(self) -> dict[str, Any]:
         return {
             "causes": _document(self.whole),
             "causes_by_queue": {queue: _document(split) for queue, split in self.by_queue.items()},
+            **({} if self.most_wanted is None else {"most_wanted_nodes": self.most_wanted._asdict()}),
         }
 
     def rows(self) -> Iterator[dict[str, Any]]:

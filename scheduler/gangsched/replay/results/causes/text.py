@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import Any
 
+from gangsched.documents.columns import counted
 from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.replay.results.causes.model import MEANINGS
+from gangsched_framework.errors import on_one_line
 
 SplitDocument = Mapping[str, Mapping[str, float]]
 """The ``causes`` of a summary, or those of one queue."""
@@ -35,6 +38,19 @@ def causes_text(whole: SplitDocument, by_queue: Mapping[str, SplitDocument], wid
     which = f"The {len(longest)} of {len(by_queue):,} queues with the most" if len(longest) < len(by_queue) else "The"
     title = wrapped(f"{which} {LEGEND}:", width)
     return f"{text}\n\n{title}\n{blocks(lines, width, right=range(1, len(causes) + 1))}"
+
+
+def most_wanted_sentence(summary: Mapping[str, Any]) -> str:
+    """Name the nodes that jobs were queued for while others had space, or return '' if a summary has no such nodes."""
+    wanted, total = summary.get("most_wanted_nodes"), total_of(summary.get("causes", {}))
+    if not wanted or not total:
+        return ""
+    share, free = wanted["job_seconds"] / total, round(wanted["free_elsewhere"])
+    return (
+        f"Most wanted nodes: {on_one_line(wanted['name'])} ({counted(wanted['nodes'], 'node')}). {share:.0%} of "
+        f"the time queued is for space on them, while other nodes have {counted(free, wanted['resource'].upper())} "
+        "free on average."
+    )
 
 
 def present(splits: Iterable[SplitDocument]) -> list[str]:
