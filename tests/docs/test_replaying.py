@@ -93,10 +93,7 @@ def test_the_guide_for_volcano():
     shutil.copytree(ROOT / "examples/volcano-change", ".", dirs_exist_ok=True)
     Path("dump.json").write_bytes(subprocess.check_output([sys.executable, "week.py"]))
     assert exit_codes(page) == [0, 1, 0]
-    script, export = blocks(page, "sh")
-    *_, check, comparison = map(shlex.split, script.replace("\\\n", "").replace("queues.yaml", "pr.yaml").splitlines())
-    assert comparison == shlex.split(blocks(page, "console")[1].splitlines()[0])[1:]
-    assert gangsched(*check[1:]).exit_code == 0
+    (export,) = blocks(page, "sh")
     objects = json.loads(gangsched(*shlex.split(export.partition("|")[0])[1:]).stdout)["kueue"]["objects"]
     Path("kueue.json").write_text("\n".join(json.dumps(each, indent=2) for each in objects))  # as jq prints them
     exported, made = compare("dump.json", policies=["kueue+queues=kueue.json", "kueue+queues=main.yaml"]).runs

@@ -19,7 +19,8 @@ from gangsched.cli.report import report_afterwards, report_option
 from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
-from gangsched.experiments.judging.metrics import HEADLINE, in_column_order
+from gangsched.experiments.judging.headline import DELAY, QUEUED
+from gangsched.experiments.judging.metrics import in_column_order
 from gangsched.experiments.running.policies import VARIED, Options, parse_policy
 from gangsched.experiments.sweep_result import Sweep, setting_of
 from gangsched.gc_tuning import calm_collector
@@ -36,6 +37,8 @@ _NOT_SHARED = (
 _OF_EFFECT = ("kind", "estimate", "ci_low", "ci_high", "direction")
 _OF_SETTING = ("goals_met", "met_in", "resamples")
 _OF_JUDGEMENT = ("by", "value", *(f"effect_{key}" for key in _OF_EFFECT), *_OF_SETTING)
+_EFFECT_COLUMNS = {QUEUED.mean: "effect", DELAY.mean: "delay_effect"}
+"""The metrics whose effects the CSV has, each with the prefix of its columns."""
 _HOW_TO_VARY = {
     **{name: f"vary it with --policy kube+{name}=…" for name in VARIED if name not in ("gangs", "restart-cost")},
     "nodes": "gangsched sweep and --policy kube+nodes=… vary the cluster, and a node table describes a mixed one",
@@ -104,15 +107,18 @@ def _is_run_folder(name: str) -> bool:
 
 def _print_csv(rows: Sequence[Row]) -> None:
     header = dict.fromkeys(name for row in rows for name in row)
-    write_csv(sys.stdout, in_column_order(header, _OF_JUDGEMENT), (header | row for row in rows))
+    columns = in_column_order(header, _OF_JUDGEMENT)
+    columns.sort(key=lambda name: name.startswith("delay_effect_"))  # after the columns of earlier releases
+    write_csv(sys.stdout, columns, (header | row for row in rows))
 
 
 def _csv_rows(result: comparison.Comparison) -> list[Row]:
     """A row for each run, and then for each value of ``--by`` and run. Effects and verdicts are added as columns."""
     extra: dict[tuple[str, object], Row] = {}
     for effect in result.effects:
-        if effect["metric"] == HEADLINE:
-            extra[effect["run"], effect["value"]] = {f"effect_{key}": effect[key] for key in _OF_EFFECT}
+        if prefix := _EFFECT_COLUMNS.get(effect["metric"]):
+            cells = extra.setdefault((effect["run"], effect["value"]), {})
+            cells |= {f"{prefix}_{key}": effect[key] for key in _OF_EFFECT}
     for verdict in result.goals:
         cells = extra.setdefault((result.runs[-1].name, verdict["value"]), {})
         cells["goals_met"] = cells.get("goals_met", True) and verdict["met"]

@@ -17,15 +17,9 @@ from gangsched.documents.writing import write_whole
 from gangsched.experiments.judging.difference import difference_lines, first_difference
 from gangsched.experiments.judging.figures import Figures, Value, value_text
 from gangsched.experiments.judging.goals import Goal, Verdict, check_baseline, parse_goals
+from gangsched.experiments.judging.headline import DELAY, QUEUED
 from gangsched.experiments.judging.measuring import as_recorded, measure_recorded, measure_recorded_waits, with_sizes
-from gangsched.experiments.judging.metrics import (
-    HEADLINE,
-    JSON_DEFINITIONS,
-    LOST_WORK,
-    METRICS,
-    has_rows,
-    in_column_order,
-)
+from gangsched.experiments.judging.metrics import JSON_DEFINITIONS, LOST_WORK, METRICS, has_rows, in_column_order
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.judging.sizes import gpus_or_pods, size_columns, size_unit, waits_by_size
 from gangsched.experiments.report.page import Report, check_report, report_page, require_charts, time_shown
@@ -41,6 +35,7 @@ from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs
 from gangsched.experiments.text.views import Shown, as_markdown, as_text
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
+from gangsched.replay.results.causes.text import most_wanted_sentence
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.tables import Row
 from gangsched.replay.run import Replay
@@ -48,7 +43,7 @@ from gangsched.replay.run import Replay
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-_OF_CAUSES = ("causes", "causes_by_queue")
+_OF_CAUSES = ("causes", "causes_by_queue", "most_wanted_nodes")
 _TRACES_DIFFER = "these runs did not replay the same trace, or not the same part of it"
 
 
@@ -127,12 +122,13 @@ class Comparison(ShownAsText):
         """Return how each later run differs from the first, with a 95 % confidence interval.
 
         The interval says what to expect on other days like those of the trace. There is one row for each run and
-        metric. Rows for each ``value`` of ``by`` follow, and cover the time queued, the lost work and the metrics of
-        the goals.
+        metric. Rows for each ``value`` of ``by`` follow, and cover the time queued, the lost work, the delay and the
+        metrics of the goals.
         """
         outcome = self._outcome
         of_goals = (goal.metric for goal in self._goals if has_rows(goal.metric))
-        of_values = dict.fromkeys([HEADLINE, "queued_p90", *of_goals, "queued_max", LOST_WORK])
+        of_delay = map(DELAY.metric, ("mean", "p90", "max"))
+        of_values = dict.fromkeys([QUEUED.mean, "queued_p90", *of_goals, "queued_max", LOST_WORK, *of_delay])
         asked: list[tuple[Value | None, str]] = [(None, metric) for metric in METRICS]
         asked += [(value, metric) for value in self._values for metric in of_values]
         return [
@@ -309,8 +305,8 @@ class Comparison(ShownAsText):
 
         Raise GangschedError if these runs have no such chart.
 
-        The names are ``time_in_line``, ``waiting``, ``waiting_by_size``, ``causes``, ``utilisation``, ``gpu_time``,
-        ``timeline`` and ``queues``.
+        The names are ``time_in_line``, ``delay``, ``waiting``, ``waiting_by_size``, ``causes``, ``utilisation``,
+        ``gpu_time``, ``timeline`` and ``queues``.
         """
         require_charts("chart")
         from gangsched.experiments.report import charts, page_details
@@ -341,12 +337,14 @@ class Comparison(ShownAsText):
     def _shown(self) -> Shown:
         outcome, causes = self._outcome, [run.summary.get("causes") for run in self.runs]
         matches = (run.summary.get("recorded", {}).get("match") for run in self.runs)
+        wanted = zip(outcome.labels, (most_wanted_sentence(run.summary) for run in self.runs), strict=True)
         return Shown(
             table=MainTable(outcome=outcome, recorded=self.recorded, by_size=self.by_size, causes=causes),
             words=Words.of(outcome),
             matches=[f"{label}: {match}" for label, match in zip(outcome.labels, matches, strict=True) if match],
             difference=difference_lines(self.first_difference) if len(self.runs) == 2 else [],
             not_judged=self.not_judged,
+            most_wanted=[f"{label}: {text}" for label, text in wanted if text][:1],
         )
 
     def __str__(self) -> str:

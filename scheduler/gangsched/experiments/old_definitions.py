@@ -21,8 +21,11 @@ RECOUNTED_TREES = (
     "children may be wrong; replay the trace again"
 )
 NO_EXCESS = (
-    "a run folder of gangsched 0.7.0 or earlier does not record the time that queues held beyond what they deserved; "
-    "replay the trace again"
+    "a run folder of gangsched 0.7.0 or earlier does not record the excess of its queues; replay the trace again"
+)
+NO_DELAY = (
+    "a run folder of gangsched 0.8.0 or earlier does not record the delay, so the verdict goes by time queued, which "
+    "leaves out time below full size and redone work; replay the trace again"
 )
 _LISTS = ("kubectl", "workloads")
 _RELEASE = re.compile(r"(\d{1,9})\.(\d{1,9})\.\d{1,9}")
@@ -142,3 +145,5 @@ def warnings_of(folder: Folder) -> Iterator[str]:
         yield RECOUNTED_TREES
     if len(folder.summary.get("queues", ())) > 1 and "excess_seconds" not in folder.summary:
         yield NO_EXCESS
+    if "delay_seconds" not in folder.summary:
+        yield NO_DELAY

@@ -14,8 +14,9 @@ from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.judging.cheapest import Choice
 from gangsched.experiments.judging.effects import Effect, Values, paired_effect
+from gangsched.experiments.judging.headline import Headline, headline_of
 from gangsched.experiments.judging.intervals import mean_interval
-from gangsched.experiments.judging.metrics import HEADLINE, LOST_WORK, METRICS, shown
+from gangsched.experiments.judging.metrics import LOST_WORK, METRICS, shown
 from gangsched.experiments.report.page import check_report, require_charts, sweep_page
 from gangsched.experiments.text import cheapest_text
 from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
@@ -35,9 +36,7 @@ TABLE_COLUMNS = (*AXES, "metric", "n", "mean", "ci_low", "ci_high")
 Setting = tuple[Any, ...]
 """A value for each of ``AXES``."""
 
-_HEADLINES = {
-    "queued_mean": "MEAN QUEUED",
-    "queued_p90": "P90 QUEUED",
+_OTHER_COLUMNS = {
     "node_hours": "NODE HOURS",
     "cost_per_day": "COST PER DAY",
     "slowdown_mean": "SLOWDOWN",
@@ -46,8 +45,8 @@ _HEADLINES = {
     "memory_utilisation_until_last_arrival": "MEMORY USE",
     "goodput": "GOODPUT",
     LOST_WORK: "GPU HOURS LOST",
-    "excess_gpu_seconds": "GPU EXCESS",
-    "excess_cpu_seconds": "CPU EXCESS",
+    "excess_gpu_seconds": "EXCESS GPU HOURS",
+    "excess_cpu_seconds": "EXCESS CPU HOURS",
     "never_placed": "UNPLACED",
 }
 _MOST_ROWS_OF_COMMENT = 25
@@ -174,7 +173,7 @@ class Sweep(ShownAsText):
         """Return a matplotlib figure that plots cost against one metric, for each combination that the sweep tried.
 
         The metric is that of the first goal in the argument ``require``, such as ``queued_mean`` for
-        ``queued_mean<=1h``. If no goals were given, the metric is the p90 time queued.
+        ``queued_mean<=1h``. If no goals were given, the metric is the p90 delay or time queued.
         """
         require_charts("chart")
         from gangsched.experiments.report import charts, cost_chart
@@ -218,7 +217,7 @@ class Sweep(ShownAsText):
         """Return the sweep's results as Markdown for a comment on a pull request.
 
         If the sweep has goals, such as ``queued_p90<=2h``, the comment first names the cheapest cluster and policy that
-        meet them. Without goals, it first shows how the mean time queued differs between the sweep's settings.
+        meet them. Without goals, it first shows how the mean delay or time queued differs between the settings.
         A table of the combinations that the sweep tried comes next. The comment ends with a list of what the replays
         leave out or do not model.
         """
@@ -238,6 +237,11 @@ class Sweep(ShownAsText):
     def _axes(self) -> list[str]:
         return [axis for axis in AXES if axis == "policy" or len({run[axis] for run in self.runs}) > 1]
 
+    @cached_property
+    def _headline(self) -> Headline:
+        on_trace = (each.whole.metrics for each in self._on_trace.values() if each is not None)
+        return headline_of([*self.runs, *on_trace])
+
     def _means(self) -> Cells:
         axes = self._axes
         cells = {(setting_of(row), row["metric"]): row for row in self.table}
@@ -245,8 +249,10 @@ class Sweep(ShownAsText):
         if used.isdisjoint(("gpu_held", "gpu_lost")):
             used.discard("goodput")  # without waste, goodput repeats the utilisation
         only_if_used = ("part", "money", "resource_seconds")
-        shown_anyway = {name for name in _HEADLINES if METRICS[name].unit not in only_if_used} - {LOST_WORK}
-        headlines = {name: title for name, title in _HEADLINES.items() if name in used | shown_anyway}
+        time = self._headline
+        titles = {time.metric(each): f"{each} {time.key}".upper() for each in ("mean", "p90")} | _OTHER_COLUMNS
+        shown_anyway = {name for name in titles if METRICS[name].unit not in only_if_used} - {LOST_WORK}
+        headlines = {name: title for name, title in titles.items() if name in used | shown_anyway}
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
         for setting, run in {setting_of(run): run for run in self.runs}.items():
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
@@ -256,7 +262,7 @@ class Sweep(ShownAsText):
 
     @cached_property
     def _headline_effects(self) -> list[Row]:
-        return [row for row in self.effects if row["metric"] == HEADLINE]
+        return [row for row in self.effects if row["metric"] == self._headline.mean]
 
     def _effects(self) -> Cells:
         axes, lines = self._axes, []
@@ -265,12 +271,13 @@ class Sweep(ShownAsText):
             effect = cast(Effect, row)
             change = f"{change_text(effect)} ({evidence_text(effect)})"
             lines.append([*(_label(row[axis]) for axis in axes), against, change])
-        return [[*map(str.upper, axes), "AGAINST", "MEAN TIME QUEUED"], *lines] if lines else []
+        return [[*map(str.upper, axes), "AGAINST", f"mean {self._headline.noun}".upper()], *lines] if lines else []
 
     def _advice(self) -> list[str]:
+        meaning = [self._headline.meaning] if self._headline.meaning else []
         if len(self.runs) > 1 and all(run["seed"] is None for run in self.runs):
-            return ["These are the figures in this one run; --seeds tells whether a difference is noise."]
-        return list(advice(cast(list[Effect], self._headline_effects)))
+            return [*meaning, "These are the figures in this one run; --seeds tells whether a difference is noise."]
+        return [*meaning, *advice(cast(list[Effect], self._headline_effects))]
 
 
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:

@@ -256,7 +256,7 @@ def _not_judged(ended: Sequence[tuple[Point, Row]], *, has_goals: bool) -> list[
         texts.append(ONLY_UNDER_KUEUE)
     outcomes = {(setting_of(labels), result["row"]["decisions_hash"]) for labels, result in finished}
     if has_goals and len(finished) > len(last) == len(outcomes):
-        texts.append("other orders of the jobs: the seeds changed nothing, so every resample repeats the trace")
+        texts.append("chance: the seeds changed nothing, so every resample repeats the trace")
     return texts
 
 

@@ -122,9 +122,9 @@ def test_an_eviction_is_a_difference():
 )
 def test_a_folder_equals_its_replay_also_without_the_columns_that_0_1_0_lacked(gates):
     replay = replay_trace(URGENT, "1x8gpu", out="run", queues=[], feature_gates=gates)
-    for _ in ("today's columns", "those of 0.1.0"):
+    for lacking in ((), ("delay_below_full_size_mean", "delay_redone_mean")):  # today's columns, and those of 0.1.0
         result = compare(runs={"live": replay, "read": "run"})
-        assert {**result.table[0], "run": "read"} == result.table[1]
+        assert {**result.table[0], "run": "read", **dict.fromkeys(lacking)} == result.table[1]
         assert result.first_difference is None
         Path("run/run.json").write_text(Path("run/run.json").read_text().replace('"tables"', '"unknown"'))
         for file, count in ((Path("run/pods.csv"), 8), (Path("run/groups.csv"), 9)):

@@ -56,7 +56,9 @@ def test_a_replay_that_ends_later_is_no_regression_of_its_queue():
     jobs = [job("one", queue="busy"), job("two", queue="busy"), job("tiny", gpus=0, cpus=1), STUCK]
     result = judged(jobs, "2x8gpu", "1x8gpu", by="queue")
     assert {goal["value"]: goal["met"] for goal in result.goals} == {"busy": False, "lab": True}
-    assert [each.split()[3] for each in result.finding["sentences"] if "loses most" in each] == ["busy"]
+    assert [
+        each.partition(" grows from")[0].split()[-1] for each in result.finding["sentences"] if "grows from" in each
+    ] == ["busy"]
     assert not any("grows for" in each for each in result.finding["sentences"])
 
 

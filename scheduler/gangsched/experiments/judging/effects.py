@@ -17,6 +17,8 @@ from gangsched.experiments.judging.metrics import has_interval, metric_named
 
 NEGLIGIBLE_SECONDS = 2
 """A scheduler's own timers cause differences up to this, such as the second until Volcano's next session."""
+NEGLIGIBLE_PART = 0.01
+"""A verdict calls no change of at most this part of a figure a rise or a fall."""
 LEAST_DAYS = 3
 DAYS_FOR_A_SIZE = 14
 """On fewer days of bursty load, the interval often misses the true size of an effect."""
@@ -64,6 +66,11 @@ class Values(NamedTuple):
         if run is None or (row := run.row(value)) is None:
             return cls(None, {}, 0, resampled)
         return cls(row.metrics.get(metric), row.without_day.get(metric, {}), run.days, resampled)
+
+
+def is_about_equal(before: float, after: float) -> bool:
+    """Whether two times in seconds differ too little for a verdict to call one of them longer."""
+    return abs(after - before) <= max(NEGLIGIBLE_SECONDS, NEGLIGIBLE_PART * before)
 
 
 def paired_effect(metric: str, before: Values, after: Values) -> Effect | None:

@@ -1,6 +1,6 @@
-"""Finds the rows of a comparison, such as queues, whose time queued grows.
+"""Finds the rows of a comparison, such as queues, whose delay or time queued grows.
 
-A mean over all jobs can hide one team's loss.
+A mean over all jobs can hide one queue's loss.
 """
 
 from __future__ import annotations
@@ -12,44 +12,52 @@ from typing import NamedTuple
 from attrs import frozen
 
 from gangsched.documents.columns import listed
-from gangsched.experiments.judging.effects import NEGLIGIBLE_SECONDS
+from gangsched.experiments.judging.effects import is_about_equal
 from gangsched.experiments.judging.figures import Value, value_text
-from gangsched.experiments.judging.metrics import HEADLINE, shown
+from gangsched.experiments.judging.metrics import shown
 from gangsched.experiments.judging.outcome import Outcome
 
-_STATISTICS = {"queued_mean": "mean", "queued_p90": "p90", "queued_max": "max"}
+_STATISTICS = {"mean": "mean", "p90": "p90", "max": "longest"}
 """Each of these has a say, because a p90 does not move if only a few of a row's jobs suffer."""
 _MOST_TESTED = 200
 """How many of the rows that lose most are tested for a clear loss."""
+_FEW_JOBS = 10
+"""If the maximum grows by more than this many times as much as the mean, a few jobs bear the loss."""
+
+
+def from_to(before: float, after: float) -> str:
+    """Say how a time changes, as in ``from 1h to 2h``. Two times that would print alike give way to the difference."""
+    old, new = shown(before, "seconds"), shown(after, "seconds")
+    return f"by {shown(abs(after - before), 'seconds')}" if old == new else f"from {old} to {new}"
 
 
 class Loser(NamedTuple):
-    """A set of jobs, such as a queue's, that is queued longer in a later run than in the first.
+    """A set of jobs, such as a queue's, that loses more time in a later run than in the first.
 
-    ``times`` maps each statistic that grows (mean, p90, maximum) to its seconds in those two runs.
+    ``times`` maps each statistic that grows (``mean``, ``p90``, ``max``) to its seconds in those two runs.
     """
 
     value: Value
     times: Mapping[str, tuple[float, float]]
 
-    def rise(self, metric: str) -> float:
-        before, after = self.times[metric]
+    def rise(self, statistic: str) -> float:
+        before, after = self.times[statistic]
         return after - before
 
     @property
     def only_at_tail(self) -> bool:
         """Whether its p90 or maximum grows while its mean does not. The mean may even fall."""
-        return HEADLINE not in self.times
+        return "mean" not in self.times
 
     def listed_name(self) -> str:
         """Name it in a list of losers. A table that shows its mean would otherwise seem to contradict the list."""
         name = value_text(self.value)
-        return f"{name} (only at the tail)" if self.only_at_tail else name
+        return f"{name} (not on average)" if self.only_at_tail else name
 
 
 @frozen(slots=False)
 class RowChanges:
-    """Says which sets of jobs, such as queues, are queued longer than in the first run. ``index`` is that of a run."""
+    """Says which sets of jobs, such as queues, lose more time than in the first run. ``index`` is that of a run."""
 
     _outcome: Outcome
 
@@ -66,10 +74,10 @@ class RowChanges:
         pair, times = self._outcome.pair(index, value), {}
         if pair.newly_unserved:  # then the times of the two runs are not comparable
             return None
-        for metric in _STATISTICS:
-            before, after = pair.values(metric)
-            if before is not None and after is not None and after - before > NEGLIGIBLE_SECONDS:
-                times[metric] = before, after
+        for statistic in _STATISTICS:
+            before, after = pair.values(self._outcome.headline.metric(statistic))
+            if before is not None and after is not None and after > before and not is_about_equal(before, after):
+                times[statistic] = before, after
         return Loser(value, times) if times else None
 
     def sure_losers(self, index: int) -> Sequence[Loser]:
@@ -77,31 +85,42 @@ class RowChanges:
         losers = self._losers.get(index, [])
         if not self._outcome.seed_count:
             return losers
-        return [each for each in losers[:_MOST_TESTED] if self._clear_metrics(index, each)]
+        return [each for each in losers[:_MOST_TESTED] if self._clear_statistics(index, each)]
 
     def loser_sentence(self, index: int) -> str:
-        """Name the set of jobs that loses most, and then the other sure losers. Return '' if none loses."""
+        """Name the sure loser that loses most and then the others, or else the worst unsure one, or return ''."""
         if not self._losers[index]:
             return ""
-        outcome, worst = self._outcome, self._losers[index][0]
-        clear = self._clear_metrics(index, worst)
-        how = "only at the tail" if worst.only_at_tail else "most"
-        text = f"Under {outcome.labels[index]}, {outcome.row_name(worst.value)} loses {how}"
-        if not worst.only_at_tail and any(outcome.pair(index, value).newly_unserved for value in outcome.named_values):
-            text += " among those whose jobs are still served"  # the others may lose far more
-        # The table has one statistic of each row, which needs no repeating.
-        if unseen := [name for name in clear or worst.times if name != outcome.row_metric]:
-            metric = max(unseen, key=worst.rise)
-            before, after = (shown(time, "seconds") for time in worst.times[metric])
-            whose = " of the jobs that run" if outcome.pair(index, worst.value).stuck_in_both else ""
-            text += f" ({_STATISTICS[metric]}{whose}: {before} to {after})"
-        if outcome.seed_count:
-            text += ", and clearly so" if clear else ", but not clearly"
-        if others := [each.listed_name() for each in self.sure_losers(index) if each is not worst]:
-            text += f". Time queued also {'clearly ' * bool(outcome.seed_count)}grows for {listed(others)}"
+        outcome, (worst, *others) = self._outcome, self.sure_losers(index) or self._losers[index][:1]
+        clear = self._clear_statistics(index, worst)
+        text = f"Under {outcome.labels[index]}, {self._what_grows(index, worst, clear)}"
+        if outcome.seed_count and not clear:
+            text += ", maybe by chance"
+        if any(outcome.pair(index, value).newly_unserved for value in outcome.named_values):
+            text += ". Those with jobs that are no longer served may lose far more"
+        if others:
+            text += f". The {outcome.headline.noun} also {'clearly ' * bool(outcome.seed_count)}grows for "
+            text += listed(each.listed_name() for each in others)
         return f"{text}."
 
-    def _clear_metrics(self, index: int, loser: Loser) -> list[str]:
-        if self._outcome.pair(index, loser.value).stuck_in_both:
+    def _what_grows(self, index: int, loser: Loser, clear: Sequence[str]) -> str:
+        """Name the statistic that shows a loss best: a clear one, and of those the mean, which most jobs feel."""
+        outcome, statistics = self._outcome, clear or list(loser.times)
+        statistic = "mean" if "mean" in statistics else max(statistics, key=loser.rise)
+        whose = outcome.row_name(loser.value)
+        if outcome.pair(index, loser.value).stuck_in_both:
+            whose = f"the jobs that run in {whose}"
+        growth = f"{'clearly ' * bool(clear)}grows {from_to(*loser.times[statistic])}"
+        text = f"the {_STATISTICS[statistic]} {outcome.headline.noun} of {whose} {growth}"
+        if statistic == "mean" and "max" in statistics and loser.rise("max") > _FEW_JOBS * loser.rise("mean"):
+            text += f", and the longest {from_to(*loser.times['max'])}"
+        return f"{text} (its mean does not)" if loser.only_at_tail else text
+
+    def _clear_statistics(self, index: int, loser: Loser) -> list[str]:
+        outcome = self._outcome
+        if outcome.pair(index, loser.value).stuck_in_both:
             return []  # an effect counts those jobs too, so it says nothing about these times
-        return [metric for metric in loser.times if self._outcome.clear_change(index, metric, loser.value) == "worse"]
+        changes = {
+            each: outcome.clear_change(index, outcome.headline.metric(each), loser.value) for each in loser.times
+        }
+        return [statistic for statistic, change in changes.items() if change == "worse"]

@@ -28,7 +28,11 @@ def whole_job(row: Row, own: OwnColumns) -> WholeJob:
     wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)
     created = round(row["created"] * SECOND)
     lost_time = None if row.get(lost) is None else round(row[lost] * SECOND)
-    return WholeJob(row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time)
+    of_delay = map(row.get, (own.delay, own.delay_below_full_size, own.delay_redone))
+    delay = (None if time is None else round(time * SECOND) for time in of_delay)
+    return WholeJob(
+        row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time, *delay
+    )
 
 
 def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -> Row:

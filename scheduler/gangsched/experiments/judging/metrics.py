@@ -18,6 +18,7 @@ from gangsched.replay.results import cost
 from gangsched.replay.results.causes.result import DEFINITION
 from gangsched.replay.results.queue_summary import jain
 from gangsched.replay.results.spread import SLOWDOWN_BOUND, bounded_slowdown
+from gangsched.replay.results.summary import DELAY_DEFINITION
 from gangsched.traces.times import SECOND
 from gangsched_framework.resources import CPU
 
@@ -42,7 +43,8 @@ class WholeJob(NamedTuple):
     """What the metrics read of a job. Times are in nanoseconds, and None if the job has none.
 
     ``is_stopped`` means that it had started, and then failed or lacked its minimum when the replay ended.
-    ``lost`` is its lost GPU time in GPU-nanoseconds, and None in a run folder that did not record it.
+    ``lost`` is its lost GPU time in GPU-nanoseconds, and None in a run folder that did not record it. ``delay`` and
+    its two parts beside ``queued`` are None in such a folder too.
     """
 
     queue: str
@@ -54,6 +56,9 @@ class WholeJob(NamedTuple):
     has_failed: bool = False
     is_stopped: bool = False
     lost: int | None = None
+    delay: int | None = None
+    delay_below_full_size: int | None = None
+    delay_redone: int | None = None
 
     @property
     def is_served(self) -> bool:
@@ -169,8 +174,10 @@ def _total_hours(nanoseconds: Sample) -> float | None:
     return None if amount is None else amount / (3600 * SECOND)
 
 
-HEADLINE = "queued_mean"
-"""The metric that a finding is about."""
+def _part_of_delay(part: str, title: str) -> Metric:
+    return Metric(f"{part}_mean", f"{title}, mean", "seconds", of_jobs=OfJobs(mean, attrgetter(part)))
+
+
 LOST_WORK = "lost_gpu_hours"
 EXCESS = ("excess_gpu_seconds", "excess_cpu_seconds")
 """The metrics of fairness. A run has the second only if its jobs mainly ask for CPUs."""
@@ -254,7 +261,7 @@ COLUMNS = (
     ),
     Metric(
         "excess_gpu_seconds",
-        "GPU time beyond deserved",
+        "excess GPU hours",
         "resource_seconds",
         of_run=_in_summary("excess_gpu_seconds"),
         of_excess=of_gpus,
@@ -262,12 +269,15 @@ COLUMNS = (
     ),
     Metric(
         "excess_cpu_seconds",
-        "CPU time beyond deserved",
+        "excess CPU hours",
         "resource_seconds",
         of_run=_in_summary("excess_seconds", CPU),
         of_excess=lambda excess: excess.get(CPU, 0),
         applies=lambda summary: summary.get("main_resource") == CPU,
     ),
+    *_times("delay", "delay", "delay_seconds", _EVERY_STATISTIC, place=Place.NEW),
+    _part_of_delay("delay_below_full_size", "delay below full size"),
+    _part_of_delay("delay_redone", "delay by redone work"),
 )
 """Add a new metric at the end."""
 METRICS = {metric.name: metric for metric in COLUMNS if metric.title}
@@ -280,6 +290,7 @@ DEFINITIONS = {
     "time queued": "All time between a job's arrival and its end in which it lacks its minimum number of pods, "
     "including time after an eviction or a failure. For a job that never starts, it lasts until the replay ends. Its "
     "JSON keys begin with queued.",
+    "delay": DELAY_DEFINITION,
     "causes": DEFINITION,
     "completion": "The time from a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
@@ -297,8 +308,8 @@ DEFINITIONS = {
     "moment at which the autoscaler requests it.",
     "cost per day": cost.DEFINITION,
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
-    "time beyond deserved": "The GPU or CPU time that queues held beyond what they deserved, summed over the queues. "
-    "The lower it is, the fairer the run was. Its JSON keys begin with excess.",
+    "excess": "The GPU or CPU time by which queues held more than they deserved, summed over the queues. "
+    "The lower it is, the fairer the run was.",
     "fairness of shares": "Jain's index of each queue's allocated / deserved while it asked for more than it held. "
     "1 is even; 1/n means that one of n queues got everything.",
     "fairness of waits": "Jain's index of the queues' mean waits.",
@@ -309,8 +320,11 @@ DEFINITIONS = {
     "recorded": "What happened on the real cluster, for the jobs whose start the trace records. Its distance from the "
     "run under that cluster's own policy shows how far to trust the replay.",
 }
-JSON_DEFINITIONS = DEFINITIONS | {"time in line": DEFINITIONS["time queued"]}
-"""Programs may read the definition of time queued under the key that it was released with."""
+JSON_DEFINITIONS = DEFINITIONS | {
+    "time in line": DEFINITIONS["time queued"],
+    "time beyond deserved": DEFINITIONS["excess"],
+}
+"""Programs may read a definition under the key that it was released with."""
 
 
 def is_metric(name: str) -> bool:
@@ -347,7 +361,7 @@ def shown(value: float | None, unit: Unit) -> str:
     if unit == "seconds":
         return duration(round(value * 1e9))
     if unit == "resource_seconds":
-        return f"{value / 3600:,.1f}h" if value >= 3600 else duration(round(value * 1e9))
+        return "<0.1" if 0 < value < 180 else f"{value / 3600:,.1f}"
     if unit == "money":
         return cost.money(value)
     if unit == "count":

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
+from itertools import chain
 from os.path import basename, dirname
 from typing import Literal
 
 from attrs import field, frozen
 
-from gangsched.experiments.judging.effects import Effect, Values, clearly_best, paired_effect
+from gangsched.experiments.judging.effects import Effect, Values, clearly_best, is_about_equal, paired_effect
 from gangsched.experiments.judging.figures import DEFAULT_COLUMN, Figures, Value, in_order, value_text
 from gangsched.experiments.judging.goals import Goal, Replays, Verdict
-from gangsched.experiments.judging.metrics import HEADLINE, has_rows, metric_named
+from gangsched.experiments.judging.headline import Headline, headline_of
+from gangsched.experiments.judging.metrics import has_rows, metric_named
 from gangsched.experiments.judging.pairing import Pair
 from gangsched.queue_check import QueueCheck
 
@@ -52,6 +54,11 @@ class Outcome:
     def seed_count(self) -> int:
         return len(self.resamples[0])
 
+    @cached_property
+    def headline(self) -> Headline:
+        """The time that the verdict goes by."""
+        return headline_of(each.whole.metrics for each in chain(self.runs, *self.resamples))
+
     @property
     def reorders(self) -> bool:
         """Whether the resamples put whole days or weeks in another order."""
@@ -68,8 +75,8 @@ class Outcome:
 
     @property
     def row_metric(self) -> str:
-        """The metric that is shown for each row: that of the first goal that rows have, or the mean time queued."""
-        return next((goal.metric for goal in self.goals if has_rows(goal.metric)), HEADLINE)
+        """The metric that is shown for each row: that of the first goal that rows have, or the headline's mean."""
+        return next((goal.metric for goal in self.goals if has_rows(goal.metric)), self.headline.mean)
 
     @cached_property
     def verdicts(self) -> list[Verdict]:
@@ -121,13 +128,19 @@ class Outcome:
         The result is ``other`` if the metric has no better side, or if the run gains time by serving fewer jobs.
         """
         effect, rules = self.effect(index, metric, value), metric_named(metric)
-        if effect is None or effect["direction"] is None:
+        if effect is None or effect["direction"] is None or self.is_negligible(0, index, metric, value):
             return None
         if rules.best is None:
             return "other"
         if (effect["direction"] == "less") != (rules.best == "least"):
             return "worse"
         return "other" if rules.needs_served_jobs and self.unserved(index) > self.unserved(0) else "better"
+
+    def is_negligible(self, one: int, other: int, metric: str, value: Value | None = None) -> bool:
+        """Whether the metric is a time that is about equal in these two runs, however sure the difference is."""
+        before, after = (self.runs[index].metric(metric, value) for index in (one, other))
+        is_time = metric_named(metric).unit == "seconds"
+        return is_time and before is not None and after is not None and is_about_equal(before, after)
 
     def unserved(self, index: int) -> int:
         """The jobs that never started or were stopped, on the unchanged trace and in all resamples together."""
@@ -137,7 +150,7 @@ class Outcome:
         """The index of the run that is clearly the best in ``metric``, and not by a false gain."""
         indexes = range(len(self.runs))
         best = clearly_best(metric, [self._values(index, metric, None) for index in indexes])
-        if best is None:
+        if best is None or any(self.is_negligible(index, best, metric) for index in indexes if index != best):
             return None
         serves_fewer = self.unserved(best) > min(map(self.unserved, indexes))  # which lightens its load
         return None if serves_fewer and metric_named(metric).needs_served_jobs else best

@@ -7,6 +7,7 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import chain
+from operator import attrgetter
 from typing import Any
 
 import numpy as np
@@ -16,6 +17,7 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 from numpy.typing import NDArray
 
+from gangsched.experiments.judging.headline import QUEUED, Headline
 from gangsched.experiments.judging.sizes import SIZE_UNITS, size_unit
 from gangsched.experiments.run import Run, same_in_every_run
 from gangsched.replay.results.tables import LOST, Row
@@ -89,13 +91,14 @@ def waiting_cdf(runs: Sequence[Run], recorded: Sequence[float] = ()) -> Figure:
     return _distribution(runs, waits, recorded, "wait", "jobs placed within this wait")
 
 
-def time_in_line_cdf(runs: Sequence[Run]) -> Figure:
-    """A job that never started counts in no part of its curve, as its time queued has no end."""
+def time_in_line_cdf(runs: Sequence[Run], headline: Headline = QUEUED) -> Figure:
+    """Draw the time queued or the delay. A job that never started is in no part of its curve, as neither has an end."""
+    time_of = attrgetter(headline.key)
     times = [
-        [None if job.wait is None or job.queued is None else job.queued / SECOND for job in run.whole_jobs]
+        [None if job.wait is None or time_of(job) is None else time_of(job) / SECOND for job in run.whole_jobs]
         for run in runs
     ]
-    return _distribution(runs, times, (), "time queued", "jobs queued for at most this time")
+    return _distribution(runs, times, (), headline.noun, f"jobs {headline.verb} for at most this time")
 
 
 def _distribution(

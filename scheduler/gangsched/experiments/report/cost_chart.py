@@ -9,13 +9,13 @@ from matplotlib.ticker import FuncFormatter, PercentFormatter
 
 from gangsched.experiments.judging.cheapest import Choice, Judged
 from gangsched.experiments.judging.goals import Goal
+from gangsched.experiments.judging.headline import headline_of
 from gangsched.experiments.judging.metrics import METRICS, metric_named
 from gangsched.experiments.report.charts import Chart, short, time_unit
 from gangsched.experiments.text.cheapest_text import Names, measured, title_of
 
 _MOST_PANELS = 6
 _MOST_NAMED = 12
-_WITHOUT_GOAL = "queued_p90"
 _STYLES: dict[str, Any] = {
     "meets the goals": {"color": "#009e73"},
     "meets them, but not in every resample": {"facecolors": "white", "edgecolors": "#009e73"},
@@ -28,7 +28,8 @@ def cost_against_goal(choice: Choice) -> Chart:
     """Return a chart that plots the cost of each cluster and policy of a sweep against one metric.
 
     The metric is that of the user's first goal that is not about cost, such as the p90 in ``queued_p90<=2h``. Without
-    such a goal, it is ``queued_p90``. The chart has one panel for each combination of trace and load, up to six panels.
+    such a goal, it is the p90 of the delay or time queued. The chart has one panel for each combination of trace and
+    load, up to six panels.
     """
     groups, names = choice.rivals[:_MOST_PANELS], Names(choice.candidates)
     figure = Chart((9, 0.4 + 3.4 * len(groups)), layout="constrained")
@@ -43,10 +44,12 @@ def cost_against_goal(choice: Choice) -> Chart:
 
 def _draw(axes: Any, rivals: Sequence[Judged], choice: Choice, names: Names) -> None:
     goal = next((each for each in choice.goals if each.metric != choice.cost_metric), None)
-    metric = metric_named(_WITHOUT_GOAL if goal is None else goal.metric)
+    headline = headline_of(each.on_trace.whole.metrics for each in choice.candidates if each.on_trace is not None)
+    metric = metric_named(headline.metric("p90") if goal is None else goal.metric)
     title = metric.title if goal is None else title_of(goal, choice)
-    heights, limit = _heights(rivals, goal), _limit(rivals, goal)
+    heights, limit = _heights(rivals, goal, metric.name), _limit(rivals, goal)
     unit, scale = time_unit(max([limit or 0, *heights.values()])) if metric.unit == "seconds" else ("", 1)
+    scale = 3600 if metric.unit == "resource_seconds" else scale  # its title says hours
     _mark(axes, {each: (choice.cost_of(each), value / scale) for each, value in heights.items()}, choice, names)
     if goal is not None and limit is not None:
         axes.axhline(limit / scale, color="#444444", linestyle="--", label=goal.text)
@@ -58,8 +61,8 @@ def _draw(axes: Any, rivals: Sequence[Judged], choice: Choice, names: Names) -> 
         axes.legend(frameon=False)
 
 
-def _heights(rivals: Sequence[Judged], goal: Goal | None) -> dict[Judged, float]:
-    values = {each: each.candidate.metric(_WITHOUT_GOAL) if goal is None else measured(each, goal) for each in rivals}
+def _heights(rivals: Sequence[Judged], goal: Goal | None, metric: str) -> dict[Judged, float]:
+    values = {each: each.candidate.metric(metric) if goal is None else measured(each, goal) for each in rivals}
     return {each: value for each, value in values.items() if value is not None}
 
 

@@ -11,18 +11,19 @@ from typing import NamedTuple
 
 from gangsched.documents.columns import shortened
 from gangsched.experiments.judging.figures import Value
-from gangsched.experiments.judging.metrics import EXCESS, HEADLINE, LOST_WORK
+from gangsched.experiments.judging.metrics import EXCESS, LOST_WORK
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.report.markup import side_by_side, tag
 from gangsched.experiments.text.effect_text import signed_change
 from gangsched.experiments.text.main_table import MainTable, title_of
 
-_DRAWN = (HEADLINE, "queued_p90", "queued_max", *EXCESS, LOST_WORK, "never_placed", "failed", "completion_mean")
+_DRAWN = (*EXCESS, LOST_WORK, "never_placed", "failed", "completion_mean")
 _LIMITS = (0.1, 0.25, 0.5, 1)
 """The axis ends at the first of these changes that holds all marks. A mark beyond the last one is an arrow."""
 _LONGEST_NAME = 25
 _HALF_AXIS = 46
 """In per cent of the drawing's width. The rest is room for the marks at its ends."""
+_TICKS = (50 - _HALF_AXIS, 50, 50 + _HALF_AXIS)
 
 
 class Mark(NamedTuple):
@@ -40,7 +41,8 @@ def effect_chart(table: MainTable) -> Iterator[str]:
     """Yield the chart's legend, and a panel for each later run. Its rows are the main ones of ``table``."""
     outcome, lead = table.outcome, table.outcome.row_metric
     rows: list[tuple[str, Value | None]] = [(lead, None), *((lead, value) for value in table.values())]
-    rows += [(metric, None) for metric in table.other_metrics() if metric in _DRAWN]
+    drawn = (*map(outcome.headline.metric, ("mean", "p90", "max")), *_DRAWN)
+    rows += [(metric, None) for metric in table.other_metrics() if metric in drawn]
     panels = {
         outcome.labels[index]: list(filter(None, (mark_of(outcome, index, *row) for row in rows)))
         for index in range(1, len(outcome.runs))
@@ -68,6 +70,7 @@ def mark_of(outcome: Outcome, index: int, metric: str, value: Value | None) -> M
     if before and effect is not None and effect["ci_low"] is not None and effect["ci_high"] is not None:
         low, high = effect["ci_low"], effect["ci_high"]
         interval = (low - 1, high - 1) if effect["kind"] == "ratio" else (low / before, high / before)
+        interval = max(-1, interval[0]), interval[1]  # no figure falls below 0
     return Mark(
         title=title_of(metric) if value is None else shortened(outcome.row_name(value), _LONGEST_NAME),
         is_of_row=value is not None,
@@ -79,8 +82,9 @@ def mark_of(outcome: Outcome, index: int, metric: str, value: Value | None) -> M
 
 
 def _panel(label: str, marks: Sequence[Mark], limit: float) -> str:
-    axis = "".join(tag("span", text) for text in (f"-{limit:.0%}", "0", f"+{limit:.0%}"))
-    rows = [f'<tr>{tag("th", label)}<th class="axis"><div>{axis}</div></th><th></th></tr>']
+    ticks = zip(_TICKS, (f"-{limit:.0%}", "0", f"+{limit:.0%}"), strict=True)
+    axis = "".join(f'<text x="{place}%" y="50%">{text}</text>' for place, text in ticks)
+    rows = [f'<tr>{tag("th", label)}<th class="axis"><svg>{axis}</svg></th><th></th></tr>']
     for mark in marks:
         kinds = f"{mark.verdict} of-row" if mark.is_of_row else mark.verdict
         rows.append(
@@ -96,7 +100,7 @@ def _drawing(mark: Mark, limit: float) -> str:
     def arrow(change: float) -> str:
         return f'<text x="{place(change)}" y="50%">{"◀" if change < 0 else "▶"}</text>'
 
-    parts = ['<line class="zero" x1="50%" x2="50%" y1="0" y2="100%"/>']
+    parts = [f'<line class="{"zero" if at == 50 else "end"}" x1="{at}%" x2="{at}%" y1="0" y2="100%"/>' for at in _TICKS]
     if mark.interval is not None:
         low, high = mark.interval
         parts.append(f'<line x1="{place(low)}" x2="{place(high)}" y1="50%" y2="50%"/>')

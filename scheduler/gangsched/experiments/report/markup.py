@@ -38,8 +38,7 @@ mark { background: #dcf3e4; color: inherit; font-weight: 700; padding: 0 .3rem; 
 .effects th:first-child { width: 44%; font-size: 1rem } .effects th:last-child { width: 3.9rem }
 .effects td:last-child { text-align: right; white-space: nowrap } .effects tr:nth-child(2) { font-weight: 700 }
 .effects .of-row td:first-child { padding-left: 1rem }
-.axis div { display: grid; grid-template-columns: 1fr auto 1fr; margin: 0; font-size: .7rem; font-weight: 400 }
-.axis span:last-child { text-align: right }
+.effects .axis svg { color: inherit; font-weight: 400 } .effects .end { stroke: #d3d8e0; stroke-width: 1 }
 .effects svg { display: block; width: 100%; height: 1.3rem; overflow: visible; color: #6b7485 }
 .effects .better svg, .effects .better td:last-child { color: #007a56; font-weight: 700 }
 .effects .worse svg, .effects .worse td:last-child { color: #b3261e; font-weight: 700 }

@@ -14,7 +14,8 @@ from attrs import evolve, frozen
 
 from gangsched.documents.errors import found
 from gangsched.experiments.judging.cheapest import Choice
-from gangsched.experiments.judging.metrics import DEFINITIONS, HEADLINE, shown
+from gangsched.experiments.judging.headline import DELAY, Headline
+from gangsched.experiments.judging.metrics import DEFINITIONS, shown
 from gangsched.experiments.report.effect_chart import effect_chart
 from gangsched.experiments.report.markup import HEAD, box, figure, folded, table, tag
 from gangsched.experiments.run import Run
@@ -71,14 +72,16 @@ def report_page(report: Report) -> str:
     labels, (start, end) = main.outcome.labels, time_shown(runs)
     wide = evolve(main, wide=True, most_rows=page_details.MOST_ROWS)
     every_figure, notes = wide.cells(), [*report.shown.matches, *report.shown.difference]
-    definitions = "".join(tag("dt", term) + tag("dd", text) for term, text in DEFINITIONS.items())
+    words, headline = report.shown.words, main.outcome.headline
+    terms = (term for term in DEFINITIONS if term != DELAY.noun or headline is DELAY)
+    definitions = "".join(tag("dt", term) + tag("dd", DEFINITIONS[term]) for term in terms)
     parts = [
         HEAD,
         *_opening(report),
         *effect_chart(evolve(main, most_rows=_FEW_ROWS)),
-        *(tag("p", line) for line in (*report.shown.words.losers, *report.shown.words.doubts)),
+        *(tag("p", line) for line in (*words.losers, *report.shown.most_wanted, *words.doubts)),
         *page_details.shares(runs, labels, start, end),
-        *page_details.distribution(runs),
+        *page_details.distribution(runs, headline),
         *_figures(report.shown),
         *_causes(runs, labels, start, end),
         tag("h2", "Details"),
@@ -119,15 +122,16 @@ def sweep_page(choice: Choice, verdict: Sequence[str], cells: Cells, not_judged:
 
 def _opening(report: Report) -> Iterator[str]:
     outcome, words = report.shown.table.outcome, report.shown.words
-    question = _question(outcome.labels)
+    headline = outcome.headline
+    question = _question(outcome.labels, headline)
     yield tag("title", question)
     failure = [] if outcome.passes else words.verdict[:1]
     yield box("missed", failure)
     yield tag("h1", question)
     yield tag("p", *_settings(report.runs, outcome.labels))
-    opening = [*words.verdict[len(failure) :], words.scope]
+    opening = [*words.verdict[len(failure) :], words.meaning, words.scope]
     if not words.verdict:  # a single run has no verdict, so its main figure answers the question
-        opening.insert(0, f"The mean time queued is {shown(outcome.runs[0].metric(HEADLINE), 'seconds')}.")
+        opening.insert(0, f"The mean {headline.noun} is {shown(outcome.runs[0].metric(headline.mean), 'seconds')}.")
     yield box("finding", list(filter(None, opening)))
     warnings = [f"{HEADING}: {text}." for text in report.shown.not_judged]
     warnings += [f"Warning: {text}." for text in report.warnings]
@@ -136,11 +140,12 @@ def _opening(report: Report) -> Iterator[str]:
         yield folded(f"More warnings: {len(more):,}", box("warning", more))
 
 
-def _question(labels: Sequence[str]) -> str:
+def _question(labels: Sequence[str], headline: Headline) -> str:
     if len(labels) == 1:
-        return f"How long are jobs queued under {labels[0]}, and why?"
+        return f"How long are jobs {headline.verb} under {labels[0]}, and why?"
     others = " or ".join(labels[1:]) if len(labels) <= 3 else f"any of {len(labels) - 1:,} other settings"
-    return f"Do jobs spend less time queued under {others} than under {labels[0]}?"
+    opening = "Are jobs delayed less" if headline is DELAY else "Do jobs spend less time queued"
+    return f"{opening} under {others} than under {labels[0]}?"
 
 
 def _settings(runs: Sequence[Run], labels: Sequence[str]) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from gangsched.documents.columns import listed
+from gangsched.experiments.judging.headline import DELAY, Headline
 from gangsched.experiments.judging.metrics import shown
 from gangsched.experiments.judging.sizes import size_unit
 from gangsched.experiments.report import charts, share_chart
@@ -26,7 +27,8 @@ def shares(runs: Sequence[Run], labels: Sequence[str], start: float, end: float)
         return
     largest = [name for name, _ in sizes.most_common(_FEW_QUEUES)]
     series = share_chart.Shares.of(runs, largest, resource, start, end)
-    text = "A queue deserves its fair part of the cluster, up to what it asks for. The less orange, the fairer the run."
+    text = "A queue deserves its fair part of the cluster, up to what it asks for."
+    text += " What it holds above that is its excess, in orange. The less of it, the fairer the run."
     text += f" These are the {len(largest)} largest of {len(sizes):,} queues." if len(largest) < len(sizes) else ""
     if lacking := [label for label, own in zip(labels, series.of_runs, strict=True) if not own]:
         text += f" No shares were recorded under {listed(lacking)}."
@@ -36,11 +38,12 @@ def shares(runs: Sequence[Run], labels: Sequence[str], start: float, end: float)
     yield side_by_side(picture(title, charts.svg(share_chart.queue_shares, series, each)) for each in drawn)
 
 
-def distribution(runs: Sequence[Run]) -> Iterator[str]:
-    title = "How long jobs are queued"
+def distribution(runs: Sequence[Run], headline: Headline) -> Iterator[str]:
+    title = f"How long jobs are {headline.verb}"
+    text = f"The sooner a curve rises, the less jobs are {headline.verb}."
     yield tag("h2", title)
-    yield tag("p", "Higher is better. The time includes waits after an eviction or a failure.")
-    yield side_by_side([picture(title, charts.svg(charts.time_in_line_cdf, runs))])
+    yield tag("p", f"{text} The time includes waits after an eviction or a failure.")
+    yield side_by_side([picture(title, charts.svg(charts.time_in_line_cdf, runs, headline))])
 
 
 def details(
@@ -87,6 +90,8 @@ def every_chart(
         "waiting_by_size": (charts.waiting_by_size, runs, by_size),
         "utilisation": (charts.over_time, runs, start, end),
     }
+    if all("delay_seconds" in run.summary for run in runs):
+        every["delay"] = charts.time_in_line_cdf, runs, DELAY
     if measured := _with_gpu_time(runs):
         every["gpu_time"] = charts.gpu_time, measured
     if jobs := charts.timeline_jobs(runs[0]):

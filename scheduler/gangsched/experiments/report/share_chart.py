@@ -134,7 +134,7 @@ def queue_shares(shares: Shares, titles: Mapping[int, str]) -> Figure:
     handles = Patch(color=_HELD), Patch(color=_EXCESS), Line2D([], [], color=_DESERVED, linewidth=0.8)
     figure.legend(
         handles,
-        [f"{amount} held", "beyond deserved", "deserved"],
+        [f"{amount} held", "excess", "deserved"],
         loc="upper left",
         bbox_to_anchor=((_LEFT - 0.1) / width, 1 - 0.2 / height),
         ncols=len(handles),

@@ -60,7 +60,7 @@ class _Task:
 
     @property
     def title(self) -> str:
-        return self.name if self.seed is None else f"{self.name}, seed {self.seed}"
+        return self.name if self.seed is None else f"{self.name}, resample {self.seed}"
 
 
 def replay_all(
@@ -87,7 +87,7 @@ def replay_all(
             for seed in seeds
             for task in varying
         ]
-        with_seeds = f", also with {len(seeds):,} seed{'s' * (len(seeds) > 1)}" if seeds else ""
+        with_seeds = f", also in {len(seeds):,} resample{'s' * (len(seeds) > 1)}" if seeds else ""
         log(f"replaying under {', '.join(named)}{with_seeds}")
         results = dict(_results(tasks, plan.processes, log, every_run=prints or common.on_note is not None))
     runs = [result for name in named if isinstance(result := results[name, None], Run)]

@@ -160,11 +160,11 @@ def _doubts(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names
 def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
     the_goal = "the goal" if len(choice.goals) == 1 else "the goals"
     if not (resamples := len(best.candidate.resamples)):
-        yield "That holds for this one order of the jobs; --seeds 8 --resample days tries others."
+        yield "That holds for this one replay; --seeds 8 --resample days also tries resamples."
         return
     failed = sum(each is None for each in best.candidate.resamples)
     if failed == resamples:
-        yield "That holds for this one order of the jobs; the replay of every resample failed."
+        yield "That holds for this one replay; the replay of every resample failed."
         return
     of_failed = f"; the replay of {failed:,} failed" if failed else ""
     yield f"It meets {the_goal} in {best.met_in:,} of {resamples:,} resamples{of_failed}."

@@ -5,7 +5,14 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Sequence
 
-from gangsched.experiments.judging.effects import DAYS_FOR_A_SIZE, LEAST_DAYS, NEGLIGIBLE_SECONDS, Effect
+from gangsched.experiments.judging.effects import (
+    DAYS_FOR_A_SIZE,
+    LEAST_DAYS,
+    NEGLIGIBLE_PART,
+    NEGLIGIBLE_SECONDS,
+    Effect,
+    is_about_equal,
+)
 from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.metrics import metric_named, shown
 from gangsched.experiments.judging.outcome import Outcome
@@ -21,6 +28,8 @@ def change_text(effect: Effect) -> str:
     """
     if effect["direction"] is None or effect["on_trace"] is None:
         return "no clear difference"
+    if effect["kind"] == "ratio" and abs(effect["on_trace"] - 1) <= NEGLIGIBLE_PART:
+        return "about the same"
     return " ".join(_amount(effect, effect["on_trace"]))
 
 
@@ -53,10 +62,9 @@ def _signed(size: str, word: str) -> str:
 def percent_text(before: float, after: float) -> str:
     """Return the change between two durations in seconds as text, such as ``59% less``.
 
-    Returns '' if either duration is 0. Also returns '' if they differ by at most ``NEGLIGIBLE_SECONDS``, because a
-    scheduler's own timers, such as the pause between Volcano's sessions, cause such small differences.
+    Returns '' if either duration is 0, or if they are about equal.
     """
-    if not before or not after or abs(after - before) <= NEGLIGIBLE_SECONDS:
+    if not before or not after or is_about_equal(before, after):
         return ""
     return " ".join(_percent(after / before - 1))
 
@@ -97,29 +105,29 @@ def size_warning(effects: Iterable[Effect]) -> str:
     days = min((each["days"] for each in sized), default=DAYS_FOR_A_SIZE)
     if days >= DAYS_FOR_A_SIZE:
         return ""
-    return f"With less than two weeks of jobs ({days} whole days), the true size may well lie outside the interval."
+    return f"With less than two weeks of jobs ({days} whole days), the interval may be too narrow."
 
 
-def what_would_settle(effects: Sequence[Effect]) -> str:
+def what_would_settle(effects: Sequence[Effect], one: str = "one of the unclear effects") -> str:
     """Return a clause that says what would make the differences between runs (``effects``) statistically clear.
 
     That is either a trace with more days, or more random variations of the same trace (``--seeds``). Returns '' if no
-    difference needs more data.
+    difference needs more data. ``one`` is what the clause calls one of several differences.
     """
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
         days = min(short) or "at most 1"  # without its only day, a run has no value, so that day is not counted
         need = f"a confidence interval needs jobs on {LEAST_DAYS} whole days"
-        return f"{need}, and this trace has {days}; more seeds would not help"
+        return f"{need}, and this trace has {days}; more resamples would not help"
     if any(effect["n"] < 2 for effect in unclear):
-        return "a confidence interval needs at least 2 seeds"
+        return "a confidence interval needs at least 2 resamples"
     if needed := [effect["days_needed"] or math.inf for effect in unclear if effect["needs"] == "days"]:
-        which = "it" if len(needed) == 1 else "one of the unclear effects"
+        which = "it" if len(needed) == 1 else one
         if min(needed) > _YEAR:
             return f"even a trace of a year might not settle {which}"
         rounded = float(f"{min(needed):.2g}")
-        return f"a trace of about {rounded:.0f} days would settle {which}, and more seeds would not"
-    return "the days of this trace agree, so more seeds may settle it" if unclear else ""
+        return f"about {rounded:.0f} days of jobs would settle {which}; more resamples would not"
+    return "the days of this trace agree, so more resamples (--seeds) may settle it" if unclear else ""
 
 
 def _is_always_equal(effect: Effect) -> bool:

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple, TypedDict
 
 from gangsched.documents.columns import counted
-from gangsched.experiments.judging.effects import NEGLIGIBLE_SECONDS
-from gangsched.experiments.judging.losers import RowChanges
-from gangsched.experiments.judging.metrics import HEADLINE, shown
+from gangsched.experiments.judging.effects import is_about_equal
+from gangsched.experiments.judging.losers import RowChanges, from_to
+from gangsched.experiments.judging.metrics import shown
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.text import unserved
 from gangsched.experiments.text.effect_text import evidence_text, percent_text, size_warning, what_would_settle
@@ -34,40 +34,46 @@ class Finding(TypedDict):
 class Words(NamedTuple):
     """The sentences that go with the table, and so do not repeat it.
 
-    The ``verdict`` and the ``scope`` stand above the table. The ``losers`` and the ``doubts`` stand below it.
+    The ``verdict``, the ``meaning`` of its figure and the ``scope`` stand above the table. The ``losers`` and the
+    ``doubts`` stand below it.
     """
 
     verdict: Sequence[str] = ()
     scope: str = ""
     losers: Sequence[str] = ()
     doubts: Sequence[str] = ()
+    meaning: str = ""
 
     @classmethod
     def of(cls, outcome: Outcome) -> Words:
         rows = RowChanges(outcome)
         verdict = list(check_sentences(outcome, rows)) if outcome.goals else []
-        if all(run.metric(HEADLINE) is None for run in outcome.runs):
+        if all(run.metric(outcome.headline.mean) is None for run in outcome.runs):
             return cls([*verdict, "No job arrived."])
         if not verdict and len(outcome.runs) > 1:
             verdict = [verdict_on_times(outcome, rows)]
         losers, doubts = filter(None, _who_loses(outcome, rows)), filter(None, _doubts(outcome))
-        return cls(verdict, _scope(outcome), list(losers), list(doubts))
+        return cls(verdict, _scope(outcome), list(losers), list(doubts), outcome.headline.meaning)
 
 
 def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None = None) -> Finding:
     """Give the verdict, and the facts that a reader without the table needs to trust it or to doubt it."""
-    words, best = Words.of(outcome), outcome.best(HEADLINE)
+    words, headline = Words.of(outcome), outcome.headline
+    best = outcome.best(headline.mean)
     of_estimates = "" if estimated is None else estimated.sentence()
     changes = (
-        [f"In this trace, the mean time queued {_means(outcome)}.", lost_work_sentence(outcome)] if words.scope else []
+        [f"In this trace, the mean {headline.noun} {_means(outcome)}.", lost_work_sentence(outcome)]
+        if words.scope
+        else []
     )
     sentences = [*words.verdict, *changes, *words.losers, *_intervals(outcome), *words.doubts, of_estimates]
     details = [_opposite_maximum(outcome, index) for index in outcome.changed_runs]
     if recorded is not None:
         whose = ", for the jobs that had started" if of_estimates else ""
         details.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}{whose}.")
+    details.append(words.meaning)
     return {
-        "metric": HEADLINE,
+        "metric": headline.mean,
         "winner": None if best is None else outcome.names[best],
         "sentences": list(filter(None, sentences)),
         "details": list(filter(None, details)),
@@ -81,12 +87,12 @@ def _scope(outcome: Outcome) -> str:
     if not outcome.seed_count:
         return f"{jobs}, replayed once."
     days = f" over {counted(first.days, 'whole day')}" if first.days else ""
-    others = f"[other order|other orders] of the {outcome.resample}" if outcome.reorders else "resample"
-    return f"{jobs}{days}, also replayed in {counted(outcome.seed_count, others)}."
+    how = f" (the {outcome.resample} shuffled)" if outcome.reorders else ""
+    return f"{jobs}{days}, also replayed in {counted(outcome.seed_count, 'resample')}{how}."
 
 
 def _means(outcome: Outcome) -> str:
-    means, labels = [run.metric(HEADLINE) for run in outcome.runs], outcome.labels
+    means, labels = [run.metric(outcome.headline.mean) for run in outcome.runs], outcome.labels
     texts = [shown(mean, "seconds") for mean in means]
     if len(set(texts)) == 1:
         return f"is {texts[0]} under {joined(labels) if len(labels) <= MOST_RUNS_NAMED else 'all of them'}"
@@ -106,15 +112,14 @@ def _percent(before: float | None, after: float | None) -> str:
 
 
 def _opposite_maximum(outcome: Outcome, index: int) -> str:
-    """A sentence on the longest time queued if it moves against the mean, which is how starvation shows."""
-    pair = outcome.pair(index)
-    (old_mean, new_mean), (before, after) = pair.values(HEADLINE), pair.values("queued_max")
+    """A sentence on the longest time if it moves against the mean, which is how starvation shows."""
+    pair, headline = outcome.pair(index), outcome.headline
+    (old_mean, new_mean), (before, after) = pair.values(headline.mean), pair.values(headline.metric("max"))
     if old_mean is None or new_mean is None or before is None or after is None or pair.newly_unserved:
         return ""
-    changes = new_mean - old_mean, after - before
-    if min(changes) >= -NEGLIGIBLE_SECONDS or max(changes) <= NEGLIGIBLE_SECONDS:
+    if is_about_equal(old_mean, new_mean) or is_about_equal(before, after) or (new_mean > old_mean) == (after > before):
         return ""
-    times = f"from {shown(before, 'seconds')} to {shown(after, 'seconds')}{_percent(before, after)}"
+    times = from_to(before, after) + _percent(before, after)
     scope = ", if jobs that are stuck in both runs are left out" if pair.stuck_in_both else ""
     return f"Under {outcome.labels[index]}, the maximum moves the other way, {times}{scope}."
 
@@ -132,9 +137,9 @@ def _who_loses(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
 
 def _intervals(outcome: Outcome) -> Iterator[str]:
     for index in outcome.changed_runs:
-        if (effect := outcome.effect(index, HEADLINE)) is not None:
+        if (effect := outcome.effect(index, outcome.headline.mean)) is not None:
             other_days = "would agree" if effect["direction"] else "may differ" if effect["needs"] else "show no change"
-            subject = f"On the mean time queued under {outcome.labels[index]}"
+            subject = f"On the mean {outcome.headline.noun} under {outcome.labels[index]}"
             yield f"{subject}, other days {other_days} ({evidence_text(effect)})."
 
 
@@ -146,13 +151,13 @@ def _doubts(outcome: Outcome) -> Iterator[str]:
         yield "One replay cannot tell whether other days would agree. To find out, compare a trace with --seeds 8."
         return
     effects = {outcome.labels[index]: outcome.effect(index, outcome.row_metric) for index in outcome.changed_runs}
+    need_days = [each for each in effects.values() if each and each["needs"] == "days" and each["ci_low"] is not None]
     by_remedy: dict[str, list[str]] = {}
     for label, effect in effects.items():
-        remedy = (
-            f"no resample has jobs to compare with {outcome.labels[0]}"
-            if effect is None
-            else what_would_settle([effect])
-        )
+        if effect is None:
+            remedy = f"no resample has jobs to compare with {outcome.labels[0]}"
+        else:  # the runs that need a longer trace share a sentence
+            remedy = what_would_settle(need_days if effect in need_days else [effect], "one")
         by_remedy.setdefault(remedy, []).append(label)
     for remedy in list(filter(None, by_remedy))[:MOST_RUNS_NAMED]:
         yield f"Unclear for {named_runs(by_remedy[remedy])}: {remedy}."

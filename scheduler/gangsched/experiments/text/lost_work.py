@@ -1,4 +1,4 @@
-"""Says how the runs differ in the GPU time that jobs lose, which their time queued does not show."""
+"""Says how the runs differ in the GPU time that jobs lose."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def lost_work_sentence(outcome: Outcome) -> str:
         by_amount = sorted(known, key=lambda each: each[1])
         known = [by_amount[0], by_amount[-1]]
     parts = [f"{hours_text(hours)}{' GPU hours' * (not at)} under {label}" for at, (label, hours) in enumerate(known)]
-    is_change = len(parts) == 2 and known[0][1] != known[1][1]
+    is_change = len(parts) == 2 and hours_text(known[0][1]) != hours_text(known[1][1])
     amounts = f"goes from {parts[0]} to {parts[1]}" if is_change else f"is {joined(parts)}"
     return f"Lost work {amounts}{_where_it_grows(outcome)}."
 

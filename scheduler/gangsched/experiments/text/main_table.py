@@ -7,9 +7,11 @@ from collections.abc import Iterator, Sequence
 
 from attrs import frozen
 
+from gangsched.experiments.judging.effects import NEGLIGIBLE_PART
 from gangsched.experiments.judging.figures import Value, value_text
 from gangsched.experiments.judging.goals import Verdict
-from gangsched.experiments.judging.metrics import EXCESS, HEADLINE, LOST_WORK, METRICS, shown
+from gangsched.experiments.judging.headline import DELAY, PARTS_OF_DELAY, QUEUED
+from gangsched.experiments.judging.metrics import EXCESS, LOST_WORK, METRICS, shown
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.judging.sizes import SIZE_UNITS
 from gangsched.experiments.text.effect_text import signed_change, signed_range
@@ -21,14 +23,13 @@ from gangsched.replay.results.tables import Row
 CLEAR = "*"
 """It follows a figure that clearly differs from the baseline's."""
 
-_MAIN = (HEADLINE, "queued_p90", "queued_max", *EXCESS, "never_placed", "failed", "evictions", "jobs_stopped")
+_MAIN = (*EXCESS, "never_placed", "failed", "evictions", "jobs_stopped")
 _UTILISATIONS = [f"{resource}_utilisation_until_last_arrival" for resource in ("cpu", "gpu", "memory")]
 _GPU_TIME = ("goodput", "gpu_idle", "gpu_held", "gpu_lost", LOST_WORK)
-_ABOUT_EQUAL = 0.01
 
 
 def title_of(metric: str) -> str:
-    return f"unfairness: {METRICS[metric].title}" if metric in EXCESS else METRICS[metric].title
+    return f"{METRICS[metric].title} (less is fairer)" if metric in EXCESS else METRICS[metric].title
 
 
 @frozen(kw_only=True)
@@ -49,15 +50,16 @@ class MainTable:
     def cells(self) -> Cells:
         outcome, lead = self.outcome, self.outcome.row_metric
         lines = [["", "JOBS", *outcome.labels, "recorded", "GOAL"], self._line(lead), *self._effect_lines()]
+        lines += self._parts_of(lead)
         if values := self.values():
             lines += [[f"{title_of(lead)}, by {outcome.column}"], *(self._line(lead, value) for value in values)]
         for metric in self.other_metrics():
-            lines.append(self._line(metric))
+            lines += [self._line(metric), *self._parts_of(metric)]
             if metric == LOST_WORK:
                 lines += [self._line(metric, value) for value in rows_that_differ(outcome)[: self.most_rows]]
         if self.wide:
             lines += self._size_lines()
-        elif set(causes := [main_cause(split) for split in self.causes]) - {"-"}:
+        elif set(causes := [main_cause(split) for split in self.causes]) - {"-"} and not self._cause_beside_delay():
             lines.append(["main cause of time queued", "", *causes])
         return _without_empty_columns(lines)
 
@@ -77,15 +79,22 @@ class MainTable:
     def other_metrics(self) -> list[str]:
         """Return the metrics that follow that of the verdict."""
         outcome = self.outcome
-        of_queueing = (name for name in METRICS if name.startswith("queued_"))
-        names = dict.fromkeys(["jobs", *of_queueing, *_MAIN, LOST_WORK, *METRICS])
+        times = [name for key in (outcome.headline.key, "queued") for name in METRICS if name.startswith(f"{key}_")]
+        names = dict.fromkeys(["jobs", *times, *_MAIN, LOST_WORK, *METRICS])
         del names[outcome.row_metric]
         of_goals = {goal.metric for goal in outcome.goals}
-        is_wanted = self._says_something if self.wide else self._is_telling
+        is_wanted = self._is_own_figure if self.wide else self._is_telling
         return [name for name in names if name in of_goals or is_wanted(name)]
 
     def _figures(self, metric: str) -> list[float | None]:
         return [run.metric(metric) for run in self.outcome.runs]
+
+    def _is_own_figure(self, metric: str) -> bool:
+        """Return whether the wide table has a line for this metric. A delay that equals the time queued has none."""
+        if metric.startswith(DELAY.key) and (self.outcome.headline is not DELAY or metric in PARTS_OF_DELAY):
+            return False
+        is_of_gpu_time = metric in _GPU_TIME and any(figure is not None for figure in self._figures(metric))
+        return is_of_gpu_time or self._says_something(metric)
 
     def _says_something(self, metric: str) -> bool:
         if metric in _GPU_TIME and not any(any(self._figures(name)) for name in ("gpu_held", "gpu_lost", LOST_WORK)):
@@ -96,23 +105,41 @@ class MainTable:
 
     def _is_telling(self, metric: str) -> bool:
         """Return whether the short table has this metric. It leaves out most rows that are equal or repeat another."""
-        figures, queued = self._figures(metric), self._figures(HEADLINE)
+        headline = self.outcome.headline
+        figures, means = self._figures(metric), self._figures(headline.mean)
         if not self._says_something(metric):
             return False
         if metric in EXCESS:
             has_queues = self.outcome.column == "queue" and len(self.outcome.values) > 1
             of_main_resource = next(filter(self._says_something, reversed(EXCESS)))  # CPUs count only if they are that
             return any(figures) or (has_queues and metric == of_main_resource)
-        if metric in (LOST_WORK, "cost_per_day"):
+        if metric in (LOST_WORK, "cost_per_day") or metric == headline.mean == DELAY.mean:
             return any(figures)
         if metric == "wait_mean":  # only evictions and failures set it apart from the time queued
-            return self.recorded is not None or figures != queued
+            return self.recorded is not None or (headline is not DELAY and figures != means)
         if metric == "completion_mean":  # it is news only if jobs run for another time
-            return _differ([figure and figure - (own or 0) for figure, own in zip(figures, queued, strict=True)])
+            return _differ([figure and figure - (own or 0) for figure, own in zip(figures, means, strict=True)])
         if metric == "jobs":
             return len(set(figures)) > 1
         utilisation = [name for name in _UTILISATIONS if self._says_something(name)][:1]
-        return metric in (*_MAIN, "node_hours", "goodput", *utilisation) and _differ(figures)
+        times = map(headline.metric, ("mean", "p90", "max"))
+        return metric in (*times, *_MAIN, "node_hours", "goodput", *utilisation) and _differ(figures)
+
+    def _parts_of(self, metric: str) -> Cells:
+        """Return the lines of the parts if this is the mean delay, and it is more than the time queued."""
+        if metric != DELAY.mean or self.outcome.headline is not DELAY:
+            return []
+        lines, runs, cause = [], range(len(self.outcome.runs)), self._cause_beside_delay()
+        for part, title in PARTS_OF_DELAY.items():
+            if self.wide or part == QUEUED.mean or any(self._figures(part)):
+                note = f" (main cause: {cause})" if cause and part == QUEUED.mean else ""
+                lines.append([f"  of which {title}{note}", "", *(self._figure(index, part, None) for index in runs)])
+        return lines
+
+    def _cause_beside_delay(self) -> str:
+        """Return the main cause of time queued if all runs share it, so that it can stand in that part's line."""
+        causes = {main_cause(split) for split in self.causes}
+        return causes.pop() if self.outcome.headline is DELAY and len(causes) == 1 and "-" not in causes else ""
 
     def _line(self, metric: str, value: Value | None = None) -> list[str]:
         """Return the line of one metric, for all jobs or for those with this value."""
@@ -146,14 +173,13 @@ class MainTable:
         outcome, lead = self.outcome, self.outcome.row_metric
         later = range(1, len(outcome.runs))
         effects = [outcome.effect(index, lead) for index in later]
-        resamples = "other orders" if outcome.reorders else "resamples"
         lines = {
             "  change": [signed_change(outcome, index, lead) for index in later],
             "  95% interval": [signed_range(each, each["ci_low"], each["ci_high"]) if each else "" for each in effects],
-            f"  in {resamples}": [
-                signed_range(each, each["range_low"], each["range_high"]) if each else "" for each in effects
-            ],
         }
+        if self.wide or not any(lines["  95% interval"]):  # beside the interval, a second range only confuses
+            ranges = [signed_range(each, each["range_low"], each["range_high"]) if each else "" for each in effects]
+            lines["  in resamples"] = ranges
         return ([title, "", "", *cells] for title, cells in lines.items() if any(cells))
 
     def _size_lines(self) -> Iterator[list[str]]:
@@ -172,7 +198,7 @@ class MainTable:
 def _differ(figures: Sequence[float | None]) -> bool:
     """Return whether the figures of the runs differ noticeably. That of a single run is set against 0."""
     known = [figure or 0 for figure in figures]
-    return not math.isclose(min(known) if len(known) > 1 else 0, max(known), rel_tol=_ABOUT_EQUAL, abs_tol=1e-6)
+    return not math.isclose(min(known) if len(known) > 1 else 0, max(known), rel_tol=NEGLIGIBLE_PART, abs_tol=1e-6)
 
 
 def _verdict_text(verdict: Verdict, *, is_named: bool) -> str:

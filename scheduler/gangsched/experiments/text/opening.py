@@ -6,11 +6,12 @@ from collections.abc import Iterator, Sequence
 from enum import Enum
 
 from gangsched.documents.columns import counted, listed
-from gangsched.experiments.judging.effects import NEGLIGIBLE_SECONDS
+from gangsched.experiments.judging.effects import NEGLIGIBLE_PART, is_about_equal
 from gangsched.experiments.judging.figures import value_text
-from gangsched.experiments.judging.goals import Verdict, may_be_luck, may_be_noise
+from gangsched.experiments.judging.goals import Goal, Verdict, may_be_luck, may_be_noise
+from gangsched.experiments.judging.headline import DELAY
 from gangsched.experiments.judging.losers import RowChanges
-from gangsched.experiments.judging.metrics import HEADLINE, LOST_WORK, has_rows
+from gangsched.experiments.judging.metrics import LOST_WORK, has_rows
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.text.lost_work import hours_text, more_lost
 from gangsched.experiments.text.tables import verdict_evidence
@@ -101,7 +102,7 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
         harms += _unserved_harm(outcome, last)
     if not any(goal.metric in _LOSS_METRICS for goal in goals):
         harms += _lost_work_harm(outcome, last)
-    if outcome.by is None or not any(has_rows(goal.metric) and goal.needs_served_jobs for goal in goals):
+    if outcome.by is None or not any(_limits_headline(outcome, goal) for goal in goals):
         harms += _row_harm(outcome, rows, last)
     text = f", but {joined(harms)}, which no goal limits" if harms else ""
     if lucky := list(filter(may_be_luck, outcome.verdicts)):
@@ -113,25 +114,31 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
     return text
 
 
+def _limits_headline(outcome: Outcome, goal: Goal) -> bool:
+    """Whether the goal limits the time that each row loses. A wait or the time queued is only a part of a delay."""
+    is_only_part = outcome.headline is DELAY and goal.metric.startswith(("queued_", "wait_"))
+    return has_rows(goal.metric) and goal.needs_served_jobs and not is_only_part
+
+
 # --- without goals ----------------------------------------------------------------------------------------------------
 
 
 class _Result(Enum):
     """What a run does against the baseline, in the order of the verdict. Each has a full and a short wording."""
 
-    CUTS_MOST = ("{clearly}cut{s} the mean time queued against {first}, more than the others",)
-    CUTS = "{clearly}cut{s} the mean time queued against {first}", "also {clearly}cut{s} it"
-    RAISES = "{clearly}raise{s} the mean time queued against {first}", "{clearly}raise{s} it"
-    UNCLEAR = "make{s} no clear difference to the mean time queued against {first}", "make{s} no clear difference to it"
-    SAME = "leave{s} the mean time queued about the same as under {first}", "leave{s} it about the same"
-    CUTS_BY_SERVING_FEWER = ("cut{s} the mean time queued against {first}, but serve{s} fewer jobs in the resamples",)
+    CUTS_MOST = ("{clearly}cut{s} the mean {time} against {first}, more than the others",)
+    CUTS = "{clearly}cut{s} the mean {time} against {first}", "also {clearly}cut{s} it"
+    RAISES = "{clearly}raise{s} the mean {time} against {first}", "{clearly}raise{s} it"
+    UNCLEAR = "make{s} no clear difference to the mean {time} against {first}", "make{s} no clear difference to it"
+    SAME = "leave{s} the mean {time} about the same as under {first}", "leave{s} it about the same"
+    CUTS_BY_SERVING_FEWER = ("cut{s} the mean {time} against {first}, but serve{s} fewer jobs in the resamples",)
     SERVES_MORE = ("serve{s} more jobs than {first}",)
     SERVES_FEWER = ("serve{s} fewer jobs than {first}",)
     UNKNOWN = ("cannot be compared with {first}",)
 
 
 def verdict_on_times(outcome: Outcome, rows: RowChanges) -> str:
-    """Say what each later run does to the mean time queued, against the first run.
+    """Say what each later run does to the mean delay or time queued, against the first run.
 
     Runs with the same result share a sentence. The sizes are left to the table.
     """
@@ -148,7 +155,10 @@ def verdict_on_times(outcome: Outcome, rows: RowChanges) -> str:
     for (result, but), labels in alike.items():
         wording = result.value[-1 if sentences else 0]
         words = wording.format(
-            s="s" * (len(labels) == 1), clearly="clearly " * bool(outcome.seed_count), first=outcome.labels[0]
+            s="s" * (len(labels) == 1),
+            clearly="clearly " * bool(outcome.seed_count),
+            first=outcome.labels[0],
+            time=outcome.headline.noun,
         )
         sentences.append(f"{named_runs(labels)} {words}{but}.")
     return ("" if outcome.seed_count else "In this one replay, ") + " ".join(sentences)
@@ -156,23 +166,24 @@ def verdict_on_times(outcome: Outcome, rows: RowChanges) -> str:
 
 def _best_of(outcome: Outcome, cutting: Sequence[int]) -> int | None:
     """Return the index of the run that cuts the time most, if one stands out."""
+    metric = outcome.headline.mean
     if outcome.seed_count:
-        return best if (best := outcome.best(HEADLINE)) in cutting else None
-    (least, best), (second, _), *_ = sorted((outcome.runs[index].metric(HEADLINE) or 0, index) for index in cutting)
-    return best if second - least > NEGLIGIBLE_SECONDS else None
+        return best if (best := outcome.best(metric)) in cutting else None
+    (least, best), (second, _), *_ = sorted((outcome.runs[index].metric(metric) or 0, index) for index in cutting)
+    return None if is_about_equal(second, least) else best
 
 
 def _result(outcome: Outcome, index: int) -> _Result:
     """Judge one run. Unserved jobs come first, because they skew the times."""
     if more_unserved := outcome.runs[index].whole.unserved - outcome.runs[0].whole.unserved:
         return _Result.SERVES_FEWER if more_unserved > 0 else _Result.SERVES_MORE
-    before, after = outcome.pair(index).values(HEADLINE)
+    before, after = outcome.pair(index).values(outcome.headline.mean)
     if before is None or after is None:
         return _Result.UNKNOWN
     if outcome.seed_count:
         results = {"better": _Result.CUTS, "worse": _Result.RAISES, "other": _Result.CUTS_BY_SERVING_FEWER}
-        return results.get(outcome.clear_change(index, HEADLINE) or "", _Result.UNCLEAR)
-    if abs(after - before) <= NEGLIGIBLE_SECONDS:
+        return results.get(outcome.clear_change(index, outcome.headline.mean) or "", _Result.UNCLEAR)
+    if is_about_equal(before, after):
         return _Result.SAME
     return _Result.CUTS if after < before else _Result.RAISES
 
@@ -195,8 +206,10 @@ def _unserved_harm(outcome: Outcome, index: int) -> list[str]:
 
 def _lost_work_harm(outcome: Outcome, index: int) -> list[str]:
     hours = more_lost(outcome, index)
-    return [f"jobs lose {hours_text(hours)} more GPU hours of work"] if hours > 0 else []
+    is_notable = hours > NEGLIGIBLE_PART * (outcome.runs[0].metric(LOST_WORK) or 0)
+    return [f"jobs lose {hours_text(hours)} more GPU hours of work"] if is_notable else []
 
 
 def _row_harm(outcome: Outcome, rows: RowChanges, index: int) -> list[str]:
-    return [f"some jobs of {outcome.row_name(each.value)} are queued longer" for each in rows.sure_losers(index)[:1]]
+    worst = rows.sure_losers(index)[:1]
+    return [f"some jobs of {outcome.row_name(each.value)} are {outcome.headline.verb} longer" for each in worst]

@@ -15,6 +15,8 @@ from gangsched.replay.results.causes.text import SplitDocument, hours, present, 
 Cells = list[list[str]]
 
 _MOST_PROBLEMS = 10
+_PLAIN_CAUSES = {"capacity": "nodes full", "queue": "queue limit", "order": "waits its turn", "boot": "nodes boot"}
+"""Words for the causes whose names say too little where no table explains them."""
 
 
 class Best(str):
@@ -53,11 +55,11 @@ def cause_cells(labels: Sequence[str], splits: Sequence[SplitDocument | None]) -
 
 
 def main_cause(split: SplitDocument | None) -> str:
-    """Return the cause of most time queued with its part of that time, such as ``capacity 84%``."""
-    if not split or not (total := total_of(split)):
+    """Return the cause of most time queued in plain words, such as ``nodes full``, or ``-`` if there is none."""
+    if not split or not total_of(split):
         return "-"
     cause = max(split, key=lambda cause: split[cause]["job_seconds"])
-    return f"{cause} {split[cause]['job_seconds'] / total:.0%}"
+    return _PLAIN_CAUSES.get(cause, cause)
 
 
 def goal_lines(outcome: Outcome) -> Iterator[str]:
@@ -87,9 +89,13 @@ def verdict_evidence(verdict: Verdict) -> str:
     if verdict["limit"] is None:
         return f"the first run has no {verdict['metric']} to compare with"
     unit = metric_named(verdict["metric"]).unit
-    limit = "" if verdict["baseline"] is None else f", against a limit of {shown(max(0, verdict['limit']), unit)}"
+    measured, limit = shown(verdict["measured"], unit), shown(max(0, verdict["limit"]), unit)
+    against = "" if verdict["baseline"] is None else f", against a limit of {limit}"
+    if measured == limit and not verdict["met"]:  # two equal figures would not explain a miss
+        gap = abs(verdict["measured"] - verdict["limit"])
+        against = f", which misses the limit by {shown(gap, unit) if unit == 'seconds' else 'a little'}"
     whose = " for the jobs that run" if verdict["stuck_in_both"] else ""
-    return shown(verdict["measured"], unit) + whose + limit
+    return measured + " hours" * (unit == "resource_seconds") + whose + against
 
 
 def queue_lines(outcome: Outcome) -> list[str]:

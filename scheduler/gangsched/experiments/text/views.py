@@ -30,7 +30,7 @@ class Shown:
     """Holds what the terminal, a comment and the report show about a comparison.
 
     ``matches`` say how near each run is to the recorded history. Only the first run, which is the setting of today,
-    should match it. ``difference`` is the first decision that differs.
+    should match it. ``difference`` is the first decision that differs. ``most_wanted`` names overloaded nodes.
     """
 
     table: MainTable
@@ -38,6 +38,7 @@ class Shown:
     matches: Sequence[str] = ()
     difference: Sequence[str] = ()
     not_judged: Sequence[str] = ()
+    most_wanted: Sequence[str] = ()
 
 
 def legend(table: MainTable, cells: Cells) -> list[str]:
@@ -64,10 +65,10 @@ def as_text(shown: Shown, width: int, *, wide: bool) -> str:
     if not wide:  # the verdict has the evidence for a single goal, and the table says which are met
         goals = [line for line in goals if isinstance(line, Missed) and len(goals) > 1]
     hints = " ".join([*legend(table, cells), *([] if wide else ["-o wide shows every figure."])])
-    notes = [hints, *goals, *queue_lines(outcome), *words.losers, *words.doubts]
+    notes = [hints, *goals, *queue_lines(outcome), *words.losers, *shown.most_wanted, *words.doubts]
     line_length = min(width, _LONGEST_LINE)
     parts = [
-        _wrapped([*words.verdict, words.scope], line_length),
+        _wrapped([*words.verdict, words.meaning, words.scope], line_length),
         in_blocks(cells, width),
         in_blocks(causes, width) if causes else "",
         _wrapped(notes, line_length),
@@ -136,10 +137,10 @@ def as_markdown(shown: Shown) -> str:
     problems = (line[:_LONGEST_GAP] for line in queue_lines(outcome))
     parts = [
         *map(markdown.bold, words.verdict[:1]),
-        *map(markdown.text, [*words.verdict[1:], words.scope]),
+        *map(markdown.text, [*words.verdict[1:], words.meaning, words.scope]),
         markdown_table(cells),
         markdown.text(" ".join(legend(table, cells))),
-        markdown.bullets([*goals, *problems, *words.losers, *words.doubts, *shown.matches[:1]]),
+        markdown.bullets([*goals, *problems, *words.losers, *shown.most_wanted, *words.doubts, *shown.matches[:1]]),
         markdown_table(causes) if causes else "",
         not_judged_markdown(shown.not_judged),
     ]

@@ -170,19 +170,19 @@ def test_slowdown_counts_the_wait_of_a_job_without_a_duration():
 
 
 def test_the_finding_names_the_row_that_loses_most():
-    assert by_user([]).finding["sentences"][2] == "Under sjf, user nightly loses most (p90: 1h to 4h)."
+    assert by_user([]).finding["sentences"][2] == "Under sjf, the mean time queued of user nightly grows from 1h to 4h."
 
 
 def test_several_queues_are_named_without_being_asked_for():
     result = compare(NIGHTLY, "1x8gpu", policies=["fifo", "sjf"], columns="queue=user", quiet=True)
-    assert result.finding["sentences"][2].startswith("Under sjf, queue nightly loses most")
+    assert result.finding["sentences"][2].startswith("Under sjf, the mean time queued of queue nightly grows")
     assert result.by == []
     assert "loses" not in compare(NIGHTLY, "1x8gpu", policies=["fifo", "sjf"], quiet=True).text()
 
 
 def test_a_loss_that_the_p90_hides_is_named():
     calm = [dict(submit=100_000 + 10 * at, duration=1, gpus=1, user="nightly") for at in range(20)]
-    assert "user nightly loses most (max: 1h to 4h)" in by_user([], jobs=NIGHTLY + calm).finding["sentences"][2]
+    assert "to 11m 25s, and the longest from 1h to 4h." in by_user([], jobs=NIGHTLY + calm).finding["sentences"][2]
 
 
 def test_a_row_whose_jobs_never_start_is_no_gainer():
@@ -331,4 +331,4 @@ def test_one_seed_asks_for_another():
     pair = [dict(duration=900, gpus=8), dict(duration=60, gpus=8)]
     jobs = [job | dict(submit=day * 86_400) for day in range(5) for job in pair * (day + 1)]
     result = compare(jobs, "1x8gpu", policies=["fifo", "sjf"], seeds=1, processes=1, quiet=True)
-    assert result.finding["sentences"][-1].endswith("a confidence interval needs at least 2 seeds.")
+    assert result.finding["sentences"][-1].endswith("a confidence interval needs at least 2 resamples.")

@@ -8,7 +8,7 @@ from tests.scheduler.experiments.given_results import choice, figures, setting
 
 A100, H100 = "8gpu,model=A100", "8gpu,model=H100"
 QUICK, SLOW = figures(queued_max=0), figures(queued_max=999)
-ONE_ORDER = "That holds for this one order of the jobs; --seeds 8 --resample days tries others."
+ONE_ORDER = "That holds for this one replay; --seeds 8 --resample days also tries resamples."
 
 
 def priced(cost, *added, queued_max=0, **more):
@@ -121,7 +121,7 @@ def test_the_verdict_names_the_cheapest_and_every_doubt_about_it(settings, verdi
         (
             [None, None],
             [QUICK, QUICK],
-            "That holds for this one order of the jobs; the replay of every resample failed.",
+            "That holds for this one replay; the replay of every resample failed.",
         ),
     ],
 )

@@ -196,7 +196,7 @@ def test_each_queue_has_a_panel_in_each_run_with_what_it_held_what_it_deserved_a
     assert np.allclose(drawn, [[8, 2, 0], [4, 3, 0], [4, 0, 0]])
     assert (texts(figure.texts), legend_of(figure)) == (
         ["first", "second"],
-        ["GPUs held", "beyond deserved", "deserved"],
+        ["GPUs held", "excess", "deserved"],
     )
     alone = queue_shares(series, {1: "second"}).axes[0]
     assert (alone.get_xlim(), alone.get_ylim()) == ((0, 10), pytest.approx((0, 8.4)))  # the scale of the other run

@@ -125,7 +125,7 @@ def test_each_later_run_has_a_panel_with_the_effects_on_all_jobs_the_queues_fair
         ("better", "time queued, mean", "27.0", "-50%"),
         ("worse", "queue x", "96.0", "+300%"),
         ("unclear", "queue y", "50.0", "0%"),
-        ("better", "unfairness: GPU time beyond deserved", "15.5", "-75%"),
+        ("better", "excess GPU hours (less is fairer)", "15.5", "-75%"),
         ("worse", "GPU hours lost", "96.0", "+3.00"),
         ("unclear", "time queued, mean", "50.0", "0%"),
     ]

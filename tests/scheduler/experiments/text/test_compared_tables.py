@@ -269,7 +269,7 @@ def test_each_later_run_has_an_effect_on_every_metric_and_the_rows_on_time_in_li
     assert [(row["value"], row["metric"]) for row in result.effects if row["value"]] == [
         (queue, metric)
         for queue in "ab"
-        for metric in ("queued_mean", "queued_p90", "wait_max", "queued_max", "lost_gpu_hours")
+        for metric in "queued_mean queued_p90 wait_max queued_max lost_gpu_hours delay_mean delay_p90 delay_max".split()
     ]
     assert result.warnings == []
 
@@ -288,10 +288,10 @@ def test_without_outages_a_policy_is_not_replayed_for_seeds_that_vary_only_those
     warning = "the trace has fewer than two whole days to reorder, so the seeds vary only the outages"
     assert notes == [
         f"warning: {warning}",
-        "replaying under fifo, fifo+mtbf=300d, also with 1 seed",
+        "replaying under fifo, fifo+mtbf=300d, also in 1 resample",
         "[1/3] fifo",
         "[2/3] fifo+mtbf=300d",
-        "[3/3] fifo+mtbf=300d, seed 1",
+        "[3/3] fifo+mtbf=300d, resample 1",
     ]
     assert (result.warnings, result.seed_warnings) == ([warning], [warning])
     assert [row["queued_mean"] for row in result.resamples] == [50, 50]
@@ -303,10 +303,10 @@ def test_seeds_on_enough_days_reorder_them_unless_another_resample_is_asked_for(
         result, notes = notes_of(jobs, "1x8gpu", policy="fifo", seeds=2, **asked)
         assert [row["resample"] for row in result.resamples] == [resample] * 2
         assert notes[:4] == [
-            "replaying under fifo, also with 2 seeds",
+            "replaying under fifo, also in 2 resamples",
             "[1/3] fifo",
-            "[2/3] fifo, seed 1",
-            "[3/3] fifo, seed 2",
+            "[2/3] fifo, resample 1",
+            "[3/3] fifo, resample 2",
         ]
 
 

@@ -27,7 +27,7 @@ def teams(**seconds):
 # --- metrics ----------------------------------------------------------------------------------------------------------
 
 EVERY_KIND = dict(wait_max=1, wait_mean=1, cost_per_day=0, node_hours=1, queued_p50=1, queued_mean=1, evictions=0)
-FAIRNESS = "unfairness: GPU time beyond deserved"
+FAIRNESS = "excess GPU hours (less is fairer)"
 GPU_USE, CPU_USE = (f"{resource}_utilisation_until_last_arrival" for resource in ("gpu", "cpu"))
 
 
@@ -61,7 +61,7 @@ def test_the_short_table_leaves_out_what_is_equal_or_follows_from_the_time_queue
 
 def test_several_queues_have_a_row_for_fairness_even_if_it_is_perfect():
     fair = figures(excess_gpu_seconds=0, by={"x": {}, "y": {}})
-    assert cells_of(outcome(fair, fair))[-1] == [FAIRNESS, "", "0s", "0s"]
+    assert cells_of(outcome(fair, fair))[-1] == [FAIRNESS, "", "0.0", "0.0"]
 
 
 def test_the_wide_table_has_every_metric_and_the_sizes_last():
@@ -97,7 +97,6 @@ def test_each_run_has_its_effect_and_its_queues_are_marked_against_the_first_run
         ["time queued, mean", "1,200", "1m 40s", "50s*", "1m 40s"],
         ["  change", "", "", "-50%", "0%"],
         ["  95% interval", "", "", "-50%", "0%"],
-        ["  in other orders", "", "", "-50%", "0%"],
         ["time queued, mean, by queue", "", "", "", ""],
         ["  x", "1", "10s", "20s*", "5s*"],
         ["  y", "1", "7s", "7s", "7s"],
@@ -109,14 +108,15 @@ def test_each_run_has_its_effect_and_its_queues_are_marked_against_the_first_run
     "before, lines",
     [(100, ["-50%", "-75% to +25%"]), (0, ["+50s", "+25s to +2m 5s"])],
 )
-def test_the_interval_and_the_range_of_the_resamples_have_a_line_each(before, lines):
+def test_the_interval_and_the_range_of_the_resamples_have_a_line_each_in_the_wide_table(before, lines):
     first, second = figures(queued_mean=before), figures(queued_mean=50)
     resamples = [[first] * 2, [figures(queued_mean=25), figures(queued_mean=125)]]
     own = evolve(outcome(first, second), resamples=resamples, resample="chance")
     effect = own.effect(1, "queued_mean")
-    titles, _, texts = zip(*cells_of(own)[2:], strict=True)
+    titles, _, texts = zip(*cells_of(own, wide=True)[2:5], strict=True)
     assert (titles, texts[::2]) == (("  change", "  95% interval", "  in resamples"), tuple(lines))
     assert texts[1] == signed_range(effect, effect["ci_low"], effect["ci_high"]) != texts[2]
+    assert [row[0] for row in cells_of(own)[2:]] == ["  change", "  95% interval"]
 
 
 def test_a_gain_by_serving_fewer_jobs_is_not_marked_as_good():
@@ -264,7 +264,7 @@ def with_every_part():
             ["Loser."],
             ["Doubt."],
         ),
-        causes=[split(order=1), split(order=2)],
+        causes=[split(other=1), split(topology=2)],
         matches=["a: it matches.", "b: it does not."],
         difference=["They differ."],
         not_judged=["a-name-that-is-longer-than-a-line-of-this-terminal-which-is-rather-narrow and more"],
@@ -275,12 +275,12 @@ def test_the_text_has_the_verdict_then_one_table_and_then_what_the_table_does_no
     verdict, *blocks, notes, history, gaps = as_text(with_every_part(), 65, wide=False).split("\n\n")
     assert verdict == "The verdict is long, and it keeps the name of the policy\n  strict-fifo whole.\nScope."
     assert blocks[0].splitlines() == [
-        "                            JOBS            a            b",
-        "time queued, p90               1            -            -",
+        "                            JOBS       a          b",
+        "time queued, p90               1       -          -",
         "time queued, p90, by team",
-        "  x                            1           5s       1m 30s*",
-        "jobs                                        1            1",
-        "main cause of time queued          order 100%   order 100%",
+        "  x                            1      5s     1m 30s*",
+        "jobs                                   1          1",
+        "main cause of time queued          other   topology",
     ]
     assert notes.splitlines() == [
         "* Clearly differs from a: other days would agree on the",
@@ -304,7 +304,7 @@ def test_a_comment_opens_with_the_verdict_in_bold_and_has_the_match_of_the_first
         "- Goal jobs<=1 is met under b for every team.",
         *("- Loser.", "- Doubt.", "- a: it matches."),
     ]
-    assert "| order | 1.0 | 2.0 |" in causes
+    assert "| topology | 0 | 2.0 |" in causes
 
 
 @pytest.mark.parametrize("own", [outcome(teams(x=1)), outcome(figures(), by="team")], ids=["not asked for", "no rows"])

@@ -59,7 +59,7 @@ def test_the_verdict_comes_first_then_the_change_then_the_loser_and_then_other_d
     verdict, change, loser, other_days = sentences(*runs, seeds=2, by="queue", require="queued_p90<=1m")
     assert verdict == "The check FAILS: b misses the goal queued_p90<=1m in queue x (1m 30s)."
     assert change == "In this trace, the mean time queued goes from 1m 40s under a to 50s under b (50% less)."
-    assert loser == "Under b, queue x loses most (mean: 10s to 1m 30s), and clearly so."
+    assert loser == "Under b, the mean time queued of queue x clearly grows from 10s to 1m 30s."
     assert other_days == (
         "On the mean time queued under b, other days would agree (95%: 50% less; less in 2 of 2 resamples)."
     )
@@ -174,7 +174,7 @@ def test_an_unclear_difference_says_what_happened_and_how_many_days_would_settle
     _, change, interval, remedy, _ = sentences(run(100), run(uneven), seeds=2)
     assert change.endswith("from 1m 40s under a to 1m 20s under b (20% less).")
     assert "other days may differ (95%: " in interval
-    assert remedy == "Unclear for b: a trace of about 4 days would settle it, and more seeds would not."
+    assert remedy == "Unclear for b: about 4 days of jobs would settle it; more resamples would not."
 
 
 @pytest.mark.parametrize("days, after, warns", [(13, 50, True), (14, 50, False), (13, 100, False), (2, 50, False)])
@@ -244,7 +244,7 @@ def test_more_is_better_in_utilisation_and_one_run_is_never_the_best(values, bes
 
 def losers(*runs, **more):
     """The rows that the finding says lose most."""
-    return [each.partition(" loses ")[0].split()[-1] for each in containing(" loses ", *runs, **more)]
+    return [each.partition(" grows ")[0].split()[-1] for each in containing(" grows from ", *runs, **more)]
 
 
 @pytest.mark.parametrize(
@@ -276,7 +276,9 @@ def test_the_loser_is_hit_hardest_in_any_of_mean_p90_and_maximum(statistic):
 
 def test_a_row_that_gains_on_average_still_loses_by_its_maximum():
     runs = run(x=times(mean=900), y=100), run(x=times(mean=60, longest=50), y=90)
-    assert containing("loses", *runs) == ["Under b, queue x loses only at the tail (max: 10s to 50s)."]
+    assert containing("grows", *runs) == [
+        "Under b, the longest time queued of queue x grows from 10s to 50s (its mean does not)."
+    ]
 
 
 def test_with_goals_only_the_last_run_has_losers():
@@ -298,38 +300,47 @@ def test_only_the_clear_losers_of_the_same_run_are_named_beside_the_worst():
     first, third = each(100, 100, 100), each(100, 120, 100)
     resamples = [[first] * 2, [each(400, 200, 50), each(400, 200, 300)], [third] * 2]
     assert containing("also clearly grows", first, each(400, 200, 300), third, resamples=resamples) == [
-        "Under b, queue worst loses most (p90: 1m 40s to 6m 40s), and clearly so. "
-        "Time queued also clearly grows for clear, other.",
-        "Under c, queue clear loses most (p90: 1m 40s to 2m), and clearly so. "
-        "Time queued also clearly grows for other.",
+        "Under b, the mean time queued of queue worst clearly grows from 1m 40s to 6m 40s. "
+        "The time queued also clearly grows for clear, other.",
+        "Under c, the mean time queued of queue clear clearly grows from 1m 40s to 2m. "
+        "The time queued also clearly grows for other.",
     ]
 
 
 def test_the_worst_loser_is_not_ranked_above_a_row_whose_jobs_no_longer_start():
     after = run(unserved(1), x=20, starved=unserved(1, mean=9000))
-    assert containing("loses", run(x=10, starved=10), after) == [
-        "Under b, queue x loses most among those whose jobs are still served (p90: 10s to 20s)."
+    assert containing("grows", run(x=10, starved=10), after) == [
+        "Under b, the mean time queued of queue x grows from 10s to 20s. "
+        "Those with jobs that are no longer served may lose far more."
     ]
 
 
 def test_a_further_loser_whose_mean_falls_is_said_to_lose_only_at_the_tail():
     before, after = run(worst=100, mean=100, tail=100), run(worst=400, mean=200, tail=times(50, 100, 150))
     (sentence,) = containing("also grows", before, after)
-    assert sentence.endswith("Time queued also grows for mean, tail (only at the tail).")
+    assert sentence.endswith("The time queued also grows for mean, tail (not on average).")
 
 
 @pytest.mark.parametrize(
     "in_a_resample, remark",
     [
-        (times(longest=20), " (max: 10s to 20s), and clearly so."),
-        (times(mean=20), ", and clearly so."),  # the table has the mean
-        (10, " (p90: 10s to 20s), but not clearly."),
+        (times(longest=20), "longest time queued of queue x clearly grows from 10s to 20s."),
+        (times(mean=20), "mean time queued of queue x clearly grows from 10s to 20s."),
+        (10, "mean time queued of queue x grows from 10s to 20s, maybe by chance."),
     ],
 )
 def test_the_loser_s_sentence_says_on_what_other_days_would_agree(in_a_resample, remark):
     before, after = run(x=10, y=0), run(x=20, y=0)
     resamples = [[before] * 2, [after, run(x=in_a_resample, y=0)]]
-    assert containing("loses", before, after, resamples=resamples)[0] == f"Under b, queue x loses most{remark}"
+    assert containing("grows", before, after, resamples=resamples)[0] == f"Under b, the {remark}"
+
+
+def test_a_clear_loser_is_named_before_one_that_loses_more_by_chance():
+    before, after = run(x=100, y=100), run(x=200, y=900)
+    resamples = [[before] * 2, [after, run(x=200, y=50)]]
+    assert containing("grows", before, after, resamples=resamples) == [
+        "Under b, the mean time queued of queue x clearly grows from 1m 40s to 3m 20s."
+    ]
 
 
 # --- the names of runs ------------------------------------------------------------------------------------------------
@@ -366,8 +377,8 @@ def steady(value, days=3, seeds=2):
 @pytest.mark.parametrize(
     "after, words",
     [
-        (10_040, "0.4% more"),
-        (9_960, "0.4% less"),
+        (10_040, "about the same"),
+        (9_960, "about the same"),
         (10_100, "1% more"),
         (200, "98% less"),
         (40, "99.6% less"),
@@ -415,11 +426,11 @@ def test_the_evidence_for_an_effect(before, after, evidence):
 @pytest.mark.parametrize(
     "after, needs, sentence",
     [
-        (steady(50)._replace(resamples=[50, 150]), "seeds", "so more seeds may settle it."),
-        (steady(50)._replace(resamples=[150, 150]), "days", "days would settle it"),
+        (steady(50)._replace(resamples=[50, 150]), "seeds", "so more resamples (--seeds) may settle it."),
+        (steady(50)._replace(resamples=[150, 150]), "days", "days of jobs would settle it"),
         (steady(50)._replace(resamples=[100, 110], on_trace=100), "days", "Even a trace of a year"),
-        (steady(50)._replace(resamples=[50, None]), "seeds", "interval needs at least 2 seeds."),
-        (steady(50, days=3)._replace(without_day={0: 50, 1: 50, 2: None}), "days", "has at most 1; more seeds"),
+        (steady(50)._replace(resamples=[50, None]), "seeds", "interval needs at least 2 resamples."),
+        (steady(50, days=3)._replace(without_day={0: 50, 1: 50, 2: None}), "days", "has at most 1; more resamples"),
     ],
     ids=["resamples scatter", "they contradict the days", "nothing is clear", "one resample", "all jobs on one day"],
 )
@@ -441,7 +452,7 @@ def test_the_advice_counts_the_days_of_the_shortest_trace(hours, days):
         return outcome(figures(length, 100), figures(length, 50), seeds=2).effect(1, "queued_mean")
 
     assert list(advice(map(effect, hours))) == [
-        f"A confidence interval needs jobs on 3 whole days, and this trace has {days}; more seeds would not help."
+        f"A confidence interval needs jobs on 3 whole days, and this trace has {days}; more resamples would not help."
     ]
 
 

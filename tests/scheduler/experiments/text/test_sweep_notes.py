@@ -310,7 +310,7 @@ def test_the_cluster_of_the_trace_is_named_beside_those_with_added_nodes(swept, 
     assert swept(trace, add_nodes="0..1x8gpu")[0].not_judged == ["under no added node: a gap"]
 
 
-REPEATS = "other orders of the jobs: the seeds changed nothing, so every resample repeats the trace"
+REPEATS = "chance: the seeds changed nothing, so every resample repeats the trace"
 
 
 @pytest.mark.parametrize(

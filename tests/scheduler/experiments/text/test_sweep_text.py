@@ -38,7 +38,7 @@ def with_goals(count=2, **more):
 # --- means and effects ------------------------------------------------------------------------------------------------
 
 
-SHORT_HISTORY = "With less than two weeks of jobs (3 whole days), the true size may well lie outside the interval."
+SHORT_HISTORY = "With less than two weeks of jobs (3 whole days), the interval may be too narrow."
 
 
 def test_the_means_have_their_intervals_and_the_effects_follow():
@@ -140,7 +140,7 @@ def test_a_setting_is_compared_with(settings, baselines):
 
 VERDICT = (
     "The cheapest setting that meets queued_max<=1m is n1: 2 a day. "
-    "That holds for this one order of the jobs; --seeds 8 --resample days tries others."
+    "That holds for this one replay; --seeds 8 --resample days also tries resamples."
 )
 
 
@@ -159,7 +159,7 @@ def test_the_verdict_stands_under_the_settings():
         "NODES   COST PER DAY   TIME QUEUED, MAX   GOAL\n"
         "n0                 1             1m 30s   MISSED\n"
         "n1                 2                 0s   cheapest, met",
-        VERDICT.replace("the jobs", "the\n  jobs"),
+        VERDICT.replace("; --seeds", ";\n  --seeds"),
         "Not judged:\n  - a gap",
     ]
     assert max(map(len, with_goals().text(45).splitlines())) <= 45

@@ -89,15 +89,15 @@ def test_a_sweep_without_gpus_has_the_excess_of_cpus():
 
 def test_jobs_without_gpus_get_no_row_that_calls_them_fair_in_gpus():
     result = compare(one_day(cpus=48, gpus=0), "1x8gpu", policies=["fifo", "drf"], processes=1, quiet=True)
-    assert "CPU time beyond deserved" in str(result)
-    assert "GPU time beyond deserved" not in str(result)
+    assert "excess CPU hours" in str(result)
+    assert "excess GPU hours" not in str(result)
 
 
 def test_a_narrow_table_keeps_every_word_of_the_excess():
     result = compare(one_day(), "1x8gpu", policies=["fifo", "drf", "proportion"], processes=1, quiet=True)
     lines = result.text(width=80).splitlines()
     assert max(map(len, lines)) <= 80
-    assert "unfairness: GPU time beyond deserved 7.3h 3.3h" in " ".join(" ".join(lines).split())
+    assert "excess GPU hours (less is fairer) 7.3 3.3" in " ".join(" ".join(lines).split())
 
 
 def test_a_folder_without_the_excess_says_so_and_meets_no_goal(tmp_path):
@@ -108,7 +108,7 @@ def test_a_folder_without_the_excess_says_so_and_meets_no_goal(tmp_path):
     result = compare(runs=[tmp_path / "new", tmp_path / "old"], require="excess_gpu_seconds<=100h", quiet=True)
     assert [row["excess_gpu_seconds"] for row in result.table] == [12000, None]
     assert not result.goals_met
-    assert "beyond what they deserved" in str(result.not_judged)
+    assert "does not record the excess" in str(result.not_judged)
 
 
 @pytest.mark.parametrize("policy", ["drf", "fifo", "volcano"])
