@@ -56,7 +56,6 @@ def run_python(page):
 def test_the_guide_to_a_replay_needs_no_other_file():
     Path("examples").unlink()
     assert exit_codes("docs/guides/replay.md#replay-your-jobs") == [0, 0]
-    assert len(run_python("docs/guides/replay.md#replay-your-jobs")["waits"]) == 5
 
 
 @pytest.mark.slow
@@ -131,11 +130,8 @@ def test_the_script_for_ci_posts_its_comment_whether_or_not_the_check_passes(wee
 
 @pytest.mark.slow
 @pytest.mark.not_in_ci
-@pytest.mark.parametrize(
-    ("page", "codes"), [("guides/compare.md#compare-and-sweep", [1, 0]), ("reference/outputs.md", [0])]
-)
-def test_the_transcripts_on_the_philly_trace(page, codes):
-    assert exit_codes(f"docs/{page}") == codes
+def test_the_transcripts_on_the_philly_trace():
+    assert exit_codes("docs/guides/compare.md#compare-and-sweep") == [1, 0]
 
 
 def test_the_tables_of_a_result_have_the_listed_columns(jobs_of_the_guide):

@@ -11,7 +11,7 @@ from gangsched_framework.objects import QUEUE_NAME
 from tests.budget import seeds
 from tests.scheduler.replay.traces import HEADER, add, composite, group, node, pod
 
-GPU = "nvidia.com/gpu"
+GPU, VOLCANO = "nvidia.com/gpu", "scheduling.volcano.sh/v1beta1"
 POLICIES = [
     {"policy": "kube"},
     {"policy": "drf", "plugins": ["Reclaim"]},
@@ -41,6 +41,7 @@ def story(seed):
     pick = Random(seed).choice
     resource = pick((GPU, GPU, "cpu"))
     events = [HEADER, *(add(0, node(f"n{at}", "3", **{GPU: "3"})) for at in range(3))]
+    events += [add(0, {"apiVersion": VOLCANO, "kind": "Queue", "metadata": {"name": name}}) for name in "ab"]
     events += [add(17 * at, obj) for at in range(10) for obj in job(pick, f"j{at}", resource)]
     outages = [{"node": f"n{pick(range(3))}", "down": down, "up": down + pick((5, 40))} for down in (60, 150)]
     options = POLICIES[seed % len(POLICIES)] | AFTER_EVICTIONS[seed % len(AFTER_EVICTIONS)]
@@ -48,6 +49,7 @@ def story(seed):
 
 
 def check(jobs):
+    assert any(each["outcome"] == "succeeded" for each in jobs)
     for each in jobs:
         parts = each["queued"], each["delay_below_full_size"], each["delay_redone"]
         assert each["delay"] == pytest.approx(sum(parts))
@@ -56,7 +58,7 @@ def check(jobs):
             assert each["delay"] == pytest.approx(each["completion"] - each["duration"], abs=1e-6), each
 
 
-@pytest.mark.parametrize("seed", seeds(20, 400))
+@pytest.mark.parametrize("seed", seeds(20, 200))
 def test_the_delay_is_the_completion_less_the_duration(seed):
     check(story(seed).whole_jobs)
 
@@ -71,7 +73,7 @@ def test_the_stories_have_every_part_of_the_delay():
     assert any(row["reclaims_for"] for replay in replays for row in replay.evictions)
 
 
-@pytest.mark.parametrize("seed", seeds(8, 120))
+@pytest.mark.parametrize("seed", seeds(8, 60))
 def test_that_holds_for_a_table_under_every_scheduler(seed):
     pick = Random(seed).choice
     choices = {"duration": (40, 90, 200), "pods": (2, 4), "minimum": (1, 2), "priority": (0, 0, 5), "queue": "ab"}

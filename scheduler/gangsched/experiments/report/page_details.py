@@ -28,7 +28,7 @@ def shares(runs: Sequence[Run], labels: Sequence[str], start: float, end: float)
     largest = [name for name, _ in sizes.most_common(_FEW_QUEUES)]
     series = share_chart.Shares.of(runs, largest, resource, start, end)
     text = "A queue deserves its fair part of the cluster, up to what it asks for."
-    text += " What it holds above that is its excess, in orange. The less of it, the fairer the run."
+    text += " Orange is its excess above that, and less is fairer."
     text += f" These are the {len(largest)} largest of {len(sizes):,} queues." if len(largest) < len(sizes) else ""
     if lacking := [label for label, own in zip(labels, series.of_runs, strict=True) if not own]:
         text += f" No shares were recorded under {listed(lacking)}."

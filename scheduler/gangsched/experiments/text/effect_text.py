@@ -108,11 +108,11 @@ def size_warning(effects: Iterable[Effect]) -> str:
     return f"With less than two weeks of jobs ({days} whole days), the interval may be too narrow."
 
 
-def what_would_settle(effects: Sequence[Effect], one: str = "one of the unclear effects") -> str:
+def what_would_settle(effects: Sequence[Effect], each: str = "each unclear effect") -> str:
     """Return a clause that says what would make the differences between runs (``effects``) statistically clear.
 
     That is either a trace with more days, or more random variations of the same trace (``--seeds``). Returns '' if no
-    difference needs more data. ``one`` is what the clause calls one of several differences.
+    difference needs more data. ``each`` is the clause's subject if there are several.
     """
     unclear = [effect for effect in effects if effect["needs"] is not None]
     if short := [effect["days"] for effect in unclear if effect["days"] < LEAST_DAYS]:
@@ -122,11 +122,11 @@ def what_would_settle(effects: Sequence[Effect], one: str = "one of the unclear 
     if any(effect["n"] < 2 for effect in unclear):
         return "a confidence interval needs at least 2 resamples"
     if needed := [effect["days_needed"] or math.inf for effect in unclear if effect["needs"] == "days"]:
-        which = "it" if len(needed) == 1 else one
         if min(needed) > _YEAR:
-            return f"even a trace of a year might not settle {which}"
+            return f"even a trace of a year might not settle {'it' if len(needed) == 1 else 'any unclear effect'}"
         rounded = float(f"{min(needed):.2g}")
-        return f"about {rounded:.0f} days of jobs would settle {which}; more resamples would not"
+        subject = "it needs about" if len(needed) == 1 else f"{each} needs at least"
+        return f"{subject} {rounded:.0f} days of jobs, not more resamples"
     return "the days of this trace agree, so more resamples (--seeds) may settle it" if unclear else ""
 
 

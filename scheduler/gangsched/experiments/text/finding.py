@@ -157,9 +157,10 @@ def _doubts(outcome: Outcome) -> Iterator[str]:
         if effect is None:
             remedy = f"no resample has jobs to compare with {outcome.labels[0]}"
         else:  # the runs that need a longer trace share a sentence
-            remedy = what_would_settle(need_days if effect in need_days else [effect], "one")
+            remedy = what_would_settle(need_days if effect in need_days else [effect], "each")
         by_remedy.setdefault(remedy, []).append(label)
+    unclear = "Unclear overall" if outcome.named_values else "Unclear"  # a single queue's change may well be clear
     for remedy in list(filter(None, by_remedy))[:MOST_RUNS_NAMED]:
-        yield f"Unclear for {named_runs(by_remedy[remedy])}: {remedy}."
+        yield f"{unclear} for {named_runs(by_remedy[remedy])}: {remedy}."
     yield unserved.resamples_sentence(outcome)
     yield size_warning(filter(None, effects.values()))

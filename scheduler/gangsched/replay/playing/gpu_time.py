@@ -187,6 +187,14 @@ class GpuMeter:
         account.began = began
         if progress_lost:
             self._discard(account, kept=work.done)
+        self._begin_stretch(account, work, now)
+        if not work.running and not work.setup:
+            del self._accounts[work]  # its progress is saved, and it owes no restart cost
+        if not work.members and account.stretches and (job := self._job_of(work)) is not None:
+            self._abandoned[job] = account
+
+    def _begin_stretch(self, account: _Account, work: Work, now: int) -> None:
+        """Note how the work runs from now on."""
         account.milli_gpus = 0
         running = list(filter(None, map(self._ledger.pods.get, work.running)))
         for record in running:
@@ -199,10 +207,6 @@ class GpuMeter:
             if account.milli_gpus:
                 account.runs = running
         account.setup, account.slowdown, account.done = work.setup, work.slowdown, work.done
-        if not work.running and not work.setup:
-            del self._accounts[work]  # its progress is saved, and it owes no restart cost
-        if not work.members and account.stretches and (job := self._job_of(work)) is not None:
-            self._abandoned[job] = account
 
     def _job_of(self, work: Work) -> SubmittedJob | None:
         member = None if work.root is None else self._engine.api_server.job_records.member(work.root)

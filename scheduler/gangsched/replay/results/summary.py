@@ -23,7 +23,7 @@ from gangsched.replay.results.engine_records import records_of
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.match import Match
 from gangsched.replay.results.queue_summary import QueuesSummary
-from gangsched.replay.results.records import JobRecord, NeverPlaced, Records
+from gangsched.replay.results.records import JobRecord, NeverPlaced, Records, queued_and_delay
 from gangsched.replay.results.spread import SLOWDOWN_BOUND, Spread, bounded_slowdown, spread_of_ratios
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
@@ -300,9 +300,7 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
     jobs, whole = [job for job in records.whole_jobs if job.kind != "orphan"], records.whole
     gangs = [job for job in records.jobs if job.kind == "gang"]
     unplaced = tuple(_never_placed(gang) for gang in gangs if gang.placed is None)
-    queued = Spread.of([job.time_queued(records.end) for job in jobs])
-    # On the job-level path, every job is rigid and none is evicted.
-    delay = queued if records.path == "job-level" else Spread.of([sum(job.delay(records.end)) for job in jobs])
+    queued, delay = queued_and_delay(jobs, records.end)
     return ReplaySummary(
         records,
         len(gangs),

@@ -2,6 +2,7 @@
 
 import math
 import random
+import re
 
 import numpy as np
 import pytest
@@ -213,7 +214,9 @@ def test_the_words_for_an_effect(before, after, text, helps):
     effect = paired_effect("queued_mean", before, after)
     assert f"{change_text(effect)} ({evidence_text(effect)})".startswith(text)
     assert (effect["needs"] or "") == helps
-    assert ("more resamples would not" in " ".join(advice([effect]))) == (helps == "days")
+    assert bool(re.search("not more resamples|more resamples would not", " ".join(advice([effect])))) == (
+        helps == "days"
+    )
 
 
 def test_a_run_does_not_win_by_leaving_jobs_out():

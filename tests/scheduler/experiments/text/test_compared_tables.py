@@ -269,7 +269,16 @@ def test_each_later_run_has_an_effect_on_every_metric_and_the_rows_on_time_in_li
     assert [(row["value"], row["metric"]) for row in result.effects if row["value"]] == [
         (queue, metric)
         for queue in "ab"
-        for metric in "queued_mean queued_p90 wait_max queued_max lost_gpu_hours delay_mean delay_p90 delay_max".split()
+        for metric in [
+            "queued_mean",
+            "queued_p90",
+            "wait_max",
+            "queued_max",
+            "lost_gpu_hours",
+            "delay_mean",
+            "delay_p90",
+            "delay_max",
+        ]
     ]
     assert result.warnings == []
 

@@ -4,6 +4,7 @@ import csv
 import json
 
 import pytest
+from attrs import evolve
 
 from gangsched import compare, replay_trace, sweep
 from gangsched.experiments.old_definitions import NO_DELAY
@@ -109,3 +110,13 @@ def test_times_that_print_alike_give_way_to_their_difference():
     result = outcome(before, after, by="queue", require="queued_mean<=1x")
     assert "Under b, the mean time queued of queue q grows by 50m." in finding(result, None)["sentences"]
     assert verdict_evidence(result.verdicts[0]) == "1d, which misses the limit by 50m"
+
+
+def test_the_runs_that_need_a_longer_trace_share_a_sentence():
+    def varying(mean):
+        own = figures(by={"x": {}, "y": {}}, queued_mean=mean)
+        return evolve(own, whole=own.whole._replace(without_day={"queued_mean": {0: mean, 1: mean, 2: 110}}))
+
+    sentences = finding(outcome(figures(queued_mean=100), varying(50), varying(70), seeds=2), None)["sentences"]
+    (doubt,) = (each for each in sentences if each.startswith("Unclear"))
+    assert doubt.startswith("Unclear overall for b and c: each needs at least ")

@@ -174,7 +174,7 @@ def test_an_unclear_difference_says_what_happened_and_how_many_days_would_settle
     _, change, interval, remedy, _ = sentences(run(100), run(uneven), seeds=2)
     assert change.endswith("from 1m 40s under a to 1m 20s under b (20% less).")
     assert "other days may differ (95%: " in interval
-    assert remedy == "Unclear for b: about 4 days of jobs would settle it; more resamples would not."
+    assert remedy == "Unclear for b: it needs about 4 days of jobs, not more resamples."
 
 
 @pytest.mark.parametrize("days, after, warns", [(13, 50, True), (14, 50, False), (13, 100, False), (2, 50, False)])
@@ -427,7 +427,7 @@ def test_the_evidence_for_an_effect(before, after, evidence):
     "after, needs, sentence",
     [
         (steady(50)._replace(resamples=[50, 150]), "seeds", "so more resamples (--seeds) may settle it."),
-        (steady(50)._replace(resamples=[150, 150]), "days", "days of jobs would settle it"),
+        (steady(50)._replace(resamples=[150, 150]), "days", "days of jobs, not more resamples"),
         (steady(50)._replace(resamples=[100, 110], on_trace=100), "days", "Even a trace of a year"),
         (steady(50)._replace(resamples=[50, None]), "seeds", "interval needs at least 2 resamples."),
         (steady(50, days=3)._replace(without_day={0: 50, 1: 50, 2: None}), "days", "has at most 1; more resamples"),

@@ -64,7 +64,7 @@ def _name(inside: Sequence[Node], outside: Sequence[Node]) -> str:
     for key, values in candidates:
         if not any(node.labels.get(key) in values for node in outside):
             return _label_text(key, values)
-    rest, words = outside, []
+    rest, words = outside, list[str]()
     for key, values in candidates:
         if len(matching := [node for node in rest if node.labels.get(key) in values]) < len(rest):
             rest, words = matching, [*words, _label_text(key, values)]
