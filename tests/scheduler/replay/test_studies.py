@@ -307,4 +307,4 @@ def test_compare_and_sweep_vary_the_options(tmp_path):
 
     swept = sweep(trace, "4..6:2x8gpu", policies="fifo", failures=outages, processes=1, quiet=True)
     assert [(run["nodes"], run["wait_p90"]) for run in swept.runs] == [("4x8gpu", 149), ("6x8gpu", 0)]
-    assert "P90 QUEUED" in repr(swept)
+    assert "P90 DELAY" in repr(swept)

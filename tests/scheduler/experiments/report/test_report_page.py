@@ -199,7 +199,7 @@ def test_the_shares_are_drawn_in_the_resource_that_the_jobs_compete_for(resource
     assert (shares.queues, shares.resource) == (["large", "small", "other"], drawn)
 
 
-@pytest.mark.parametrize("count, ending", [(6, "the fairer the run."), (7, "These are the 6 largest of 7 queues.")])
+@pytest.mark.parametrize("count, ending", [(6, "less is fairer."), (7, "These are the 6 largest of 7 queues.")])
 def test_the_shares_say_if_queues_are_left_out(count, ending, monkeypatch):
     monkeypatch.setattr(charts, "svg", lambda *_: "")
     own = run("a", shares=shares_of(GPU), queues={name: queue(1) for name in "abcdefg"[:count]})
