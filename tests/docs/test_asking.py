@@ -39,9 +39,9 @@ def test_the_transcripts(page, exit_codes):
     assert [result.exit_code for _, _, result in steps] == exit_codes
 
 
-@pytest.mark.parametrize("index", [0, 1])
-def test_the_python_examples(index):
-    exec(blocks("docs/reference/why.md", "python")[index], {})
+def test_the_python_example():
+    [example] = blocks("docs/reference/why.md", "python")
+    exec(example, {})
 
 
 def shell(script):

@@ -172,6 +172,20 @@ def test_fairshare_takes_over_the_usage_that_its_plugin_has_saved_in_an_older_ch
     assert list(gpus_by_queue(engine)) == ["b"]
 
 
+@pytest.mark.parametrize("options", [{"plugins": [LeastGpuTime]}, {"policy": "fairshare"}])
+def test_whatif_keeps_past_use_under_another_configuration(options):
+    engine = cluster(*options.get("plugins", ()), policy=options.get("policy"))
+    engine.apply(pod("early", "a", 16))
+    engine.run_until(timedelta(hours=1))
+    engine.apply(pod("a", "a", 16))
+    engine.run_until(timedelta(hours=2))
+    engine.apply(pod("b", "b", 16))
+    engine.run_ready()
+    config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    text = engine.whatif(delete="pod/early", with_config=config).text()
+    assert [line.split()[0] for line in text.splitlines() if " starts " in line] == ["pod/default/b"]
+
+
 MISTAKES = {
     "an exception": lambda tenant: 1 / 0,
     "nothing": lambda tenant: None,

@@ -2,24 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from itertools import zip_longest
 from math import exp, expm1, log
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from gangsched_framework.accounting.account import JobAccount, TenantAccount, stored_per_unit
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.clock import Clock
 from gangsched_framework.durations import FOREVER, SECOND, parse_duration
 from gangsched_framework.errors import ConfigurationError, GangschedError, is_timedelta, whole
 
-if TYPE_CHECKING:
-    from gangsched_framework.accounting.accounts import Accounts
-    from gangsched_framework.handle import Clock
-
 Records = dict[str, tuple[int, tuple[float, ...], Vector]]
 """For each queue: when its allocation last changed, its ``sums`` until then, and its allocation since."""
+
+
+class _Accounts(Protocol):
+    """What a sum needs of ``Accounts``, which keeps it."""
+
+    names: list[str]
+    on_allocated: list[Callable[[JobAccount, bool], None]]
+
+    @property
+    def tenants(self) -> Mapping[str, TenantAccount]: ...
+    def as_vector(self, amounts: dict[str, int]) -> Vector: ...
 
 
 class PastUse:
@@ -28,7 +36,7 @@ class PastUse:
     With a half-life, the weight of a past moment halves each time that it passes.
     """
 
-    def __init__(self, accounts: Accounts, clock: Clock, half_life: int | None) -> None:
+    def __init__(self, accounts: _Accounts, clock: Clock, half_life: int | None) -> None:
         self._accounts, self._clock, self._half_life = accounts, clock, half_life
         self._decay = None if half_life is None else -log(2) / half_life
         self.records: Records = {}

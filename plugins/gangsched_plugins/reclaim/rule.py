@@ -20,10 +20,10 @@ from typing import NamedTuple
 
 from attrs import evolve
 
+from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.guarantees import beyond_guarantee, keeps_guarantee
 from gangsched_framework.accounting.vectors import Vector, plus, share_of
-from gangsched_framework.fair_order import FairOrder
-from gangsched_framework.reclaim import Entitlement, has_deserved_amounts
+from gangsched_framework.reclaim import Entitlement, EntitlingSortPlugin, has_deserved_amounts
 from gangsched_framework.resources import PODS
 from gangsched_plugins.fairshare.amounts import EPSILON
 from gangsched_plugins.names import PROPORTION
@@ -64,14 +64,13 @@ class Margin(NamedTuple):
 class Shares:
     """The entitlements of all tenants. It is valid until the accounts change."""
 
-    def __init__(self, order: FairOrder) -> None:
-        assert order.entitling is not None
-        self._accounts, self._sort = order.accounts, order.entitling
-        self.resources = order.accounts.names
+    def __init__(self, accounts: Accounts, sort: EntitlingSortPlugin, *, has_limits: bool) -> None:
+        self._accounts, self._sort = accounts, sort
+        self.resources = accounts.names
         self.counted: Resources = frozenset(at for at, name in enumerate(self.resources) if name != PODS)
         """No limit counts ``pods``, so neither does the rule."""
         self.are_deserved = has_deserved_amounts(self._sort)
-        self.has_limits = self._sort.name not in order.without_limit
+        self.has_limits = has_limits
         self.may_borrow = not (self.has_limits and self._sort.name == PROPORTION)
         """Whether a queue can grow beyond its share on free nodes."""
         self._entitlements: dict[str, Sequence[Entitlement]] = {}

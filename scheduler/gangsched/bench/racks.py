@@ -15,7 +15,6 @@ from gangsched.bench.workload import Step, Workload
 from gangsched.bench.workloads import pods_like
 from gangsched_framework.objects import QUEUE_NAME, Group, Node, Pod, Queue
 from gangsched_framework.testing import PodBuilder, make_composite_pod_group, make_node, make_pod, make_pod_group
-from gangsched_plugins.names import RECLAIM
 
 RACK_NODES = 16
 _NODE_GPUS = 8
@@ -70,7 +69,7 @@ def reclaim(sizes: Sizes) -> Workload:
     whole_node = make_pod("template").requests(gpu=_NODE_GPUS)
     step = Step(tuple(pod for name in names for pod in pods_like(whole_node, sizes.members, name, name)))
     shared = Workload(nodes, (step,), tuple(groups), before=tuple(running), queues=(borrower, owner))
-    return evolve(shared, tiers=FAIR, retry="on-release", post_filters=(RECLAIM,))
+    return evolve(shared, tiers=FAIR, retry="on-release", post_filters=("Reclaim",))
 
 
 def _nodes(count: int) -> tuple[Node, ...]:

@@ -9,8 +9,8 @@ from attrs import field, frozen
 
 from gangsched.config.arguments import arguments_of
 from gangsched.config.config_maps import path_of_text
-from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION, Values
-from gangsched.config.model import NodeOrder
+from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION
+from gangsched.config.model import NodeOrder, Values
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
 from gangsched.config.schema import Bool, Fields, FreeMap, Int, ListOf, Number, OneOf, Shape, Text, read
 from gangsched.config.volcano import is_volcano

@@ -8,10 +8,9 @@ from collections.abc import Mapping, Sequence
 from attrs import evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
-from gangsched.config.group_scheduling import Values
 from gangsched.config.idle_plugins import idle_behind_kueue, limits_restored_by_preset, replaced_by_preset
 from gangsched.config.load import ConfigSource
-from gangsched.config.model import Overrides
+from gangsched.config.model import Overrides, Values
 from gangsched.config.plugin_arguments import PluginArguments, argument_texts, with_arguments
 from gangsched.config.policies import with_policy
 from gangsched.config.turns import doubts_about_turns, with_default_evaluation

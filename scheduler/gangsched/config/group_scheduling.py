@@ -10,7 +10,7 @@ from typing import Any, get_args
 
 from attrs import evolve
 
-from gangsched.config.model import SchedulerConfig
+from gangsched.config.model import SchedulerConfig, Value, Values
 from gangsched.config.problems import Problem
 from gangsched.config.schema import Bool, Fields, OneOf, Shape, read
 from gangsched.engine.model.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling
@@ -18,10 +18,6 @@ from gangsched_framework.errors import ConfigurationError, on_one_line
 from gangsched_framework.plain import plain_document
 
 SECTION = "groupScheduling"
-
-Value = str | bool
-Values = Mapping[str, Value]
-"""Choices by their field names in the section."""
 
 _SHAPES: Mapping[str, Shape] = {
     "evaluation": OneOf(get_args(Evaluation)),

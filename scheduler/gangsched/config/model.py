@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from attrs import evolve, field, frozen
 
@@ -15,10 +15,11 @@ from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
-if TYPE_CHECKING:
-    from gangsched.config.group_scheduling import Values
-
 NodeOrder = Literal["name", "upstream"]
+
+Value = str | bool
+Values = Mapping[str, Value]
+"""Choices of ``groupScheduling``, by their field names in that section."""
 
 EVALUATION = "groupScheduling.evaluation"
 WITHOUT_TURNS: tuple[Evaluation, str] = ("greedy", "default")

@@ -14,7 +14,7 @@ from attrs import evolve, field, fields, fields_dict, frozen
 
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
-from gangsched.config.group_scheduling import Values
+from gangsched.config.model import Values
 from gangsched.config.plugin_arguments import PluginArguments, argument_texts
 from gangsched.config.plugin_loading import PluginSource
 from gangsched.documents.errors import closest, found, invalid, not_one_of, printable

@@ -38,6 +38,8 @@ def under_config(engine: Simulator, state: State, config: SchedulerConfig, reade
     for obj in world.all_objects():
         core.add(obj)
     core.world.gpu_times.restore_state(world.gpu_times.export_state())
+    if core.world.accounts is not None and world.accounts is not None:
+        core.world.accounts.restore_past_use(world.accounts.export_state())
     return {**state, "config": config, "settings": settings, "core": core.export_state()}
 
 
