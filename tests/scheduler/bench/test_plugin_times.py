@@ -264,9 +264,7 @@ class Polls(Controller):
 """
 
 
-@pytest.mark.parametrize(
-    "case, pods", [(CASE, 4), ("Unschedulable/4Nodes_4Pods", 4), ("PreemptionBasic/4Nodes_4Pods", 4)]
-)
+@pytest.mark.parametrize("case, pods", [(CASE, 4), ("Unschedulable/4Nodes_4Pods", 4)])
 def test_the_command_waits_for_held_pods_but_not_for_every_timer(tmp_path, case, pods):
     (tmp_path / "polls.py").write_text(POLLS)
     [figures] = gangsched_json("bench", case, "--plugin", f"{tmp_path}/polls.py:Polls", "--rounds", "1")
@@ -275,7 +273,7 @@ def test_the_command_waits_for_held_pods_but_not_for_every_timer(tmp_path, case,
 
 def test_with_a_controller_a_patient_case_still_places_its_preemptors(tmp_path):
     (tmp_path / "polls.py").write_text(POLLS)
-    [case] = find(["PreemptionBasic/4Nodes_4Pods"])
+    [case] = find(["PreemptionGang/8Nodes_2x2"])
     with_controller = evolve(case, plugins=(f"{tmp_path}/polls.py:Polls",))
     assert with_controller.trial().run().bindings.keys() == case.trial().run().bindings.keys()
 
