@@ -11,7 +11,7 @@ from typing import Any
 
 from matplotlib.figure import Figure
 
-METRIC = "queued_mean"
+METRIC = "delay_mean"
 TICKS = (0.25, 0.5, 1, 2, 4, 8)
 
 
@@ -38,7 +38,7 @@ def chart(comparison: dict[str, Any]) -> Figure:
             )
     axes.axvline(1, color="black", linewidth=0.8)
     axes.set(xscale="log", ylim=(len(effects) - 0.5, -0.5))
-    axes.set_xlabel(f"mean time queued, relative to {effects[0]['against']}")
+    axes.set_xlabel(f"mean delay, relative to {effects[0]['against']}")
     axes.set_xticks(TICKS, [f"× {tick:g}" for tick in TICKS])
     axes.set_yticks(range(len(effects)), [effect["run"] for effect in effects])
     axes.minorticks_off()

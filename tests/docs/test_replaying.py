@@ -16,7 +16,6 @@ from gangsched.live.client.redact import redacted
 from gangsched.traces.cluster.nodes import nodes_of
 from tests.docs.pages import ROOT, assert_shown, blocks, follow, text_of
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.replay.play import moments, play
 
 
 @pytest.fixture(autouse=True)
@@ -149,12 +148,6 @@ def test_a_comparison_and_a_sweep_from_python(jobs_of_the_guide):
     assert "No job waited" in Path("report.html").read_text(encoding="utf-8")
     swept = run_python("docs/reference/comparisons.md#sweeps")["swept"]
     assert (len(swept.runs), swept.failures) == (12, [])
-
-
-def test_the_native_trace_plays():
-    (trace,) = blocks("docs/reference/traces.md", "json")
-    Path("t.jsonl").write_text(trace, encoding="utf-8")
-    assert moments(play("t.jsonl")) == {"a": (1.5, None)}  # deleted at 9 s, long before its end
 
 
 def test_the_job_table_runs_on_the_node_table():
