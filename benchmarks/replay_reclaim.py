@@ -54,7 +54,8 @@ def print_effects(policy: str) -> None:
         _, summary = replay(policy, *options)
         queued, beyond = summary["queued_seconds"]["mean"], summary["excess_gpu_seconds"] / 3600
         lost = summary["gpu_seconds"]["lost"] / 3600
-        print(f"| {policy}{name} | {queued:,.0f} s | {beyond:,.0f} | {lost:,.0f} |", flush=True)
+        delay = summary["delay_seconds"]["mean"]
+        print(f"| {policy}{name} | {delay:,.0f} s | {queued:,.0f} s | {beyond:,.0f} | {lost:,.0f} |", flush=True)
 
 
 def main() -> None:
