@@ -44,6 +44,7 @@ nav:
   - docs/guides/plugins.md
   - docs/guides/tree-plugins.md
   - docs/guides/replay.md
+  - docs/guides/sharing.md
   - docs/guides/benchmarking.md
   - docs/guides/cluster.md
   - docs/guides/compare.md

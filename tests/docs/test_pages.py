@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.docs.pages import assert_shown, blocks, follow
+from tests.docs.pages import ROOT, assert_shown, blocks, follow
 from tests.scheduler.cli.command import gangsched
 
 
@@ -31,8 +31,11 @@ def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch, capsys, be
 @pytest.mark.slow
 def test_the_examples_of_the_readme(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    (replay,) = follow("README.md")
-    assert_shown(*replay)  # it needs no file of the repository
+    steps = follow("README.md")
+    assert_shown(*next(steps))  # the replay needs no file of the repository
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    (serving,) = steps
+    assert_shown(*serving)
     benchmark = subprocess.run(
         [sys.executable, "-m", "pytest", "test_cycle.py"], capture_output=True, text=True, check=True
     )

@@ -25,6 +25,8 @@ class Distortions:
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
+        self.checks_sizes = True
+        """A replay switches this off, and judges its jobs and closed queues itself, also on the job-level path."""
         self._noted = ""
         self._noted_for: object = None
 
@@ -45,8 +47,12 @@ class Distortions:
             return list(filter(None, [self._noted]))
         self._handle.snapshot.table.settle()
         waiting = [pod for pod in pods if self._handle.accounts.is_placed(pod.key) is False]
+        if not self.checks_sizes:
+            waiting = [pod for pod in waiting if pod.scheduling_gates]
         of_nodes = self._noted or _unusable_nodes(self._handle)
-        return list(filter(None, [of_nodes, *_unusable_demand(self._handle, waiting, has_pools)]))
+        return list(
+            filter(None, [of_nodes, *_unusable_demand(self._handle, waiting, has_pools or not self.checks_sizes)])
+        )
 
     def _is_contended(self) -> bool:
         tenants = [each for each in self._handle.accounts.tenants.values() if each.pods]
@@ -77,7 +83,7 @@ def _why_unusable(handle: Handle, node: NodeInfo) -> str:
     return "runs large pods of another scheduler" if holds_devices or holds_half else ""
 
 
-def _unusable_demand(handle: Handle, waiting: Sequence[Pod], has_pools: bool) -> Iterator[str]:
+def _unusable_demand(handle: Handle, waiting: Sequence[Pod], any_size: bool) -> Iterator[str]:
     """Yield a warning for each queue that gets a share for waiting pods that cannot be placed."""
     by_job: dict[JobAccount, list[Pod]] = {}
     for pod in waiting:
@@ -91,7 +97,7 @@ def _unusable_demand(handle: Handle, waiting: Sequence[Pod], has_pools: bool) ->
             if profile not in spaces:
                 spaces[profile] = FreeSpace(handle, profile)
                 spaces[profile].refresh()
-            if why := _why_never_placed(handle, job, pods, None if has_pools else spaces[profile]):
+            if why := _why_never_placed(handle, job, pods, None if any_size else spaces[profile]):
                 reasons[job.tenant.name] = why
     for queue, why in sorted(reasons.items()):
         yield (

@@ -67,7 +67,7 @@ def test_a_replay_under_proportion_names_a_pod_that_fits_no_node(full_engine, ca
     wide = {"name": "wide", "submit": 0, "duration": 100, "pods": 1, "gpus_per_pod": 12, "queue": "c"}
     rows = [{"name": f"j{n}", "submit": 0, "duration": 9, "pods": 1, "gpus_per_pod": 1, "queue": "a"} for n in range(4)]
     replay_trace([*rows, wide], "2x8gpu", policy="proportion", full_engine=full_engine)
-    assert "job wide of queue c has a pod that fits no node" in capsys.readouterr().err
+    assert "job wide of queue c would not fit even the empty cluster" in capsys.readouterr().err
 
 
 # --- what a queue deserves --------------------------------------------------------------------------------------------

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], History]) -> Iterator[str]:
     """Under a fair sort, yield a warning if jobs need more GPUs than the cluster has.
 
-    Under Proportion, also yield one if their pods fit no node. ``standstill`` gives the replay's last instant.
+    Under Proportion, also yield one if jobs would not fit the empty nodes for another reason. ``standstill`` gives the replay's last instant.
     With pools, nothing is said, because the cluster could grow.
     """
     order = next(iter(Inspector(engine.core).profiles.values())).fair_order
@@ -36,11 +36,11 @@ def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], H
     if PROPORTION in sorts:
         named = {job.key for job in too_large}
         others = (job for job in unplaced if job.key in shapes and job.key not in named)
-        homeless = [
-            job for job in others if not all(_fits_a_node(each, history) for each in shapes[job.key].all_needs())
+        without_nodes = [
+            job for job in others if not all(_fits_empty_nodes(each, history) for each in shapes[job.key].all_needs())
         ]
-        if homeless:
-            yield _warning(homeless, f"has a pod that fits no node{effect}")
+        if without_nodes:
+            yield _warning(without_nodes, f"would not fit even the empty cluster{effect}")
 
 
 def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
@@ -50,9 +50,10 @@ def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
     return job.gpus if job.minimum >= job.pods else 0
 
 
-def _fits_a_node(need: Need, history: History) -> bool:
+def _fits_empty_nodes(need: Need, history: History) -> bool:
     nodes = (node for node, accepts in zip(history.nodes, history.accepts(need), strict=True) if accepts)
-    return any(all(amount <= node.allocatable.get(name) for name, amount in need.request) for node in nodes)
+    slots = (min((node.allocatable.get(name) // amount for name, amount in need.request), default=1) for node in nodes)
+    return sum(slots) >= need.count
 
 
 def _warning(jobs: Sequence[JobRecord], what: str) -> str:

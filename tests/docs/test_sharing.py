@@ -1,0 +1,37 @@
+"""The guide to sharing a cluster, as a reader follows it."""
+
+import json
+
+import pytest
+
+from tests.docs.pages import assert_shown, blocks, follow
+from tests.scheduler.cli.command import gangsched
+
+PAGE = "docs/guides/sharing.md"
+
+
+@pytest.fixture
+def script(tmp_path, monkeypatch):
+    """What the page's script defines, once it has written its traces."""
+    monkeypatch.chdir(tmp_path)
+    (code,), names = blocks(PAGE, "python"), {}
+    exec(code, names)
+    return names
+
+
+def test_the_transcripts(script):
+    steps = list(follow(PAGE))
+    assert len(steps) == 2
+    for step in steps:
+        assert_shown(*step)
+
+
+@pytest.mark.parametrize("sort", [["drf"], ["proportion"], ["drf", "--plugin", "Capacity"]], ids=" ".join)
+def test_reclaim_gives_the_share_back_under_each_sort(sort, script, tmp_path):
+    trace = tmp_path / "late.jsonl"
+    trace.write_text(trace.read_text().replace('{"weight": 1}', '{"weight": 1, "deserved": {"nvidia.com/gpu": 8}}'))
+    arguments = "late.jsonl", "--nodes", "2x8gpu", "--policy", *sort, "--plugin", "Reclaim", "-o", "json"
+    summary = json.loads(gangsched("replay", *arguments).stdout)
+    assert summary["preemption"]["victims"] == 4
+    assert summary["delay_seconds"]["max"] == 3600
+    assert summary["gpu_seconds"]["lost"] == 0
