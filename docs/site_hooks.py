@@ -78,7 +78,7 @@ _INTERNAL = (
         "stand_in",
         "start_stand_in",
     ),
-    *("floor", "hit_floor", "resource_names", "search_key", "amounts_text", "in_bytes", "quantity"),
+    *("hides_jobs", "floor", "hit_floor", "resource_names", "search_key", "amounts_text", "in_bytes", "quantity"),
     *("is_past_deadline", "skips_indexes", "restarted", "overrides", "choice"),
     *("with_phase", "is_dated", "index_keys", "since_1_38", "workload_name", "successors", "prefers_double_run"),
     *(

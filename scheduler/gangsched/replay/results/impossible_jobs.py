@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], History]) -> Iterator[str]:
     """Under a fair sort, yield a warning if jobs need more GPUs than the cluster has.
 
-    Under Proportion, also yield one if jobs would not fit the empty nodes for another reason. ``standstill`` gives the replay's last instant.
-    With pools, nothing is said, because the cluster could grow.
+    Under Proportion, also yield one if jobs would not fit the empty nodes for another reason. With pools, nothing is
+    said, because the cluster could grow. ``standstill`` gives the replay's last instant.
     """
     order = next(iter(Inspector(engine.core).profiles.values())).fair_order
     unplaced = [] if order is None else [job for job in records.whole_jobs if job.placed is None]
