@@ -113,7 +113,7 @@ class Snapshots:
             kind, resource, namespace = (printable(each.get(name) or "") for name in ("kind", "resource", "listedIn"))
             self._unread.append(Unread(kind, resource, namespace, bool(each.get("forbidden"))))
         # A kind that a plugin adds now may have been unknown to the command that took the snapshot.
-        never_asked = (kind for kind in self._context.kinds if kind.kind not in spec["counts"] and not kind.since_0_9)
+        never_asked = (k for k in self._context.kinds if k.kind not in spec["counts"] and not k.may_be_unlisted)
         self._unread += (Unread(kind.kind, f"{kind.resource}.{kind.group}") for kind in never_asked)
         for custom in self._context.kinds.custom.values():
             if custom.kind not in spec["counts"]:

@@ -59,8 +59,10 @@ class WorkloadKind(KindPlugin):
     """Whether a manifest in an unknown version is skipped with a warning. Otherwise it is an error."""
     is_users: bool = False
     """Set when a plugin is registered. No field table checks its manifests."""
-    since_0_9: bool = False
-    """Whether it has been built in only since 0.9.0. A plugin may then have its name, and a snapshot may lack it."""
+    yields_to_plugins: bool = False
+    """Whether a plugin may declare a kind of this name in any API group, or as a custom kind. That one is then read."""
+    may_be_unlisted: bool = False
+    """Whether a snapshot that never asked for this kind still counts as complete."""
     takes_unknown_fields: bool = False
     """Whether its API changes so often that an unknown field only causes a warning, even if it looks misspelt."""
 

@@ -28,7 +28,7 @@ class _OnGrove(WorkloadKind):
     referenced_kinds = (BINDING,)
     read_labels = (KAI_QUEUE,)
     skips_other_versions = True
-    since_0_9 = True
+    yields_to_plugins = may_be_unlisted = True  # released plugins and stored snapshots do not know these kinds
     completes_dump = False
 
     def clique_set(self, manifest: Raw) -> CliqueSet:
