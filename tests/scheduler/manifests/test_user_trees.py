@@ -70,3 +70,13 @@ def test_mistakes_name_the_kind():
         loaded(stages(), plugins=[type("Undeclared", (Stages,), {"referenced_kinds": ()})])
     with pytest.raises(ConfigurationError, match="a tuple of CustomKind"):
         Engine(plugins=[type("Named", (Stages,), {"referenced_kinds": ("Site",)})])
+
+
+def test_a_child_without_pods_is_left_out_and_holds_nothing_up():
+    class WithIdleRole(Stages):
+        def expand(self, workload):
+            work = Tree("work", workload.role("work", {"spec": pod_spec(8)}, 1, "spec"))
+            return as_tree(workload, Tree("x", [Tree("idle", [Tree("none", [])]), work]))
+
+    engine = ran(stages(), *nodes(1), plugins=[WithIdleRole])
+    assert (len(engine.bindings), trees(engine)) == (1, {"x": ("", 1, ""), "work": ("x", 1, "")})

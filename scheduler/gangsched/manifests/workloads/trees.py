@@ -21,7 +21,8 @@ class Tree:
     Attributes:
         name: The group's name.
         members: Pods for a PodGroup, or trees for a CompositePodGroup.
-        minimum: How many members must start together. None means all, and 0 gives the policy ``basic``.
+        minimum: How many members must start together. 0 gives the policy ``basic``. None means all, and then a tree
+            without pods is left out, since its parent would wait for it for ever.
         topology_key: A node label. All pods below the group then run on nodes with one value of it.
     """
 
@@ -55,7 +56,8 @@ def as_tree(
     policy = known.preemption_policy if known else PREEMPT_LOWER_PRIORITY
 
     def objects_of(part: Tree, parent: str) -> Iterator[ClusterObject]:
-        minimum = len(part.members) if part.minimum is None else part.minimum
+        members = [each for each in part.members if not _is_left_out(each)]
+        minimum = len(members) if part.minimum is None else part.minimum
         if minimum < 0:
             raise ValueError(f"the group {part.name} has a minimum of {minimum}")
         group = workload.group(part.name, {"schedulingPolicy": gang_policy(minimum), "priorityClassName": class_name})
@@ -63,8 +65,8 @@ def as_tree(
         group = evolve(group, parent_name=parent, topology_key=part.topology_key, annotations=annotations)
         if part.topology_key:
             context.warn_off("TopologyAwareWorkloadScheduling", "its topology constraint")
-        if children := [each for each in part.members if isinstance(each, Tree)]:
-            if len(children) < len(part.members):
+        if children := [each for each in members if isinstance(each, Tree)]:
+            if len(children) < len(members):
                 raise ValueError(f"the group {part.name} has both pods and trees as members")
             context.warn_off("CompositePodGroup", "its tree")
             values = {each.alias: getattr(group, each.name) for each in fields(type(group)) if each.init}
@@ -78,7 +80,11 @@ def as_tree(
                 pod, group_name=part.name, priority=priority, priority_class_name=class_name, preemption_policy=policy
             )
 
-    return list(objects_of(tree, ""))
+    return [] if _is_left_out(tree) else list(objects_of(tree, ""))
+
+
+def _is_left_out(member: Pod | Tree) -> bool:
+    return isinstance(member, Tree) and member.minimum is None and all(map(_is_left_out, member.members))
 
 
 def _pods_in(tree: Tree) -> Iterator[Pod]:
