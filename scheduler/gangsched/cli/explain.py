@@ -16,6 +16,7 @@ from gangsched.cli.views.explain_text import explain_document, explain_text
 from gangsched.cli.views.tree_text import minimum_text, view_tree
 from gangsched.engine.inspection import Inspector
 from gangsched.why.answers.waiting_jobs import groups_with_pods
+from gangsched.why.caveats import gates_document
 from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.state.cluster import Cluster
@@ -73,7 +74,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         elif output == "wide":
             print_text(tree.wide_text())
         else:
-            print_document(tree.document(), output)
+            print_document(tree.document() | gates_document(engine), output)
         return
     key = subject.full_name
     admission = engine.api_server.admission
@@ -95,7 +96,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         width = narrow_width() if output == "table" else None
         print_text(explain_text(explanation, map(minimum_text, above), width))
     else:
-        print_document(explain_document(explanation), output)
+        print_document(explain_document(explanation) | gates_document(engine), output)
 
 
 def _subject(what: str, namespace: str) -> EntityKey:

@@ -81,7 +81,8 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     skipped = [asdict(workload) for workload in workloads if namespace in (None, workload.namespace)]
     unsaid = [rule for rule in rules if rule not in surprises]
     if machine:
-        document = {**view_run(engine, reports, namespace).document(), "notModelled": list(rules)}
+        not_modelled = list(dict.fromkeys((*rules, *Caveats(engine).of_all_gates())))
+        document = {**view_run(engine, reports, namespace).document(), "notModelled": not_modelled}
         if engine.eviction_loop is not None:
             document["evictionLoop"] = engine.eviction_loop.document()
         if autoscaler is not None:

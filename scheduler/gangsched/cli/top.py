@@ -17,6 +17,7 @@ from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_docum
 from gangsched.engine.inspection import Inspector
 from gangsched.host.jobs.job_shares import job_names, with_whole_jobs
 from gangsched.report.share_metrics import metrics_text
+from gangsched.why.caveats import gates_document
 
 _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 
@@ -70,7 +71,7 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     width = None if wide else narrow_width()
     if output in ("json", "yaml"):
         of_kueue = {"clusterQueues": quotas_document(cluster_queues)} if cluster_queues else {}
-        print_document({**shares_document(view, what, places), **of_kueue}, output)
+        print_document({**shares_document(view, what, places), **of_kueue, **gates_document(engine)}, output)
     elif cluster_queues:
         print_text(quotas_text(cluster_queues, width))
         if engine.shares_fairly or engine.core.volcano is not None or engine.core.world.queues:

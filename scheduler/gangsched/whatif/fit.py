@@ -123,6 +123,8 @@ class _Copies:
         fork = self._engine.fork()
         with fork.api_server.applying(resubmit=True) as batch:
             objects = read_files([], first=self._texts, decoder=fork.decoder, now=fork.now).objects
+            if not _pods_in(objects):  # a workload from a cluster gets none, but its copies do
+                objects = self._read(0, fork.decoder)
             batch.add(objects, replace=True)
         return Caveats(fork).of([fork.api_server.admission.pod(pod.key) or pod for pod in _pods_in(objects)])
 

@@ -78,6 +78,7 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     idle_checks = checks_of_running_jobs(failing) if judged and not has_running_job else []
     rules += [nothing_to_judge(idle_checks)] if idle_checks else []
     rules += [*of_evictions, *disagreements(unchanged), *unjudged]
+    rules += [*Caveats(unchanged).of_all_gates(), *Caveats(changed).of_all_gates()]
     copies = fit(changed, trial.fit) if trial.fit else None
     rules += copies.not_modelled if copies else ()
     warnings = [*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)]

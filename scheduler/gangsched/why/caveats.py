@@ -219,6 +219,11 @@ class Caveats:
         """The caveats of the controllers that admit the pods. Some arise only when the pods start."""
         return [text for gate in self._engine.api_server.admission.gates for text in gate.caveats_of(pods)]
 
+    def of_all_gates(self) -> list[str]:
+        """The same for all pods, since a pod that runs by an estimate changes the room for every other one."""
+        admission = self._engine.api_server.admission
+        return self.of_gates([*self._view.pods.values(), *admission.held.values()]) if admission.gates else []
+
     def _of_newer_kueue(self, pods: Sequence[Pod]) -> Iterator[str]:
         """Another job may have made a rule of Kueue 0.20 matter since these pods were queued."""
         if (kueue := self._engine.api_server.kueue) is not None:
@@ -312,6 +317,12 @@ class Caveats:
         for part in config.not_modelled:
             if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):
                 yield f"Volcano's {part} is not modelled"
+
+
+def gates_document(engine: Simulator) -> dict[str, list[str]]:
+    """The key ``notModelled`` for a document that otherwise lacks it, if a gate has a caveat."""
+    caveats = Caveats(engine).of_all_gates()
+    return {"notModelled": caveats} if caveats else {}
 
 
 def _marks_of(objects: Sequence[Pod | Group], kinds: WorkloadKinds) -> list[str]:

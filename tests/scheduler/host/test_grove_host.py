@@ -25,6 +25,7 @@ from tests.grove_manifests import (
     scaled_set,
     warned,
 )
+from tests.scheduler.cli.command import gangsched_json
 
 
 def saved_and_loaded(engine, folder):
@@ -282,4 +283,46 @@ def test_a_trace_scales_a_set_whose_binding_follows_it(policy, tmp_path):
     summary = replay_trace(file, policy=policy, on_note=notes.append).summary
     assert summary["gpu_seconds"]["useful"] == 16 * 20 + 16 * 10
     assert [each for each in notes if "KAI's queues" in each]
+    assert [each for each in summary["warnings"] if "KAI's queues" in each]
     assert not [each for each in notes if "Binding" in each]
+
+
+def test_kueue_charges_the_queue_of_the_label_wherever_that_queue_stands():
+    for objects in ([scaled_set(2), queue("team")], [queue("team"), scaled_set(2)]):
+        kueue = ran(*nodes(4), *objects, policy="kueue").api_server.kueue
+        assert [each.local_queue for each in kueue.members.workloads.values()] == ["team"] * 2
+
+
+def test_the_stand_in_takes_over_when_whatif_drops_the_profile_for_kai():
+    own = {**CONFIG, "profiles": [{"schedulerName": "default-scheduler"}, {"schedulerName": KAI}]}
+    for make in (loaded, ran):
+        result = make(*nodes(2), scaled_set(), config=own).whatif(with_config=CONFIG, add_nodes=nodes(0, 4)).document()
+        assert (len(result["starts"]), result["waiting"], result["evicted"]) == (2, [], [])
+        assert "KAI's queues" in " ".join(result["notModelled"])
+
+
+@pytest.mark.parametrize("change", [{"delete": "pcs/s"}, {"add": pod("plain", 8)}])
+def test_whatif_names_the_stand_in_although_none_of_its_pods_waits(change):
+    assert "KAI's queues" in ran(*nodes(2), clique_set(clique("a"))).whatif(**change).text()
+
+
+def test_fit_has_the_caveats_of_a_set_from_a_cluster():
+    text = loaded(*nodes(1)).whatif(fit=dumped(clique_set(clique("a", 2), level="rack"))).text(width=1000)
+    assert "KAI's queues" in text
+    assert "ClusterTopologyBinding site" in text
+
+
+@pytest.mark.parametrize("command", ["run", "top queues", "top jobs", "explain pod/s-0-large-0", "explain cpg/s-0"])
+def test_each_document_names_the_stand_in_and_what_kai_refuses(command, tmp_path):
+    items = [BINDING, *nodes(2), clique_set(clique("large"), clique("small", 2, 1), level="rack")]
+    (file := tmp_path / "input.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    said = " ".join(gangsched_json(*command.split(), "-f", str(file))["notModelled"])
+    assert "KAI's queues" in said
+    assert "KAI counts all 3 pods" in said
+
+
+@pytest.mark.parametrize(("policy", "is_apart"), [("conservative", True), ("srtf", True), ("easy", False)])
+def test_an_answer_says_if_the_policy_treats_the_stand_in_apart(policy, is_apart):
+    engine = loaded(*nodes(1), clique_set(clique("a")), policy=policy)
+    assert warned(engine, "apart from all others") == is_apart
+    assert ("apart from all others" in " ".join(engine.why("pcs/s").not_modelled)) == is_apart

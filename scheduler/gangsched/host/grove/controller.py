@@ -19,8 +19,11 @@ from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, PodGroup, Queue
 from gangsched_framework.profile import KAI, STAND_IN
 from gangsched_framework.saved_state import State
+from gangsched_plugins import names
 
 _Member = TypeVar("_Member", bound=Pod | Group)
+_PER_PROFILE = (names.CONSERVATIVE_BACKFILL, names.REMAINING_TIME_PREEMPTION)
+"""The plugins that plan for, or evict, only the jobs of their own profile."""
 
 
 class Grove(Gate):
@@ -43,9 +46,13 @@ class Grove(Gate):
         """Return the pod or group with the queue of its KAI label, and with the stand-in as its scheduler."""
         if queue := self._queue_for(obj):
             obj = evolve(obj, annotations={**obj.annotations, QUEUE_NAME: queue})
-        if isinstance(obj, Pod) and obj.scheduler_name == KAI and CLIQUE_MINIMUM in obj.annotations:
-            return obj if KAI in self._core.frameworks else evolve(obj, scheduler_name=STAND_IN)
+        if isinstance(obj, Pod) and (scheduler := self._scheduler_for(obj)) != obj.scheduler_name:
+            return evolve(obj, scheduler_name=scheduler)
         return obj
+
+    def _scheduler_for(self, pod: Pod) -> str:
+        is_for_kai = pod.scheduler_name == KAI and CLIQUE_MINIMUM in pod.annotations
+        return STAND_IN if is_for_kai and KAI not in self._core.frameworks else pod.scheduler_name
 
     def _queue_for(self, obj: Pod | Group) -> str:
         wanted = obj.annotations.get(WANTED_QUEUE, "")
@@ -68,6 +75,11 @@ class Grove(Gate):
             "queues, quotas or scores; which spare pods start is only an estimate"
         )
 
+    def _caveats(self) -> list[str]:
+        plugins = self._core.frameworks[STAND_IN].plugins
+        apart = (f"{name} treats the stand-in's jobs apart from all others" for name in _PER_PROFILE if name in plugins)
+        return [self._caveat(), *apart]
+
     def cycle_ended(self, report: CycleReport) -> None:
         frameworks = self._core.frameworks
         if STAND_IN in frameworks and KAI not in frameworks and (root := self._core.world.forest.group(report.entity)):
@@ -82,7 +94,7 @@ class Grove(Gate):
         keys = dict.fromkeys(map(workload_key, pods)) if self._refusals else ()
         refusals = [self._refusals[key] for key in keys if key in self._refusals]
         stands_in = KAI not in self._core.frameworks and any(pod.scheduler_name == STAND_IN for pod in pods)
-        return [*refusals, self._caveat()] if stands_in else refusals
+        return [*refusals, *self._caveats()] if stands_in else refusals
 
     def surprises(self) -> Iterable[str]:
         return self._refusals.values()
@@ -92,7 +104,8 @@ class Grove(Gate):
     def submitted(self, pod: Pod) -> Pod:
         if pod.scheduler_name == STAND_IN and STAND_IN not in self._core.frameworks:
             self._core.start_stand_in()
-            self._warn(self._caveat())
+            for text in self._caveats():
+                self._warn(text)
         self._bases.remove(pod.key)
         if CLIQUE_MINIMUM in pod.annotations and BASE_GANG not in pod.labels and not pod.terminal:
             group = self._core.world.forest.group(pod.group_key) if pod.group_key else None
@@ -128,4 +141,16 @@ class Grove(Gate):
     def restore_own_state(self, state: State) -> None:
         self._refusals, self._has_new_queue = dict(state["refusals"]), state["has_new_queue"]
         for pod in self._pods():
-            self.submitted(pod)
+            if pod.scheduler_name == KAI and self._scheduler_for(pod) == STAND_IN:
+                self._hand_to_stand_in(pod)
+            else:
+                self.submitted(pod)
+
+    def _hand_to_stand_in(self, pod: Pod) -> None:
+        """Give the stand-in a pod of the user's profile for KAI, after a restart without that profile."""
+        moved = self.submitted(evolve(pod, scheduler_name=STAND_IN))
+        if pod.key in self._admission.held:
+            self._admission.held[pod.key] = moved
+        else:
+            self._core.delete(pod)
+            self._core.add(moved)

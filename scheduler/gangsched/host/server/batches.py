@@ -20,7 +20,8 @@ from gangsched.host.server.updates import merged
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Identity, identity_of
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched.manifests.reading.own_annotations import WANTED_QUEUE
+from gangsched_framework.objects import ClusterObject, Group, Pod, Queue
 
 
 @define
@@ -84,6 +85,7 @@ def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmi
                     Facts(context.facts).restore_object(key, earlier_facts.get(key, {}))
             plan.warnings += islice(workloads.clashes(new, plan), 1)
         batch.entries = _without_superseded(batch.entries, read)
+        _put_wanted_queues_first(batch)
         _plan_updates(core, batch)
     plan.warnings += _also_dumped(batch.entries, read)
 
@@ -120,6 +122,14 @@ def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) ->
         "apply it afterwards in a separate call, or use whatif --add"
         for key in keys
     ]
+
+
+def _put_wanted_queues_first(batch: Batch) -> None:
+    """Create the Queues before the jobs that use one only if it exists. Kueue reads a job's queue when it arrives."""
+    members = (obj for obj, _ in batch.entries if isinstance(obj, Pod | Group))
+    has_queue = any(isinstance(obj, Queue) for obj, _ in batch.entries)
+    if has_queue and any(WANTED_QUEUE in obj.annotations for obj in members):
+        batch.entries.sort(key=lambda entry: not isinstance(entry[0], Queue))
 
 
 def _without_superseded(
