@@ -62,7 +62,10 @@ def run_program(case, monkeypatch):
 
 
 @pytest.mark.quick(
-    without=["0.1.0/replay-compare-sweep", "0.4.0/decisions", "0.5.0/fleet-and-maintenance", "0.7.0/fixture", "0.8.0/fixture"]
+    without=[
+        *("0.1.0/replay-compare-sweep", "0.4.0/decisions", "0.5.0/fleet-and-maintenance"),
+        *("0.7.0/fixture", "0.8.0/fixture"),
+    ]
 )
 @cases_with("python")
 def test_a_program_of_a_release_runs(case, monkeypatch):

@@ -326,3 +326,17 @@ def test_an_answer_says_if_the_policy_treats_the_stand_in_apart(policy, is_apart
     engine = loaded(*nodes(1), clique_set(clique("a")), policy=policy)
     assert warned(engine, "apart from all others") == is_apart
     assert ("apart from all others" in " ".join(engine.why("pcs/s").not_modelled)) == is_apart
+
+
+@pytest.mark.parametrize(("node", "is_warned"), [("of the base gang", True), ("of a scaled gang", False)])
+def test_an_eviction_that_leaves_scaled_gangs_without_their_base_is_warned_of(node, is_warned):
+    engine = ran(*nodes(4), priority_class("high", 10), scaled_set(2))
+    unit = "s-0-unit-0-work-0" if node == "of the base gang" else "s-0-unit-1-work-0"
+    on_node = {
+        "matchFields": [{"key": "metadata.name", "operator": "In", "values": [engine.bindings[f"default/{unit}"]]}]
+    }
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [on_node]}}}
+    engine.apply(pod("urgent", 8, priorityClassName="high", affinity=affinity))
+    engine.run()
+    assert "default/urgent" in engine.bindings
+    assert any("broke a base gang" in text for text in engine.warnings) == is_warned

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Set
 
 from attrs import Factory, define
 
@@ -35,6 +35,11 @@ class BaseGangs:
     def has_started(self, gang: str) -> bool:
         """Also true if the gang has no pod left, as after its duration. Nothing could start it then."""
         return not self._below_minimum.get(gang)
+
+    def broken_by(self, victims: Set[str]) -> set[str]:
+        """Return the base gangs in which a clique lacks its minimum without the pods of these keys."""
+        cliques = filter(None, map(self._of_pod.get, victims))
+        return {clique.gang for clique in cliques if len(clique.bound - victims) < clique.minimum}
 
     def add(self, pod: Pod, minimum: int | None) -> None:
         """Count a pod of a base gang. ``minimum`` is that of its clique's PodGroup, if the clique has one."""

@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from attrs import evolve
 
+from gangsched.engine.model.decisions import Evict
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.admission import Admission
 from gangsched.host.controller import Gate, Obstacle
@@ -81,10 +82,21 @@ class Grove(Gate):
         return [self._caveat(), *apart]
 
     def cycle_ended(self, report: CycleReport) -> None:
+        self._note_broken_bases({each.pod for each in report.decisions if isinstance(each, Evict)})
         frameworks = self._core.frameworks
         if STAND_IN in frameworks and KAI not in frameworks and (root := self._core.world.forest.group(report.entity)):
             for text in refusals_of_kai(self._core, root, report):
                 self._refusals.setdefault(workload_key(root), text)
+
+    def _note_broken_bases(self, victims: set[str]) -> None:
+        """Warn if the victims break a base gang whose scaled gangs stay, as those then count as working."""
+        broken = self._bases.broken_by(victims)
+        staying = (pod for pod in self._core.world.pods.values() if pod.node_name and pod.key not in victims)
+        if broken and any(f"{pod.namespace}/{pod.labels.get(BASE_GANG)}" in broken for pod in staying):
+            self._warn(
+                "an eviction broke a base gang of Grove while its scaled gangs kept their nodes; they count as "
+                "working, although they may serve nothing, and Grove's terminationDelay is not modelled"
+            )
 
     def workload_deleted(self, key: str) -> None:
         if text := self._refusals.pop(key, ""):  # a replay still has to report it

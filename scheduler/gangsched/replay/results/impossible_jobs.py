@@ -23,24 +23,28 @@ def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], H
     said, because the cluster could grow. ``standstill`` gives the replay's last instant.
     """
     order = next(iter(Inspector(engine.core).profiles.values())).fair_order
-    unplaced = [] if order is None else [job for job in records.whole_jobs if job.placed is None]
-    if order is None or not unplaced or records.pools or len({job.queue for job in records.whole_jobs}) < 2:
+    if order is None or records.pools:
         return
-    sorts, history = {plugin.name for plugin in order.plugins}, standstill()
+    unplaced = [job for job in records.whole_jobs if job.placed is None]
+    if unplaced and len({job.queue for job in records.whole_jobs}) > 1:
+        yield from _warnings(unplaced, {plugin.name for plugin in order.plugins}, records, standstill())
+
+
+def _warnings(unplaced: Sequence[JobRecord], sorts: set[str], records: Records, history: History) -> Iterator[str]:
     shapes = {wait.job.key: wait.shape for wait in history.waits}
     most_gpus = max(map(of_gpus, (records.capacity, *records.capacities.values())))
+    too_large, without_nodes = [], []
+    for job in unplaced:
+        shape = shapes.get(job.key)
+        if _least_gpus(job, shape) > most_gpus:
+            too_large.append(job)
+        elif PROPORTION in sorts and shape and not all(_fits_empty_nodes(each, history) for each in shape.all_needs()):
+            without_nodes.append(job)
     effect = "" if CAPACITY in sorts else ", but counts towards what that queue deserves, so the others deserve less"
-    too_large = [job for job in unplaced if _least_gpus(job, shapes.get(job.key)) > most_gpus]
     if too_large:
         yield _warning(too_large, f"needs more GPUs than the cluster has{effect}")
-    if PROPORTION in sorts:
-        named = {job.key for job in too_large}
-        others = (job for job in unplaced if job.key in shapes and job.key not in named)
-        without_nodes = [
-            job for job in others if not all(_fits_empty_nodes(each, history) for each in shapes[job.key].all_needs())
-        ]
-        if without_nodes:
-            yield _warning(without_nodes, f"would not fit even the empty cluster{effect}")
+    if without_nodes:
+        yield _warning(without_nodes, f"would not fit even the empty cluster{effect}")
 
 
 def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
