@@ -107,3 +107,10 @@ def test_the_excess_reads_a_quota_as_reclaim_does(quota, excess):
     own = Queue("a", deserved={name: amount * 10**9 for name, amount in quota.items()})
     result = replay_trace(jobs("a", count=2), "1x8gpu", config=sorted_by("Capacity"), queues=[own])
     assert result.summary["excess_gpu_seconds"] == excess
+
+
+def test_the_hierarchy_is_divided_again_when_a_request_changes():
+    engine, _ = play([node("n0", 12), *DEPARTMENTS, *gang("a", "a", 12, 1)], policy="hdrf")
+    assert engine.shares().queues[0].deserved[GPU] == 12
+    engine.apply(gang("b", "b", 12, 1))
+    assert engine.shares().queues[0].deserved[GPU] == 6

@@ -5,7 +5,7 @@ from attrs import evolve
 
 from gangsched import Bind, Engine
 from gangsched_framework.durations import DURATION
-from tests.plugins.queue_sort.elastic import decisions, gang, node, queue, victims
+from tests.plugins.queue_sort.elastic import by_job, decisions, gang, node, queue, victims
 from tests.plugins.reclaim.borrowers import owned, running, stop_slowly, with_pods
 
 SECOND = 10**9
@@ -70,3 +70,16 @@ def test_a_job_that_finds_no_victims_keeps_its_reservation(backfill):
     engine.run_until(300 * SECOND)
     assert victims(reports) == {}
     assert start_of("new", reports) == 100
+
+
+@pytest.mark.parametrize(("policy", "plugin"), [("drf", "Reclaim"), ("fifo", "DefaultPreemption")])
+def test_a_job_gets_the_nodes_that_it_has_freed_although_they_are_reserved(policy, plugin):
+    """The job ``wide`` never ends, so no later job can get a reservation."""
+    engine = Engine(policy=policy, plugins=[plugin, "ConservativeBackfill"], finish_by_duration=True)
+    reports = []
+    engine.on_report.append(reports.append)
+    engine.apply(node("n0", 8), queue("a"), queue("b"), queue("c"))
+    submit(engine, lasting(100, gang("old", "a", 8, 1)), gang("wide", "c", 8, 8))
+    submit(engine, lasting(7200, gang("new", "b", 4, 4, priority=5)))
+    assert victims(reports) == {"old": 4}
+    assert by_job(engine.bindings)["new"] == 4

@@ -4,9 +4,11 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
+from gangsched_framework.objects import EntityKey, Queue
+from gangsched_plugins.reclaim.room import FreeRoom
 from gangsched_plugins.reclaim.search import VictimSearch
-from tests.plugins.queue_sort.elastic import GPU, composite, gang, node, queue, replicas, victims
-from tests.plugins.reclaim.borrowers import reclaim, running
+from tests.plugins.queue_sort.elastic import GPU, composite, gang, node, queue, replicas, sorted_by, victims
+from tests.plugins.reclaim.borrowers import IN_HIERARCHY, reclaim, running, single
 
 QUEUES = [queue("a"), queue("b")]
 BOTH_ENGINES = pytest.mark.parametrize("accelerators", [True, False])
@@ -37,7 +39,8 @@ def test_a_replica_frees_the_cpus_of_its_head(accelerators):
 
 
 @BOTH_ENGINES
-def test_a_resized_pod_frees_what_it_still_holds(accelerators):
+@pytest.mark.parametrize("lacking", ["GPUs and CPUs", "CPUs"])
+def test_a_resized_pod_frees_what_it_still_holds(lacking, accelerators):
     def resized(name, on):
         held = {"requests": {"cpu": 60, GPU: 8}, "limits": {GPU: 8}}
         container = {"name": "c", "image": "x", "resources": {**held, "requests": {"cpu": 4, GPU: 8}}}
@@ -50,9 +53,12 @@ def test_a_resized_pod_frees_what_it_still_holds(accelerators):
             "status": {"phase": "Running", "containerStatuses": [status]},
         }
 
-    first = [node("n0", 8), node("n1", 8), *QUEUES, resized("old-0", "n0"), resized("old-1", "n1")]
-    new = gang("new", "b", 1, 1, gpu=8, cpu=32)
-    assert victims(reclaim(first, new, accelerators=accelerators)[1]) == {"old": 1}
+    queues, new, options = QUEUES, gang("new", "b", 1, 1, gpu=8, cpu=32), {}
+    if lacking == "CPUs":  # its queue may lose only the 4 CPUs that it counts
+        queues = [Queue(name, deserved={"cpu": cpus * 10**9}) for name, cpus in {"a": 4, "b": 32}.items()]
+        new, options = gang("new", "b", 1, 1, cpu=32), {"config": sorted_by("Capacity")}
+    first = [node("n0", 8), node("n1", 8), *queues, resized("old-0", "n0"), resized("old-1", "n1")]
+    assert victims(reclaim(first, new, accelerators=accelerators, **options)[1]) == {"old": 1}
 
 
 def test_a_lowered_minimum_gives_a_waiting_job_its_victims():
@@ -101,3 +107,27 @@ def test_a_running_gang_has_victims_only_in_its_own_rack():
     near, far = gang("near", "a", 3, 1, priority=5), gang("far", "a", 8, 1)
     first = [*nodes, *QUEUES, *running(near, *["n0"] * 3), *running(far, *["n1"] * 8)]
     assert victims(reclaim([*first, *running(gang("new", "b", 3, 1, in_rack=True), "n0")])[1]) == {"near": 2}
+
+
+def test_room_for_a_running_gang_is_counted_only_in_its_own_rack():
+    nodes = [node("n0", 4, "r0"), node("n1", 4, "r1"), node("n2", 4, "r1")]
+    engine, _ = reclaim([*nodes, *QUEUES, *running(gang("new", "b", 1, 1, in_rack=True), "n1")])
+    handle = engine.core._handle
+    handle.snapshot.refresh()
+    tree = handle.forest.tree(EntityKey("podgroup/default/new"))
+    assert FreeRoom(handle, [], {}).domains(tree, ["n0", "n1", "n2"]) == [["n1", "n2"]]
+
+
+def test_the_first_search_covers_the_lowest_priority():
+    nodes = [node(f"n{n:02}", 1) for n in range(40)]
+    pods = [single(each.name, "a", on=each.name).priority(5 * (each is not nodes[-1])).obj() for each in nodes]
+    assert victims(reclaim([*nodes, *QUEUES, *pods], gang("new", "b", 1, 1))[1]) == {"n39": 1}
+
+
+def test_the_search_ends_with_all_nodes_if_a_parents_limit_is_in_the_way():
+    """The job fits only the free rack, and the sibling's pods that fill their parent run elsewhere."""
+    nodes = [node("free", 2, "own"), *(node(f"n{n:02}", 1, f"r{n}") for n in range(40))]
+    queues = [queue("root"), queue("east", capability=4, deserved=4)]
+    queues += [queue(name, parent="east", deserved=2) for name in "ab"]
+    first = [*nodes, *queues, *running(gang("old", "a", 4, 1), "n00", "n01", "n02", "n03")]
+    assert victims(reclaim(first, gang("new", "b", 2, 2, in_rack=True), config=IN_HIERARCHY)[1]) == {"old": 2}

@@ -237,3 +237,31 @@ def test_two_queues_that_borrow_each_others_resource_come_to_rest():
     engine.apply(owned(of_a), owned(of_b))
     assert len(engine.run(max_cycles=200)) < 200
     assert engine.eviction_loop is None
+
+
+@pytest.mark.parametrize(("own_cpus", "evictions"), [(1, {"large": 6}), (8, {})])
+def test_where_queues_borrow_the_jobs_queue_is_as_well_off_as_in_its_best_resource(own_cpus, evictions):
+    """Queue a would keep half of its GPUs. Queue b has none, but some of the 10 CPUs that it deserves."""
+    kept = single("kept", "a", 2).label("volcano.sh/preemptable", "false").obj()
+    queues = [with_quota("a", gpu=4), with_quota("b", gpu=4, cpu=10)]
+    first = [node("n0", 8), *queues, kept, *gang("large", "a", 6, 6), *gang("own", "b", 1, 1, cpu=own_cpus)]
+    assert victims(reclaim(first, gang("new", "b", 1, 1, gpu=1, cpu=1), **CAPACITY)[1]) == evictions
+
+
+def test_why_blames_no_queue_whose_department_is_within_its_share():
+    departments = [queue("root"), queue("east", deserved=8), queue("west", deserved=4)]
+    leaves = [queue("a", parent="east", deserved=2), queue("b", parent="west", deserved=4)]
+    first = [node("n0", 8), *departments, *leaves, *gang("old", "a", 8, 1)]
+    engine, reports = reclaim(first, gang("new", "b", 2, 2), config=IN_HIERARCHY)
+    assert victims(reports) == {}
+    assert "no other queue holds more of that than its share" in " ".join(engine.why("podgroup/new").text().split())
+
+
+def test_a_siblings_nominated_pods_count_towards_the_parents_limit():
+    """The nodes lack CPUs, of which nobody is above a share. Only the parent's limit makes GPUs lacking."""
+    leaves = [queue(name, parent="east", deserved=gpus) for name, gpus in {"a": 2, "b": 3, "c": 3}.items()]
+    cluster = [node("n0", 16), queue("root"), queue("east", capability=8, deserved=8), *leaves]
+    engine, _ = reclaim([*cluster, *gang("old", "a", 8, 1, gpu=1, cpu=8)], config=IN_HIERARCHY, retry="on-release")
+    stop_slowly(engine)
+    engine.apply(gang("x", "b", 1, 1, gpu=1, cpu=8), gang("y", "c", 1, 1, gpu=1, cpu=8))
+    assert victims(engine.run_ready()) == {"old": 2}

@@ -49,3 +49,14 @@ def test_the_later_turns_break_no_job_if_optional_pods_do_for_the_first():
 def test_the_other_waiting_jobs_of_the_queue_get_their_part(other, expected, policy):
     held = after_one_grace_period(gang("old", "a", 32, 1), gang("x", "b", 32, 1), gang("y", "b", *other), policy=policy)
     assert (held["x"], held["y"]) == expected
+
+
+def test_a_rival_that_cannot_use_its_part_costs_only_one_more_grace_period():
+    engine, _ = reclaim([*CLUSTER, *owned(gang("old", "a", 32, 1))])
+    stop_slowly(engine)
+    nowhere = single("y", "b", 8).node_selector("disk", "none").obj()
+    engine.run_until(0, lambda: engine.apply(gang("x", "b", 32, 1), nowhere))
+    engine.run_until(31 * SECOND)
+    assert by_job(engine.bindings)["x"] == 8
+    engine.run_until(61 * SECOND)
+    assert by_job(engine.bindings)["x"] == 16
