@@ -21,11 +21,14 @@ def plugin(on_open):
     return [type("Mine", (), {"on_session_open": lambda self, session: on_open(session)})]
 
 
-def test_the_example_prints_what_the_page_says(capsys):
+def test_the_example_borrows_and_reclaims(capsys):
     runpy.run_path(str(ROOT / "examples/volcano/borrow_and_reclaim.py"))
-    printed = capsys.readouterr().out
-    assert printed.count("was evicted") == 2
-    assert printed in (ROOT / "docs/reference/volcano.md").read_text()
+    assert capsys.readouterr().out.splitlines() == [
+        "after research submits: {'research': 16.0}",
+        "after production submits: {'production': 8.0, 'research': 8.0}",
+        "default/sweep-worker-1 was evicted for train",
+        "default/sweep-worker-0 was evicted for train",
+    ]
 
 
 def test_the_plugin_of_the_page_works_with_arguments_and_switches(tmp_path):
