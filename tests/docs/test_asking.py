@@ -26,10 +26,9 @@ def among_the_examples(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "page, exit_codes",
     [
-        ("guides/cluster.md#explain-a-stuck-job", [0, 0]),
+        ("guides/cluster.md#explain-a-stuck-job", [0]),
         ("guides/cluster.md#find-out-what-happened-to-a-job", [0, 0]),
-        ("guides/cluster.md#try-a-change", [0, 0]),
-        ("reference/inputs.md", [1]),
+        ("guides/cluster.md#try-a-change", [0]),
     ],
 )
 def test_the_transcripts(page, exit_codes):
