@@ -14,7 +14,7 @@ from attrs import fields
 from gangsched.host.jobs.index import JobIndex
 from gangsched.host.jobs.submitted_job import POD_LOST, JobEnd, JobOutcome, Member, Span, SubmittedJob
 from gangsched.host.observer import Observer, Observers
-from gangsched_framework.durations import DURATION, FOREVER, duration_of
+from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.saved_state import State
@@ -174,7 +174,7 @@ class JobRecords(Observer):
         if (member := self._take_pod(pod.key)) is not None:
             member.note_success(pod)
             member.job.last_success = self._clock.time
-            if (root := member.job.root.group) is not None and DURATION not in root.annotations:
+            if member.job.root.group is not None and not member.job.runs_as_a_whole:
                 member.job.done_pods += 1
 
     def unneeded(self, pod: Pod) -> None:
@@ -183,7 +183,8 @@ class JobRecords(Observer):
 
     def lost(self, pod: Pod) -> None:
         if (member := self._member_of_pod.get(pod.key)) is not None:
-            member.job.missed_pods[pod.key] = None
+            # A trace that fails a pod adds its replacement too. The clock of a whole job goes on missing the old pod.
+            member.job.missed_pods[pod.key] = pod.status.phase == "Failed" and not member.job.runs_as_a_whole
             self._lose(pod)
 
     def stop_missing(self, pod_key: str, group: EntityKey | None) -> None:
@@ -226,10 +227,7 @@ class JobRecords(Observer):
             member.succeeded.pop(key, None)  # it runs again
             member.has_failed = False
             job.pods += 1
-            if key in job.missed_pods:
-                del job.missed_pods[key]
-            elif job.done_pods:  # such as a Job's next completion
-                job.done_pods -= 1
+            job.fill_place(key)
         elif old.node_name:
             started -= 1
         member.pods[key] = pod
@@ -391,7 +389,7 @@ class JobRecords(Observer):
         for saved in state["jobs"]:
             job = SubmittedJob(**{name: saved[name] for name in _PLAIN_FIELDS if name in saved})
             job.present_of_size = tuple(saved.get("present_of_size", (1, 1)))
-            job.missed_pods = dict.fromkeys(saved.get("missed_pods", ()))
+            job.missed_pods = dict(saved.get("missed_pods", ()))
             job.has_waiting_pods = job.pods > job.running
             job.end = saved["end"] and JobEnd(*saved["end"])
             job.queued_again = [Span(*span) for span in saved["queued_again"]]
@@ -461,6 +459,6 @@ def _exported(job: SubmittedJob) -> State:
         "end": job.end and tuple(job.end),
         "queued_again": [tuple(span) for span in job.queued_again],
         "present_of_size": job.present_of_size,
-        "missed_pods": list(job.missed_pods),
+        "missed_pods": list(job.missed_pods.items()),
         "members": members,
     }

@@ -167,8 +167,8 @@ class SubmittedJob:
     """``below_full_size``, with each moment weighted by the fraction of the job's pods that were missing."""
     present_of_size: tuple[int, int] = (1, 1)
     """The pods that run or are done, and the ``size``, since ``below_full_size_since``."""
-    missed_pods: dict[str, None] = field(factory=dict)
-    """The lost pods that still count towards its size, because they have neither been deleted nor come back."""
+    missed_pods: dict[str, bool] = field(factory=dict)
+    """The lost pods that still count towards its size, each with whether a new pod of any name would replace it."""
     done_pods: int = 0
     """The pods with a duration of their own that have succeeded, and whose place no new pod has taken."""
 
@@ -176,6 +176,19 @@ class SubmittedJob:
     def size(self) -> int:
         """How many pods the job has at full size."""
         return self.pods + len(self.missed_pods) + self.done_pods
+
+    @property
+    def runs_as_a_whole(self) -> bool:
+        """Whether its root group has the duration."""
+        return self.root.group is not None and DURATION in self.root.group.annotations
+
+    def fill_place(self, pod_key: str) -> None:
+        """Let a new pod take the place of one that is lost or done, so that the job's size does not grow."""
+        replaceable = (key for key, is_replaceable in self.missed_pods.items() if is_replaceable)
+        if (missed := pod_key if pod_key in self.missed_pods else min(replaceable, default=None)) is not None:
+            del self.missed_pods[missed]
+        elif self.done_pods:  # such as a Job's next completion
+            self.done_pods -= 1
 
     def time_of(self, outcome: JobOutcome) -> int | None:
         """Return when the job ended with this outcome, or None if it has not."""

@@ -4,7 +4,7 @@ import pytest
 
 from gangsched import replay_trace
 from gangsched_framework.durations import DURATION
-from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod
+from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update
 
 URGENT = pod("urgent", "1", duration="20s", priority=9)
 PARTS = ("queued", "delay_below_full_size", "delay_redone")
@@ -28,7 +28,17 @@ def parts_of(replay):
 
 LAST = add(200, pod("last", "0", duration="0s"))
 SHRINKS = [delete(50, "Pod", f"p{at}") for at in (6, 7)]
+FAILS = update(40, pod("p0", "1", "g") | {"status": {"phase": "Failed"}})
+NEW = add(80, pod("new", "1", "g"))
 LIVES = {
+    "a failed pod is not replaced": ([*gang(1, 4), FAILS, LAST], {}, (0, 40, 0)),
+    "a pod of another name replaces a failed one": ([*gang(1, 4), FAILS, NEW, LAST], {}, (0, 10, 0)),
+    "the clock of a whole job still misses that pod": ([*gang(1, 4, whole="90s"), FAILS, NEW], {}, (0, 10 + 5, 0)),
+    "a service that has lost a victim is scaled up": (
+        [*gang(1, 4), add(40, URGENT), NEW, LAST],
+        {"evicted": "lost"},
+        (0, 10 + 24, 0),
+    ),
     "a service lacks half of its pods": ([*gang(1, 8), LAST], {}, (0, 100, 0)),
     "a service is scaled down": ([*gang(1, 8), *SHRINKS, delete(80, "Pod", "p5"), LAST], {}, (0, 25 + 10 + 24, 0)),
     "a service has no work to redo": ([*gang(1, 4), add(40, URGENT), LAST], {}, (0, 5, 0)),
