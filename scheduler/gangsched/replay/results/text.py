@@ -17,10 +17,13 @@ from gangsched.replay.results.queue_text import queues_text
 from gangsched.replay.results.records import JobRecord, NeverPlaced, Records, Stuck
 from gangsched.replay.results.spread import PERCENTS, Spread
 from gangsched.replay.results.summary import PreemptionSummary, ReplaySummary
-from gangsched.traces.times import seconds
+from gangsched.traces.times import SECOND, seconds
 
 _MOST_REASONS = 10
 _TITLES = {"gpu": "GPU", "cpu": "CPU", "memory": "memory"}
+_TRY_CAUSES = "Jobs are queued although much of the cluster is idle. --causes says why, and names overloaded nodes."
+_LOW_UTILISATION = 0.5
+_LONG_WAIT = 60 * SECOND
 
 
 def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool = False) -> str:
@@ -35,6 +38,8 @@ def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool 
     parts[2:2] = filter(None, [sentences[0], match.table(width), sentences[1]])
     if summary.causes is not None:
         parts.append(_causes(summary, summary.causes.document(), width))
+    elif _waits_beside_idle_nodes(summary):
+        parts.append(wrapped(_TRY_CAUSES, min(width or 100, 100)))
     if result.pools:
         parts.append(_pools(result.pools, width))
     if summary.preemption is not None:
@@ -45,6 +50,13 @@ def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool 
         parts.append(queues_text(summary.queues, result.end, summary.main_resource, width, wide=wide))
     parts += _without_nodes(summary.never_placed + summary.never_placed_pods, width)
     return "\n\n".join(filter(None, parts))
+
+
+def _waits_beside_idle_nodes(summary: ReplaySummary) -> bool:
+    """Whether the utilisation is low although the time queued is long, and a tenth or more of the completion."""
+    used = [part for part in summary.utilisation_of(summary.main_resource) if part is not None]
+    is_long = summary.queued.mean >= max(_LONG_WAIT, summary.completion.mean // 10)
+    return is_long and 0 < max(used, default=0) < _LOW_UTILISATION
 
 
 def _causes(summary: ReplaySummary, document: Mapping[str, Any], width: int | None) -> str:

@@ -51,3 +51,11 @@ def test_a_replay_and_a_comparison_print_it():
     )
     for result in (replay, compare(runs={"a": replay, "b": replay})):
         assert sentence in " ".join(str(result).split())
+
+
+def test_a_plain_replay_points_to_the_causes_if_jobs_are_queued_beside_idle_nodes():
+    def text(count=6, nodes=MODELS, **options):
+        return str(replay_trace(jobs(count, gpus=1, gpu_model="A10"), nodes, policy="fifo", quiet=True, **options))
+
+    assert "--causes says why" in text()
+    assert "--causes" not in text(causes=True) + text(count=2) + text(nodes=MODELS[:1])
