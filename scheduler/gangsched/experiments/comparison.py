@@ -31,7 +31,7 @@ from gangsched.experiments.running.varied_arguments import idle_arguments
 from gangsched.experiments.text.finding import Finding, Words, finding
 from gangsched.experiments.text.idle_time import idle_warnings
 from gangsched.experiments.text.main_table import MainTable
-from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs
+from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs, unlike_excesses
 from gangsched.experiments.text.views import Shown, as_markdown, as_text
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
@@ -169,6 +169,7 @@ class Comparison(ShownAsText):
         """Return sentences that say what the runs leave out, estimate or do not model. They never fail a goal."""
         outcome = self._outcome
         texts = of_all_runs(outcome.labels, [not_judged_in(run) for run in self.runs])
+        texts += unlike_excesses(outcome.labels, [run.summary.get("deserved_by") for run in self.runs])
         if self._goals and (absent := [value_text(each) for each in self._values if each not in outcome.runs[-1].by]):
             texts.append(f"these rows have no job under {outcome.labels[-1]}: {columns.listed(absent)}")
         return [_TRACES_DIFFER, *texts] if self._traces_differ else texts

@@ -37,7 +37,7 @@ from gangsched.experiments.running.workers import in_processes, on_dask
 from gangsched.experiments.sweep_result import AXES, Setting, baselines_of, setting_of
 from gangsched.experiments.sweep_result import Sweep as Sweep
 from gangsched.experiments.text.idle_time import idle_warnings
-from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs
+from gangsched.experiments.text.not_judged import not_judged_in, of_all_runs, unlike_excesses
 from gangsched.notes import Note, NoteLog, as_advice, as_warning, warnings_in
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
@@ -252,6 +252,7 @@ def _not_judged(ended: Sequence[tuple[Point, Row]], *, has_goals: bool) -> list[
     varied = [axis for axis in AXES if len({labels[axis] for labels, _ in finished}) > 1]
     titles = [_title({axis: labels[axis] for axis in varied}) or "no added node" for labels, _ in last.values()]
     texts = of_all_runs(titles, _with_ranges([result["not_judged"] for _, result in last.values()]))
+    texts += unlike_excesses(titles, [result.get("deserved_by") for _, result in last.values()])
     if has_goals and any(str(as_advice(ONLY_UNDER_KUEUE)) in result["notes"] for _, result in last.values()):
         texts.append(ONLY_UNDER_KUEUE)
     outcomes = {(setting_of(labels), result["row"]["decisions_hash"]) for labels, result in finished}
@@ -366,6 +367,7 @@ def _run(packed: Packed, column: str | None, *blobs: bytes) -> Row:
         "row": row,
         "notes": [*map(with_own_paths, notes[:100]), *idle],
         "figures": (evolve(figures, by={}) if column is None else figures).document(),
+        "deserved_by": run.summary.get("deserved_by"),
         "for_quota": _share_for_quota(run.summary.get("causes", {})),
         "not_judged": list(map(with_own_paths, not_judged_in(run)[:100])),
     }

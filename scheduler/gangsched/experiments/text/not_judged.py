@@ -61,3 +61,15 @@ def of_all_runs(labels: Sequence[str], of_each: Sequence[Sequence[str]]) -> list
         for text in texts:
             users.setdefault(text, []).append(label)
     return [text if len(own) == len(labels) else f"under {listed(own)}: {text}" for text, own in users.items()]
+
+
+def unlike_excesses(labels: Sequence[str], rules: Sequence[str | None]) -> list[str]:
+    """Return a caveat if the runs measure their excess by different rules, which are their ``deserved_by``."""
+    users: dict[str, list[str]] = {}
+    for label, rule in zip(labels, rules, strict=True):
+        if rule:
+            users.setdefault(rule, []).append(label)
+    if len(users) < 2:
+        return []
+    each = "; ".join(f"{rule}'s under {listed(own)}" for rule, own in users.items())
+    return [f"which run is fairer: each measures its excess by its own rule for what a queue deserves ({each})"]

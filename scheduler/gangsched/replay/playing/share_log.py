@@ -80,6 +80,8 @@ class ShareLog:
 
     def __init__(self) -> None:
         self.now = 0
+        self.deserved_by = ""
+        """The plugin whose rule says what a queue deserves."""
         self._histories: dict[str, QueueHistory] = {}
         self._setting = Setting((), (), {})
         self._latest: dict[str, Sequence[float]] = {}

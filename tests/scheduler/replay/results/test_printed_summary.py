@@ -149,7 +149,7 @@ def test_only_the_figures_that_a_summary_has_are_defined(eventful):
     optional = {"recorded", "failures", "cost_per_day", "preemption", "queues", "jain_share", "jain_waiting"}
     optional |= {"excess_gpu_seconds", "excess_seconds"}
     assert eventful.summary["definitions"].keys() - plain["definitions"].keys() == optional
-    assert eventful.summary.keys() - plain.keys() == optional | {"cost_period_seconds", "warnings"}
+    assert eventful.summary.keys() - plain.keys() == optional | {"cost_period_seconds", "deserved_by", "warnings"}
     assert not {"causes", "deadlock", "estimated", "pools", "pool_deadlocks", "skipped"} & {
         *plain,
         *plain["definitions"],
