@@ -29,7 +29,7 @@ DELAY = Headline(
     "delay",
     "delay",
     "delayed",
-    "Delay is how much later a job finishes, through time queued, time below full size and redone work.",
+    "Delay is how much later a job finishes than if it started on arrival at full size and lost no work.",
 )
 PARTS_OF_DELAY = {
     "queued_mean": "queued",

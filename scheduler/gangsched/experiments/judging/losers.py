@@ -87,6 +87,20 @@ class RowChanges:
             return losers
         return [each for each in losers[:_MOST_TESTED] if self._clear_statistics(index, each)]
 
+    def worst_loss(self, index: int) -> str:
+        """Return a clause without figures on the sure loser that loses most, or '' if there is none."""
+        if not (losers := self.sure_losers(index)):
+            return ""
+        headline, clear = self._outcome.headline, self._clear_statistics(index, losers[0])
+        if "mean" in (clear or losers[0].times):
+            return f"the mean {headline.noun} of {self._name(losers[0])} {'clearly ' * bool(clear)}grows"
+        return f"some jobs of {self._name(losers[0])} are {headline.verb} longer"
+
+    def _name(self, loser: Loser) -> str:
+        """Name a loser, as in ``queue "inference"``. Without the quotes, the name reads as a word of the sentence."""
+        is_text = isinstance(loser.value, str) and loser.value
+        return f'{self._outcome.column} "{loser.value}"' if is_text else self._outcome.row_name(loser.value)
+
     def loser_sentence(self, index: int) -> str:
         """Name the sure loser that loses most and then the others, or else the worst unsure one, or return ''."""
         if not self._losers[index]:
@@ -107,7 +121,7 @@ class RowChanges:
         """Name the statistic that shows a loss best: a clear one, and of those the mean, which most jobs feel."""
         outcome, statistics = self._outcome, clear or list(loser.times)
         statistic = "mean" if "mean" in statistics else max(statistics, key=loser.rise)
-        whose = outcome.row_name(loser.value)
+        whose = self._name(loser)
         if outcome.pair(index, loser.value).stuck_in_both:
             whose = f"the jobs that run in {whose}"
         growth = f"{'clearly ' * bool(clear)}grows {from_to(*loser.times[statistic])}"

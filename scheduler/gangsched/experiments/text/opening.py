@@ -103,7 +103,7 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
     if not any(goal.metric in _LOSS_METRICS for goal in goals):
         harms += _lost_work_harm(outcome, last)
     if outcome.by is None or not any(_limits_headline(outcome, goal) for goal in goals):
-        harms += _row_harm(outcome, rows, last)
+        harms += _row_harm(rows, last)
     text = f", but {joined(harms)}, which no goal limits" if harms else ""
     if lucky := list(filter(may_be_luck, outcome.verdicts)):
         least = min(lucky, key=lambda verdict: verdict["met_in"] / verdict["resamples"])
@@ -190,7 +190,7 @@ def _result(outcome: Outcome, index: int) -> _Result:
 
 def _but(outcome: Outcome, rows: RowChanges, index: int) -> str:
     """Return the end of a sentence that names the harm which a run does, or ''."""
-    harms = [*_unserved_harm(outcome, index), *_lost_work_harm(outcome, index), *_row_harm(outcome, rows, index)]
+    harms = [*_unserved_harm(outcome, index), *_lost_work_harm(outcome, index), *_row_harm(rows, index)]
     if harms and len(outcome.changed_runs) > MOST_RUNS_NAMED:  # or each run would need a sentence of its own
         return ", but some jobs are worse off"
     return f", but {joined(harms)}" if harms else ""
@@ -210,6 +210,5 @@ def _lost_work_harm(outcome: Outcome, index: int) -> list[str]:
     return [f"jobs lose {hours_text(hours)} more GPU hours of work"] if is_notable else []
 
 
-def _row_harm(outcome: Outcome, rows: RowChanges, index: int) -> list[str]:
-    worst = rows.sure_losers(index)[:1]
-    return [f"some jobs of {outcome.row_name(each.value)} are {outcome.headline.verb} longer" for each in worst]
+def _row_harm(rows: RowChanges, index: int) -> list[str]:
+    return [loss] if (loss := rows.worst_loss(index)) else []

@@ -170,12 +170,14 @@ def test_slowdown_counts_the_wait_of_a_job_without_a_duration():
 
 
 def test_the_finding_names_the_row_that_loses_most():
-    assert by_user([]).finding["sentences"][2] == "Under sjf, the mean time queued of user nightly grows from 1h to 4h."
+    assert (
+        by_user([]).finding["sentences"][2] == 'Under sjf, the mean time queued of user "nightly" grows from 1h to 4h.'
+    )
 
 
 def test_several_queues_are_named_without_being_asked_for():
     result = compare(NIGHTLY, "1x8gpu", policies=["fifo", "sjf"], columns="queue=user", quiet=True)
-    assert result.finding["sentences"][2].startswith("Under sjf, the mean time queued of queue nightly grows")
+    assert result.finding["sentences"][2].startswith('Under sjf, the mean time queued of queue "nightly" grows')
     assert result.by == []
     assert "loses" not in compare(NIGHTLY, "1x8gpu", policies=["fifo", "sjf"], quiet=True).text()
 

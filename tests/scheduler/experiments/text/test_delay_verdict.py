@@ -41,7 +41,7 @@ def test_redone_work_turns_the_verdict():
         "product 1 1h 0s",
         "research 2 0s 1h 35m",
     ]
-    assert "Under drf+Reclaim, the mean delay of queue research grows from 0s to 1h 35m." in lines
+    assert 'Under drf+Reclaim, the mean delay of queue "research" grows from 0s to 1h 35m.' in lines
     assert any(line.startswith("GPU hours lost") for line in lines)
     assert not any(line.startswith(("wait", "completion", "time queued")) for line in lines)
     assert {"wait, mean 20m 0s", "of which below full size 0s 0s"} <= set(lines_of(result.text(wide=True)))
@@ -66,7 +66,7 @@ def test_the_report_goes_by_the_delay(tmp_path):
 def test_goals_keep_their_meaning_and_a_pass_names_the_delay_that_they_leave_out():
     of_queued, of_delay = (compared(require=f"{time}_mean<=1h", by="queue") for time in ("queued", "delay"))
     assert (of_queued.goals_met, of_delay.goals_met) == (True, False)
-    assert "some jobs of queue research are delayed longer, which no goal limits" in of_queued.finding["sentences"][0]
+    assert 'the mean delay of queue "research" grows, which no goal limits' in of_queued.finding["sentences"][0]
     assert "delay, mean 20m 1h 3m" in lines_of(of_queued.text())
 
 
@@ -108,7 +108,7 @@ def test_seconds_in_hours_are_no_rise(seeds, words):
 def test_times_that_print_alike_give_way_to_their_difference():
     before, after = (figures(by={"q": {"queued_mean": time}}, queued_mean=time) for time in (86_400, 89_400))
     result = outcome(before, after, by="queue", require="queued_mean<=1x")
-    assert "Under b, the mean time queued of queue q grows by 50m." in finding(result, None)["sentences"]
+    assert 'Under b, the mean time queued of queue "q" grows by 50m.' in finding(result, None)["sentences"]
     assert verdict_evidence(result.verdicts[0]) == "1d, which misses the limit by 50m"
 
 

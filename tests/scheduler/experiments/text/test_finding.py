@@ -59,7 +59,7 @@ def test_the_verdict_comes_first_then_the_change_then_the_loser_and_then_other_d
     verdict, change, loser, other_days = sentences(*runs, seeds=2, by="queue", require="queued_p90<=1m")
     assert verdict == "The check FAILS: b misses the goal queued_p90<=1m in queue x (1m 30s)."
     assert change == "In this trace, the mean time queued goes from 1m 40s under a to 50s under b (50% less)."
-    assert loser == "Under b, the mean time queued of queue x clearly grows from 10s to 1m 30s."
+    assert loser == 'Under b, the mean time queued of queue "x" clearly grows from 10s to 1m 30s.'
     assert other_days == (
         "On the mean time queued under b, other days would agree (95%: 50% less; less in 2 of 2 resamples)."
     )
@@ -98,7 +98,7 @@ def test_without_goals_the_verdict_judges_each_run_against_the_first(means, seed
 
 def test_good_news_for_all_jobs_names_the_queue_that_pays_for_it():
     assert sentences(run(100, x=10, y=90), run(50, x=20, y=10), run(50, x=10, y=10))[0].endswith(
-        "against a, but some jobs of queue x are queued longer. c also cuts it."
+        'against a, but the mean time queued of queue "x" grows. c also cuts it.'
     )
 
 
@@ -112,7 +112,7 @@ def test_the_words_on_many_runs_stay_short():
 @pytest.mark.parametrize(
     "goal, by, after, harm",
     [
-        ("queued_mean<=1h", None, run(x=50, y=10), "some jobs of queue x are queued longer"),
+        ("queued_mean<=1h", None, run(x=50, y=10), 'the mean time queued of queue "x" grows'),
         ("queued_mean<=1h", "queue", run(x=50, y=10), None),
         ("queued_mean>=0", None, run(unserved(1), x=10, y=10), "1 job is no longer served"),
     ],
@@ -244,7 +244,7 @@ def test_more_is_better_in_utilisation_and_one_run_is_never_the_best(values, bes
 
 def losers(*runs, **more):
     """The rows that the finding says lose most."""
-    return [each.partition(" grows ")[0].split()[-1] for each in containing(" grows from ", *runs, **more)]
+    return [each.partition(" grows ")[0].split()[-1].strip('"') for each in containing(" grows from ", *runs, **more)]
 
 
 @pytest.mark.parametrize(
@@ -277,8 +277,9 @@ def test_the_loser_is_hit_hardest_in_any_of_mean_p90_and_maximum(statistic):
 def test_a_row_that_gains_on_average_still_loses_by_its_maximum():
     runs = run(x=times(mean=900), y=100), run(x=times(mean=60, longest=50), y=90)
     assert containing("grows", *runs) == [
-        "Under b, the longest time queued of queue x grows from 10s to 50s (its mean does not)."
+        'Under b, the longest time queued of queue "x" grows from 10s to 50s (its mean does not).'
     ]
+    assert sentences(*runs)[0].endswith(', but some jobs of queue "x" are queued longer.')
 
 
 def test_with_goals_only_the_last_run_has_losers():
@@ -300,9 +301,9 @@ def test_only_the_clear_losers_of_the_same_run_are_named_beside_the_worst():
     first, third = each(100, 100, 100), each(100, 120, 100)
     resamples = [[first] * 2, [each(400, 200, 50), each(400, 200, 300)], [third] * 2]
     assert containing("also clearly grows", first, each(400, 200, 300), third, resamples=resamples) == [
-        "Under b, the mean time queued of queue worst clearly grows from 1m 40s to 6m 40s. "
+        'Under b, the mean time queued of queue "worst" clearly grows from 1m 40s to 6m 40s. '
         "The time queued also clearly grows for clear, other.",
-        "Under c, the mean time queued of queue clear clearly grows from 1m 40s to 2m. "
+        'Under c, the mean time queued of queue "clear" clearly grows from 1m 40s to 2m. '
         "The time queued also clearly grows for other.",
     ]
 
@@ -310,7 +311,7 @@ def test_only_the_clear_losers_of_the_same_run_are_named_beside_the_worst():
 def test_the_worst_loser_is_not_ranked_above_a_row_whose_jobs_no_longer_start():
     after = run(unserved(1), x=20, starved=unserved(1, mean=9000))
     assert containing("grows", run(x=10, starved=10), after) == [
-        "Under b, the mean time queued of queue x grows from 10s to 20s. "
+        'Under b, the mean time queued of queue "x" grows from 10s to 20s. '
         "Those with jobs that are no longer served may lose far more."
     ]
 
@@ -324,22 +325,22 @@ def test_a_further_loser_whose_mean_falls_is_said_to_lose_only_at_the_tail():
 @pytest.mark.parametrize(
     "in_a_resample, remark",
     [
-        (times(longest=20), "longest time queued of queue x clearly grows from 10s to 20s."),
-        (times(mean=20), "mean time queued of queue x clearly grows from 10s to 20s."),
-        (10, "mean time queued of queue x grows from 10s to 20s, maybe by chance."),
+        (times(longest=20), 'longest time queued of queue "x" clearly grows from 10s to 20s.'),
+        (times(mean=20), 'mean time queued of queue "x" clearly grows from 10s to 20s.'),
+        (10, 'mean time queued of queue "x" grows from 10s to 20s, maybe by chance.'),
     ],
 )
 def test_the_loser_s_sentence_says_on_what_other_days_would_agree(in_a_resample, remark):
     before, after = run(x=10, y=0), run(x=20, y=0)
     resamples = [[before] * 2, [after, run(x=in_a_resample, y=0)]]
-    assert containing("grows", before, after, resamples=resamples)[0] == f"Under b, the {remark}"
+    assert containing("grows from", before, after, resamples=resamples)[0] == f"Under b, the {remark}"
 
 
 def test_a_clear_loser_is_named_before_one_that_loses_more_by_chance():
     before, after = run(x=100, y=100), run(x=200, y=900)
     resamples = [[before] * 2, [after, run(x=200, y=50)]]
-    assert containing("grows", before, after, resamples=resamples) == [
-        "Under b, the mean time queued of queue x clearly grows from 1m 40s to 3m 20s."
+    assert containing("grows from", before, after, resamples=resamples) == [
+        'Under b, the mean time queued of queue "x" clearly grows from 1m 40s to 3m 20s.'
     ]
 
 

@@ -61,7 +61,7 @@ def test_the_finding_and_the_short_table_show_lost_work_and_its_queue():
     result = compare(EVICTING, "2x8gpu", require="queued_p90<=1h", **CHANGE)
     verdict, _, loss = result.finding["sentences"][:3]
     assert verdict.endswith(
-        "jobs lose 304 more GPU hours of work and some jobs of queue lab are delayed longer, which no goal limits."
+        'jobs lose 304 more GPU hours of work and the mean delay of queue "lab" grows, which no goal limits.'
     )
     assert loss == (
         "Lost work goes from 0 GPU hours under fifo to 304 under kube+on-release; "
