@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from gangsched_framework.accounting.account import JobAccount
+from gangsched_framework.accounting.vectors import times, written_amounts
 from gangsched_framework.backfill import missing_pods, shape_of_job
 from gangsched_framework.handle import Handle
+from gangsched_framework.next_step import NextStep
 from gangsched_framework.objects import Pod
 from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_framework.state.node_info import NodeInfo
@@ -48,7 +50,8 @@ class Distortions:
         self._handle.snapshot.table.settle()
         waiting = [pod for pod in pods if self._handle.accounts.is_placed(pod.key) is False]
         if not self.checks_sizes:
-            waiting = [pod for pod in waiting if pod.scheduling_gates]
+            gated = {self._handle.accounts.job_of(pod.key) for pod in waiting if pod.scheduling_gates}
+            waiting = [pod for pod in waiting if self._handle.accounts.job_of(pod.key) in gated]
         of_nodes = self._noted or _unusable_nodes(self._handle)
         return list(
             filter(None, [of_nodes, *_unusable_demand(self._handle, waiting, has_pools or not self.checks_sizes)])
@@ -107,12 +110,25 @@ def _unusable_demand(handle: Handle, waiting: Sequence[Pod], any_size: bool) -> 
 
 
 def _why_never_placed(handle: Handle, job: JobAccount, pods: Sequence[Pod], space: FreeSpace | None) -> str:
-    assert job.tenant.queue is not None
-    if job.tenant.queue.state != "Open":
+    """Return why a job cannot place its minimum, or if it has that, one more pod. Without ``space``, any size fits."""
+    queue, forest = job.tenant.queue, handle.forest
+    assert queue is not None
+    if queue.state != "Open":
         return f"{job.key} waits in a queue that is not open"
-    if not job.running and all(pod.scheduling_gates for pod in pods):
-        return f"{job.key} has scheduling gates"
-    forest = handle.forest
-    missing = 1 if forest.group(job.key) is None else missing_pods(forest.tree(job.key), forest)
-    shape = shape_of_job(job.key, pods, min(missing, len(pods)), job.priority, forest)
-    return "" if space is None or space.fits_empty_cluster(shape) else f"{job.key} would not fit even the empty cluster"
+    tree = None if forest.group(job.key) is None else forest.tree(job.key)
+    missing = 1 if tree is None else missing_pods(tree, forest)
+    what = job.key if missing else f"the waiting part of {job.key}"
+    if (ungated := sum(not pod.scheduling_gates for pod in pods)) < max(1, missing):
+        return f"{what} has scheduling gates" if ungated < len(pods) else f"{what} has too few pods for its minimum"
+    if space is None:
+        return ""
+    step = None if tree is None else NextStep.of(tree, pods, forest)
+    fits = space.fits_empty_cluster(shape_of_job(job.key, pods, missing, job.priority, forest))
+    if not fits or (step is not None and not space.count(space.allocatable).may_take(step)):
+        return f"{what} would not fit even the empty cluster"
+    least = times(tuple(map(min, zip(*map(handle.accounts.vector, pods), strict=False))), missing)
+    capability = written_amounts(queue.capability or {})
+    is_beyond = any(
+        0 < capability.get(name, 0) < amount for name, amount in zip(handle.accounts.names, least, strict=False)
+    )
+    return f"{what} needs more than its queue's capability" if is_beyond else ""

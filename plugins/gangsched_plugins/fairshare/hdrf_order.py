@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from gangsched_plugins.fairshare.hdrf import HdrfNode, HdrfTree
@@ -12,8 +13,8 @@ HdrfKey = tuple[tuple[bool, float], ...]
 def parse_hierarchy(path: str, weights: str) -> tuple[tuple[str, ...], tuple[float, ...]]:
     """The two annotations of a tenant, without the root: names of the levels and their weights.
 
-    A weight that is not a number is read as 0, which the tree then raises to 1. Raises ValueError when there are fewer
-    weights than levels, which crashes upstream.
+    A weight that is not a finite number is read as 0, which the tree then raises to 1. Raises ValueError when there
+    are fewer weights than levels, which crashes upstream.
     """
     names, written = path.split("/")[1:], weights.split("/")[1:]
     if len(written) < len(names):
@@ -23,9 +24,10 @@ def parse_hierarchy(path: str, weights: str) -> tuple[tuple[str, ...], tuple[flo
 
 def _number(text: str) -> float:
     try:
-        return float(text)
+        number = float(text)
     except ValueError:
         return 0
+    return number if math.isfinite(number) else 0
 
 
 def compare_paths(tree: HdrfTree, left: Sequence[str], right: Sequence[str]) -> float:

@@ -7,7 +7,7 @@ from gangsched import replay_trace
 from gangsched_framework.objects import Queue
 from gangsched_framework.testing import make_node, make_pod
 from tests.plugins.queue_sort.elastic import GPU, gang, node, play, queue, sorted_by
-from tests.plugins.reclaim.borrowers import with_pods
+from tests.plugins.reclaim.borrowers import running, with_pods
 
 FULL = [node("n0", 8), queue("a"), queue("b"), *gang("a", "a", 16, 1), *gang("b", "b", 16, 1)]
 SPARE = make_node("spare").capacity(gpu=8, cpu=64, pods=110)
@@ -30,8 +30,15 @@ def warnings_of(*objects, policy="proportion"):
             "podgroup/default/c waits in a queue that is not",
         ),
         ([queue("c"), *with_pods(gang("c", "c", 1, 1), scheduling_gates=("x",))], "podgroup/default/c has scheduling"),
+        ([queue("c"), *gang("c", "c", 2, 3)], "podgroup/default/c has too few pods"),
+        (
+            [queue("c", capability=2), *gang("c", "c", 3, 3)],
+            "podgroup/default/c needs more than its queue's capability",
+        ),
+        ([node("n1", 8, "r1"), queue("c"), *gang("c", "c", 9, 9, in_rack=True)], "podgroup/default/c would not fit"),
+        ([queue("c"), *running(gang("c", "c", 1, 1), "n0"), *gang("c", "c", 2, 1, gpu=9)[2:]], "the waiting part of"),
     ],
-    ids=["cordoned", "not ready", "foreign", "too large", "closed", "gated"],
+    ids=["cordoned", "not ready", "foreign", "large", "closed", "gated", "few pods", "capability", "rack", "running"],
 )
 def test_proportion_names_a_node_or_a_job_that_takes_a_share_in_vain(objects, text):
     assert text in warnings_of(*FULL, *objects)
@@ -114,3 +121,12 @@ def test_the_hierarchy_is_divided_again_when_a_request_changes():
     assert engine.shares().queues[0].deserved[GPU] == 12
     engine.apply(gang("b", "b", 12, 1))
     assert engine.shares().queues[0].deserved[GPU] == 6
+
+
+@pytest.mark.parametrize("weight", ["0", "0.5", "x", "nan", "inf"])
+def test_a_weight_that_is_no_number_from_1_on_counts_as_1(weight):
+    east = evolve(
+        DEPARTMENTS[0], annotations={**DEPARTMENTS[0].annotations, "volcano.sh/hierarchy-weights": f"1/{weight}/1"}
+    )
+    engine, _ = play([node("n0", 8), east, DEPARTMENTS[1], *gang("a", "a", 8, 1), *gang("b", "b", 8, 1)], policy="hdrf")
+    assert [each.deserved[GPU] for each in engine.shares().queues if each.pods] == [4, 4]

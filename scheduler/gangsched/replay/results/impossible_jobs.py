@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import cache
 from typing import TYPE_CHECKING
+
+from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.replay.playing.excess import of_gpus
 from gangsched.replay.results.records import JobRecord, Records
-from gangsched_framework.backfill import Need
 from gangsched_plugins.names import CAPACITY, PROPORTION
 
 if TYPE_CHECKING:
@@ -31,6 +33,12 @@ def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], H
 
 
 def _warnings(unplaced: Sequence[JobRecord], sorts: set[str], records: Records, history: History) -> Iterator[str]:
+    # These are imported on use, to keep the start of other replays short.
+    from gangsched.replay.results.causes.fit import FITS, causes_on_nodes
+    from gangsched.replay.results.causes.free import FreeSpace
+
+    empty_cluster = FreeSpace(evolve(history, stays=[]))
+    fits = cache(lambda shape: causes_on_nodes(empty_cluster, shape, 0, 1)[0] == FITS)
     shapes = {wait.job.key: wait.shape for wait in history.waits}
     most_gpus = max(map(of_gpus, (records.capacity, *records.capacities.values())))
     too_large, without_nodes = [], []
@@ -38,7 +46,7 @@ def _warnings(unplaced: Sequence[JobRecord], sorts: set[str], records: Records, 
         shape = shapes.get(job.key)
         if _least_gpus(job, shape) > most_gpus:
             too_large.append(job)
-        elif PROPORTION in sorts and shape and not all(_fits_empty_nodes(each, history) for each in shape.all_needs()):
+        elif PROPORTION in sorts and shape and not fits(shape):
             without_nodes.append(job)
     effect = "" if CAPACITY in sorts else ", but counts towards what that queue deserves, so the others deserve less"
     if too_large:
@@ -52,12 +60,6 @@ def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
     if lacking is not None:
         return sum(of_gpus(dict(need.request)) * need.count for need in lacking.all_needs())
     return job.gpus if job.minimum >= job.pods else 0
-
-
-def _fits_empty_nodes(need: Need, history: History) -> bool:
-    nodes = (node for node, accepts in zip(history.nodes, history.accepts(need), strict=True) if accepts)
-    slots = (min((node.allocatable.get(name) // amount for name, amount in need.request), default=1) for node in nodes)
-    return sum(slots) >= need.count
 
 
 def _warning(jobs: Sequence[JobRecord], what: str) -> str:
