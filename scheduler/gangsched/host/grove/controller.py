@@ -20,10 +20,9 @@ from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, PodGroup, Queue
 from gangsched_framework.profile import KAI, STAND_IN
 from gangsched_framework.saved_state import State
-from gangsched_plugins import names
 
 _Member = TypeVar("_Member", bound=Pod | Group)
-_PER_PROFILE = (names.CONSERVATIVE_BACKFILL, names.REMAINING_TIME_PREEMPTION)
+_PER_PROFILE = ("ConservativeBackfill", "RemainingTimePreemption")
 """The plugins that plan for, or evict, only the jobs of their own profile."""
 
 
