@@ -12,8 +12,13 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.preemption.units import started
 from gangsched_plugins.reclaim.victims import NO_VICTIMS, Candidates, Running, Victims
 
-OUTSIZED = 8
+_OUTSIZED = 8
 """A victim that is more than this many times the size of the job goes last, whatever its priority."""
+
+
+def is_outsized(victim_size: float, job_size: float) -> bool:
+    """Return whether a victim is far larger than the job. Both sizes are dominant shares of the cluster."""
+    return victim_size > _OUTSIZED * job_size
 
 
 class Cost(NamedTuple):
@@ -50,7 +55,7 @@ class Harm:
         if not new:
             return NO_COST
         size = share_of(total_of(each.request for each in new), self.handle.accounts.total)
-        outsized = size if size > OUTSIZED * self.job_size else 0
+        outsized = size if is_outsized(size, self.job_size) else 0
         working = list(filter(self.candidates.is_working, new))
         priority = max(each.job.priority for each in new)
         share = min(self.shares[each.job.tenant.name] for each in new)

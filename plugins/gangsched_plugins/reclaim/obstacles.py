@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from attrs import evolve, frozen
 
 from gangsched_framework.accounting.vectors import Vector, total_of
-from gangsched_framework.backfill import need_of
+from gangsched_framework.backfill import JobShape, need_of
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Pod
 from gangsched_plugins.common.free_space import FreeSpace
@@ -39,6 +39,8 @@ class Obstacles:
         request = total_of(map(self.handle.accounts.vector, self.pods))
         if beyond := self.rights.beyond_share(request):
             return self._beyond_share(request, min(beyond))
+        if not self.space.fits_empty_cluster(JobShape.of(self.pods, len(self.pods), 0)):
+            return "it would not fit even the empty cluster"
         lacking = self._lacking(request)
         right = ReclaimRight(self.rights, request, lacking, may_cross=True)
         resources = " or ".join(self.rights.shares.resources[at] for at in sorted(lacking))
@@ -46,10 +48,10 @@ class Obstacles:
             measure = "its share" if self.rights.shares.are_deserved else f"the share that {self.tenant} would have"
             return f"the job lacks {resources or 'nothing'}, and no other queue holds more of that than {measure}"
         if not right.reclaimees:
-            closed = {
-                each.queue.name for path in right.above_share.values() for each in path if not each.queue.reclaimable
-            }
-            return f"queue {_listed(closed)} holds more than its share of {resources}, but is not reclaimable"
+            tenant, path = next(iter(right.above_share.items()))
+            queue = next(filter(right.protection, path))
+            parent = "" if queue is path[0] else f"its parent {queue.queue.name} "
+            return f"queue {tenant} holds more than its share of {resources}, but {parent}{right.protection(queue)}"
         if worse_off := self._left_worse_off(right):
             return f"any victim would leave queue {_listed(worse_off)} no better off than queue {self.tenant} is now"
         return _TOO_LITTLE

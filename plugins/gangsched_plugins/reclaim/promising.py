@@ -17,7 +17,7 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.preemption.units import NOT_STARTED
 from gangsched_framework.resources import PODS
 from gangsched_plugins.reclaim.bound import EACH_NODE, Amounts, Bound, MayGo, Option, sums_of_lowest
-from gangsched_plugins.reclaim.harm import OUTSIZED
+from gangsched_plugins.reclaim.harm import is_outsized
 
 _MOST_PRIORITIES = 4
 """The estimate tells this many priorities apart, beginning with the lowest."""
@@ -54,6 +54,15 @@ class PromisingDomains:
         if not all(option.key for option in self._options):
             yield Domain(list(range(len(self._bound.space.table.names))), 0)
 
+    def without_outsized(self) -> PromisingDomains:
+        """Return the domains that may have room without the jobs that are far larger than this one."""
+        kinds = frozenset(number for number in self._may_go.kinds if not self._is_outsized(number))
+        return PromisingDomains(self._bound, self._options, self._may_go._replace(kinds=kinds))
+
+    def _is_outsized(self, number: int) -> bool:
+        """Only of a rigid job is that sure. Another may have smaller victims too."""
+        return self._bound.pods.kinds[number].is_rigid and is_outsized(self._victim_sizes[number], self._job_size)
+
     def _guides(self, option: Option) -> Iterator[Option]:
         """Yield what to rank in place of an option without a key: its children's domains, or else single nodes."""
         children = () if option.part is None else option.part.children
@@ -76,11 +85,11 @@ class PromisingDomains:
         priorities = sorted({kinds[number].priority for number in self._may_go.kinds})
         severity = {
             number: (
-                size > OUTSIZED * self._job_size and kinds[number].is_rigid,
+                self._is_outsized(number),
                 not kinds[number].is_stalled,
                 min(priorities.index(kinds[number].priority), _MOST_PRIORITIES - 1),
             )
-            for number, size in self._victim_sizes.items()
+            for number in self._may_go.kinds
         }
         for may_cross in (False, True):
             for worst in sorted(set(severity.values())) or [(True, True, 0)]:

@@ -171,22 +171,27 @@ class ReclaimRight:
     def above_share(self) -> dict[str, list[Entitlement]]:
         """The tenants that are above their share of a lacking resource.
 
-        Each has its entitlement, and those of the parents that it does not share with the job's queue. Those parents
-        must be above their shares too.
+        Each has its entitlement, and those of the parents that it does not share with the job's queue.
         """
         shared = {each.queue.name for each in self._path}
         found = {}
         for tenant, share in self._shares.holders.items():
             if share > self._level:
                 losing = [each for each in self._shares.entitlements(tenant) if each.queue.name not in shared]
-                if losing and all(map(self._margins_of, losing)):
+                if losing and self._margins_of(losing[0]):
                     found[tenant] = losing
         return found
 
     @cached_property
     def reclaimees(self) -> dict[str, list[Entitlement]]:
-        """Those of ``above_share`` that are reclaimable."""
-        return {name: path for name, path in self.above_share.items() if all(each.queue.reclaimable for each in path)}
+        """Those of ``above_share`` that are reclaimable, and whose parents are so too and above their shares."""
+        return {name: path for name, path in self.above_share.items() if not any(map(self.protection, path))}
+
+    def protection(self, queue: Entitlement) -> str:
+        """Return why a queue loses nothing, and so none below it does, or else ''."""
+        if not self._margins_of(queue):
+            return "is within its share"
+        return "" if queue.queue.reclaimable else "is not reclaimable"
 
     @cached_property
     def contested(self) -> Resources:

@@ -131,3 +131,18 @@ def test_the_search_ends_with_all_nodes_if_a_parents_limit_is_in_the_way():
     queues += [queue(name, parent="east", deserved=2) for name in "ab"]
     first = [*nodes, *queues, *running(gang("old", "a", 4, 1), "n00", "n01", "n02", "n03")]
     assert victims(reclaim(first, gang("new", "b", 2, 2, in_rack=True), config=IN_HIERARCHY)[1]) == {"old": 2}
+
+
+def test_the_search_widens_past_replicas_that_are_far_larger_than_the_job():
+    nodes = [node(f"n{n:02}", 16) for n in range(41)]
+    large = [*composite("large", "a", 1), *(each for n in range(40) for each in gang(f"large-{n}", "a", 1, 1, gpu=16))]
+    small = running(gang("small", "a", 16, 1, priority=5), *["n40"] * 16)
+    assert victims(reclaim([*nodes, *QUEUES, *small, *large], gang("new", "b", 1, 1))[1]) == {"small": 1}
+
+
+def test_a_pod_that_becomes_preemptable_gives_a_waiting_job_its_victim():
+    spared = [single(f"p{n}", "a", 4, "n0").label("volcano.sh/preemptable", "false").obj() for n in range(2)]
+    engine, reports = reclaim([node("n0", 8), *QUEUES, *spared], gang("new", "b", 1, 1))
+    assert victims(reports) == {}
+    engine.apply(evolve(engine.core.pod("default/p1"), labels={}))
+    assert victims(engine.run()) == {"p1": 1}

@@ -248,13 +248,13 @@ def test_where_queues_borrow_the_jobs_queue_is_as_well_off_as_in_its_best_resour
     assert victims(reclaim(first, gang("new", "b", 1, 1, gpu=1, cpu=1), **CAPACITY)[1]) == evictions
 
 
-def test_why_blames_no_queue_whose_department_is_within_its_share():
+def test_why_names_the_department_that_is_within_its_share():
     departments = [queue("root"), queue("east", deserved=8), queue("west", deserved=4)]
     leaves = [queue("a", parent="east", deserved=2), queue("b", parent="west", deserved=4)]
     first = [node("n0", 8), *departments, *leaves, *gang("old", "a", 8, 1)]
     engine, reports = reclaim(first, gang("new", "b", 2, 2), config=IN_HIERARCHY)
     assert victims(reports) == {}
-    assert "no other queue holds more of that than its share" in " ".join(engine.why("podgroup/new").text().split())
+    assert "but its parent east is within its share" in " ".join(engine.why("podgroup/new").text().split())
 
 
 def test_a_siblings_nominated_pods_count_towards_the_parents_limit():
