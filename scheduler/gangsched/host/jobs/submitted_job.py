@@ -185,7 +185,7 @@ class SubmittedJob:
     def fill_place(self, pod_key: str) -> None:
         """Let a new pod take the place of one that is lost or done, so that the job's size does not grow."""
         replaceable = (key for key, is_replaceable in self.missed_pods.items() if is_replaceable)
-        if (missed := pod_key if pod_key in self.missed_pods else min(replaceable, default=None)) is not None:
+        if (missed := pod_key if pod_key in self.missed_pods else next(replaceable, None)) is not None:
             del self.missed_pods[missed]
         elif self.done_pods:  # such as a Job's next completion
             self.done_pods -= 1
