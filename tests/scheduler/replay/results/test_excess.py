@@ -121,3 +121,20 @@ def test_the_engine_gives_each_queues_dominant_share(policy):
     engine.run()
     shares = {queue.name: (queue.dominant_share, queue.dominant) for queue in engine.shares().queues}
     assert [shares[name] for name in "abc"] == [(0.2, "cpu"), (0.375, GPU), (0, "")]
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_excesses_by_two_rules_are_not_judged(full_engine):
+    def in_department(name):
+        paths = {"volcano.sh/hierarchy": f"root/lab/{name}", "volcano.sh/hierarchy-weights": "1/1/1"}
+        return Queue(name, annotations=paths)
+
+    def caveats(call, queues, *policies):
+        result = call(one_day(), "1x8gpu", policies=policies, queues=queues, full_engine=full_engine, quiet=True)
+        return [text.partition(" deserves ")[2] for text in result.not_judged if "fairer" in text]
+
+    nested = [in_department("vision"), in_department("speech")]
+    assert caveats(compare, nested, "drf", "hdrf") == ["(Proportion's under drf; HDRF's under hdrf)"]
+    assert caveats(sweep, nested, "drf", "hdrf") == ["(Proportion's under drf; HDRF's under hdrf)"]
+    assert caveats(compare, [], "drf", "drf+Capacity") == ["(Proportion's under drf; Capacity's under drf+Capacity)"]
+    assert caveats(compare, [], "drf", "hdrf") == caveats(compare, nested, "fifo", "proportion") == []
