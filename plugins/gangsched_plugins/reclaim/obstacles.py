@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from attrs import evolve, frozen
 
@@ -52,8 +52,8 @@ class Obstacles:
             queue = next(filter(right.protection, path))
             parent = "" if queue is path[0] else f"its parent {queue.queue.name} "
             return f"queue {tenant} holds more than its share of {resources}, but {parent}{right.protection(queue)}"
-        if worse_off := self._left_worse_off(right):
-            return f"any victim would leave queue {_listed(worse_off)} no better off than queue {self.tenant} is now"
+        if worse_off := ", ".join(sorted(self._left_worse_off(right))):
+            return f"any victim would leave queue {worse_off} no better off than queue {self.tenant} is now"
         return _TOO_LITTLE
 
     def _beyond_share(self, request: Vector, at: int) -> str:
@@ -83,7 +83,3 @@ class Obstacles:
             if right.leaves_worse_off(tenant := pods[0].job.tenant.name, request)
             and not any(each.is_spared for each in pods)
         }
-
-
-def _listed(names: Iterable[str]) -> str:
-    return ", ".join(sorted(names))
