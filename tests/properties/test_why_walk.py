@@ -9,6 +9,7 @@ from tests.scheduler.why.loss_records import at, condition, ended
 from tests.scheduler.why.whole_jobs import CHAINS, WholeJob, Wrapper, event_on, running_pod
 
 HOURS_AGO, MINUTES_AGO = "08:00:00", "11:50:00"
+WITHOUT_SUSPEND = "apps/v1", "v1", "batch.volcano.sh/v1alpha1", "grove.io/v1alpha1", "nvidia.com/v1beta1"
 
 
 def add_condition(manifest, kind, clock, status="True"):
@@ -27,8 +28,8 @@ def suspended_child(job, draw, clock):
 
 
 def suspended_workload(job, draw, clock):
-    if (workload := draw.choice(job.workloads))["apiVersion"] in ("apps/v1", "v1", "batch.volcano.sh/v1alpha1"):
-        return suspended_child(job, draw, clock)  # these kinds have no such field
+    if (workload := draw.choice(job.workloads))["apiVersion"] in WITHOUT_SUSPEND:
+        return suspended_child(job, draw, clock)
     kind = Wrapper() if workload["kind"] == "Wrapper" else BUILT_IN.of_manifest(workload)
     *path, field = kind.suspend_path
     holder = workload

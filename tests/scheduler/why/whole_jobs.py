@@ -36,6 +36,9 @@ def kubeflow(kind, field):
     return [of("kubeflow.org/v1", kind, **{field: {"Worker": {"replicas": 2, "template": EACH}}})]
 
 
+CLIQUE = {"roleName": "w", "replicas": 2, "podSpec": EACH["spec"]}
+CLIQUE_SET = of("grove.io/v1alpha1", "PodCliqueSet", replicas=1, template={"cliques": [{"name": "w", "spec": CLIQUE}]})
+COMPONENT = {"name": "w", "type": "worker", "replicas": 2, "podTemplate": EACH}
 SPARK_POD = {"cores": 1, "memory": "1g"}
 CHAINS = {
     "Job": [BATCH],
@@ -68,6 +71,8 @@ CHAINS = {
     "SparkApplication": [
         of("sparkoperator.k8s.io/v1beta2", "SparkApplication", image="app", driver=SPARK_POD, executor=SPARK_POD)
     ],
+    "PodCliqueSet": [CLIQUE_SET],
+    "DynamoGraphDeployment": [of("nvidia.com/v1beta1", "DynamoGraphDeployment", components=[COMPONENT]), CLIQUE_SET],
     "Wrapper": [of(Wrapper.api, "Wrapper", inner=BATCH), BATCH],
 }
 """Each kind's workload and those that it creates, down to the owner of the pods."""
@@ -80,6 +85,9 @@ def child_of(owner, manifest, name, clock=START, **status):
 
 def running_pod(owner, name, clock=START):
     labels = {"volcano.sh/job-name": "j"} if "volcano" in owner["apiVersion"] else {}
+    if owner["kind"] == "PodCliqueSet":  # a dump lacks the PodClique in between
+        labels = {"app.kubernetes.io/part-of": owner["metadata"]["name"]}
+        owner = obj(owner["apiVersion"], "PodClique", f"{owner['metadata']['name']}-0-w")
     conditions = [condition(kind, "", clock=clock) for kind in ("PodScheduled", "Ready")]
     containers = [{"name": "main", "restartCount": 0, "state": {"running": {"startedAt": at(clock)}}}]
     status = {"phase": "Running", "startTime": at(clock), "conditions": conditions, "containerStatuses": containers}
