@@ -1,4 +1,4 @@
-"""Names the nodes and the queues that Proportion counts although nothing can run there.
+"""Warns of shares that mislead, above all of nodes and jobs that Proportion counts although they cannot run.
 
 The arithmetic stays Volcano's. A node that flaps would otherwise move every share and cause evictions, and whether a
 job can ever fit depends on nodes that are yet to come.
@@ -60,6 +60,19 @@ class Distortions:
     def _is_contended(self) -> bool:
         tenants = [each for each in self._handle.accounts.tenants.values() if each.pods]
         return len(tenants) > 1 and any(each.pods > each.holds(PODS) for each in tenants)
+
+
+class MissingQuotas:
+    """Warns if Reclaim runs beside Capacity although no queue has a quota."""
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle = handle
+
+    def warnings(self, pods: Iterable[Pod], *, has_pools: bool) -> list[str]:
+        queues = filter(None, (tenant.queue for tenant in self._handle.accounts.tenants.values()))
+        if not self._handle.forest.has_reclaim or any(each.deserved or each.guarantee for each in queues):
+            return []
+        return ["no queue has spec.deserved, so under Capacity none has a share to reclaim; set it, or drop Capacity"]
 
 
 def _unusable_nodes(handle: Handle) -> str:

@@ -16,6 +16,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 from gangsched_plugins import names
 from gangsched_plugins.fairshare.capacity_book import CapacityBook
+from gangsched_plugins.fairshare.distortions import MissingQuotas
 from gangsched_plugins.fairshare.gate import TenantGate
 
 
@@ -34,6 +35,7 @@ class Capacity:
         self.book = CapacityBook(handle.accounts, hierarchical=bool(args.get("hierarchical", False)))
         self.book.in_transit = self._in_transit
         self._handle = handle
+        self.distortions = MissingQuotas(handle)
         self._gate = TenantGate(handle.accounts, self.book, self.book.refusal, handle.nominations)
         self.settle = self.book.settle
         """Updates the quotas, and marks the affected tenants as moved."""

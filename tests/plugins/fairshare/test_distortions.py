@@ -130,3 +130,18 @@ def test_a_weight_that_is_no_number_from_1_on_counts_as_1(weight):
     )
     engine, _ = play([node("n0", 8), east, DEPARTMENTS[1], *gang("a", "a", 8, 1), *gang("b", "b", 8, 1)], policy="hdrf")
     assert [each.deserved[GPU] for each in engine.shares().queues if each.pods] == [4, 4]
+
+
+@pytest.mark.parametrize(
+    ("plugins", "quota", "warns"),
+    [
+        (["Capacity", "Reclaim"], {}, True),
+        (["Capacity", "Reclaim"], {"deserved": 4}, False),
+        (["Capacity", "Reclaim"], {"guarantee": 4}, False),
+        (["Capacity"], {}, False),
+    ],
+)
+def test_capacity_warns_if_no_queue_has_a_share_to_reclaim(plugins, quota, warns):
+    objects = [node("n0", 8), queue("a"), queue("b", **quota), *gang("a", "a", 8, 1)]
+    engine, _ = play(objects, policy="drf", plugins=plugins)
+    assert any("no queue has spec.deserved" in text for text in engine.warnings) is warns
