@@ -39,3 +39,9 @@ def test_a_checkpoint_given_as_a_manifest_is_recognised(tmp_path):
     Engine().save(tmp_path / "saved.json.gz")
     with pytest.raises(GangschedError, match="this is a checkpoint"):
         Engine().apply(tmp_path / "saved.json.gz")
+
+
+def test_an_event_trace_given_as_a_manifest_is_recognised(tmp_path):
+    (tmp_path / "day.jsonl").write_text('{"gangsched_trace": 1}\n{"t": 0, "delete": "pod/p"}\n')
+    with pytest.raises(GangschedError, match=r"day\.jsonl:1: this is an event trace"):
+        Engine().apply(tmp_path / "day.jsonl")

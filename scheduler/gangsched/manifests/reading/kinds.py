@@ -210,6 +210,8 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         return None
     if manifest.get("format") == "gangsched-checkpoint":
         raise invalid("this is a checkpoint, not a manifest; open it in Python with Engine.load")
+    if "gangsched_trace" in manifest:
+        raise invalid("this is an event trace, not a manifest; give it to gangsched replay, which has --why JOB")
     for field in ("kind", "apiVersion"):
         value = manifest.get(field)
         if not isinstance(value, str) or not value:
