@@ -61,7 +61,7 @@ CASES = {
     "ManyServices/5000Nodes_2000Pods": "200 services with anti-affinity",
     "PreemptionBasic/500Nodes_500Pods": "three victims each",
     "PreemptionGang/500Nodes_50x10": "preempting gangs",
-    "Reclaim/500Nodes_50x4": "gangs that reclaim in 32 racks, four victims each",
+    "Reclaim/500Nodes_50x4": "gangs that reclaim in 32 racks, four victims a pod",
     "Reclaim/2000Nodes_50x4": "the same in 125 racks",
 }
 
