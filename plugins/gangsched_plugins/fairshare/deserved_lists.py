@@ -13,7 +13,7 @@ Rows = list[list[float]]
 
 
 def divide_lists(
-    total: list[float], counted: list[bool], weights: list[int], requests: Rows, limits: Rows, *, names_scalars: bool
+    total: list[float], counted: list[bool], weights: list[float], requests: Rows, limits: Rows, *, names_scalars: bool
 ) -> tuple[Rows, Rows, bool]:
     """Returns what each tenant deserves, the most it was offered, and whether the first round met all tenants.
 

@@ -145,3 +145,14 @@ def test_capacity_warns_if_no_queue_has_a_share_to_reclaim(plugins, quota, warns
     objects = [node("n0", 8), queue("a"), queue("b", **quota), *gang("a", "a", 8, 1)]
     engine, _ = play(objects, policy="drf", plugins=plugins)
     assert any("no queue has spec.deserved" in text for text in engine.warnings) is warns
+
+
+def test_a_queue_deserves_all_its_pods_although_its_department_has_no_gpu_left():
+    def in_lab(name):
+        return Queue(
+            name, annotations={"volcano.sh/hierarchy": f"root/lab/{name}", "volcano.sh/hierarchy-weights": "1/1/1"}
+        )
+
+    small, large = gang("a", "a", 9, 1), gang("b", "b", 1, 1, gpu=4)
+    engine, _ = play([node("n0", 8), in_lab("a"), in_lab("b"), *small, *large], policy="hdrf")
+    assert [each.deserved["pods"] for each in engine.shares().queues if each.pods] == [9, 1]
