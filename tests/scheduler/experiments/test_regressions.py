@@ -58,7 +58,7 @@ def test_a_replay_that_ends_later_is_no_regression_of_its_queue():
     assert {goal["value"]: goal["met"] for goal in result.goals} == {"busy": False, "lab": True}
     assert [
         each.partition(" grows from")[0].split()[-1] for each in result.finding["sentences"] if "grows from" in each
-    ] == ["busy"]
+    ] == ['"busy"']
     assert not any("grows for" in each for each in result.finding["sentences"])
 
 
