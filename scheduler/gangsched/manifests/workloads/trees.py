@@ -11,7 +11,7 @@ from gangsched.manifests.objects.groups import gang_policy
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import PREEMPT_LOWER_PRIORITY, ClusterObject, CompositePodGroup, Pod
+from gangsched_framework.objects import PREEMPT_LOWER_PRIORITY, ClusterObject, CompositePodGroup, Group, Pod
 
 
 @frozen
@@ -69,9 +69,7 @@ def as_tree(
             if len(children) < len(members):
                 raise ValueError(f"the group {part.name} has both pods and trees as members")
             context.warn_off("CompositePodGroup", "its tree")
-            values = {each.alias: getattr(group, each.name) for each in fields(type(group)) if each.init}
-            values["uid"] = context.new_uid("CompositePodGroup", f"{group.namespace}/{group.name}")
-            yield CompositePodGroup(**values)
+            yield _as_composite(workload, group)
             yield from (obj for child in children for obj in objects_of(child, part.name))
             return
         yield group
@@ -81,6 +79,13 @@ def as_tree(
             )
 
     return [] if _is_left_out(tree) else list(objects_of(tree, ""))
+
+
+def _as_composite(workload: Workload, group: Group) -> CompositePodGroup:
+    """Return a CompositePodGroup with the group's fields, and a uid of its own."""
+    values = {each.alias: getattr(group, each.name) for each in fields(type(group)) if each.init}
+    values["uid"] = workload.context.new_uid("CompositePodGroup", f"{group.namespace}/{group.name}")
+    return CompositePodGroup(**values)
 
 
 def _is_left_out(member: Pod | Tree) -> bool:
