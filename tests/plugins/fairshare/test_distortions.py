@@ -156,3 +156,18 @@ def test_a_queue_deserves_all_its_pods_although_its_department_has_no_gpu_left()
     small, large = gang("a", "a", 9, 1), gang("b", "b", 1, 1, gpu=4)
     engine, _ = play([node("n0", 8), in_lab("a"), in_lab("b"), *small, *large], policy="hdrf")
     assert [each.deserved["pods"] for each in engine.shares().queues if each.pods] == [9, 1]
+
+
+def test_capacity_follows_a_changed_quota():
+    engine, _ = play([node("n0", 8), queue("a", deserved=2), *gang("a", "a", 8, 1)], policy="drf", plugins=["Capacity"])
+    assert engine.shares().queues[0].deserved[GPU] == 2
+    engine.apply([queue("a", deserved=6)])
+    assert engine.shares().queues[0].deserved[GPU] == 6
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_late_queue_gives_an_unchanged_one_an_excess_in_the_hierarchy(full_engine):
+    early = {"job": "early", "submit": 0, "duration": 100, "gpus": 8, "queue": "a"}
+    late = {"job": "late", "submit": 50, "duration": 100, "gpus": 4, "queue": "b"}
+    result = replay_trace([early, late], [node("n0", 8)], policy="hdrf", queues=DEPARTMENTS, full_engine=full_engine)
+    assert result.summary["excess_gpu_seconds"] == pytest.approx(4 * 50)
