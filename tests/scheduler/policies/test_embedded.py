@@ -206,3 +206,15 @@ def test_volcano_names_the_plugins_that_it_does_not_call():
     assert order.startswith("plugin Mine is not called for pods that Volcano schedules")
     assert score == order
     assert warnings_of("volcano", sort_key=Ageing.sort_key, on_session_open=lambda self, session: None) == []
+
+
+def test_a_sort_without_a_dict_of_attributes_has_shares():
+    class Slotted:
+        __slots__ = ()
+
+        def tenant_key(self, tenant):
+            return (tenant.name,)
+
+    engine = Engine(plugins=[Slotted])
+    assert running(engine, node("n"), pod("p", 3, 9).obj()) == ["p"]
+    assert {queue.name: queue.allocated["cpu"] for queue in engine.shares().queues} == {"default": 3}
