@@ -16,7 +16,7 @@ from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.accel.cached_pre_enqueue import CachedPreEnqueue
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.fair.fair_backoff import FairBackoffQueue
-from gangsched_queue.fair.fair_tenants import FairTenants, Shares
+from gangsched_queue.fair.fair_tenants import FairTenants, ShareUpdates
 from gangsched_queue.on_release.backlog import Backlog
 from gangsched_queue.pre_enqueue import PreEnqueue
 from gangsched_queue.settings import QueueSettings
@@ -69,7 +69,7 @@ class WaitingEntities:
             self.active = ActiveQueue(sort.sort_key)
             self.backoff = BackoffQueue(settings, sort.sort_key)
         else:  # DRF or proportion: the order changes with every binding
-            shares = Shares(fair_order)
+            shares = ShareUpdates(fair_order)
             self.active = FairTenants(shares, forest)
             self.backoff = FairBackoffQueue(settings, sort.sort_key, shares, forest)
         self.key_watch: KeyWatch | None = getattr(sort, "key_watch", None)

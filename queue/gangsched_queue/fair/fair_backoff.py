@@ -7,7 +7,7 @@ from collections.abc import Callable
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
-from gangsched_queue.fair.fair_tenants import FairTenants, Shares
+from gangsched_queue.fair.fair_tenants import FairTenants, ShareUpdates
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.backoff_queue import BackoffQueue, expires
 from gangsched_queue.stores.entity_heap import SortKey
@@ -17,7 +17,7 @@ class FairBackoffQueue(BackoffQueue):
     """A backoffQ that pops early by share: from the first tenant, the pod whose backoff ends first."""
 
     def __init__(
-        self, settings: QueueSettings, sort_key: Callable[[Entity], SortKey], shares: Shares, forest: Forest
+        self, settings: QueueSettings, sort_key: Callable[[Entity], SortKey], shares: ShareUpdates, forest: Forest
     ) -> None:
         super().__init__(settings, sort_key)
         self._early = FairTenants(shares, forest, expires)

@@ -84,7 +84,7 @@ class _Tenant:
             self.sync(cls)
 
 
-class Shares:
+class ShareUpdates:
     """Passes the changes of the shares to each store that sorts by them: activeQ and backoffQ."""
 
     def __init__(self, order: FairOrder) -> None:
@@ -108,7 +108,7 @@ class FairTenants:
     Within a tenant, entities sort by ``prefix``, if it is given, and then by the job key of the QueueSort plugin.
     """
 
-    def __init__(self, shares: Shares, forest: Forest, prefix: Callable[[Entity], Key] | None = None) -> None:
+    def __init__(self, shares: ShareUpdates, forest: Forest, prefix: Callable[[Entity], Key] | None = None) -> None:
         self._shares = shares
         self._order = shares.order
         self._forest = forest

@@ -26,7 +26,7 @@ def shares(runs: Sequence[Run], labels: Sequence[str], start: float, end: float)
     if not resource or len(sizes) < 2:
         return
     largest = [name for name, _ in sizes.most_common(_FEW_QUEUES)]
-    series = share_chart.Shares.of(runs, largest, resource, start, end)
+    series = share_chart.ChartSeries.of(runs, largest, resource, start, end)
     text = "A queue deserves its fair part of the cluster, up to what it asks for."
     text += " Orange is its excess above that, and less is fairer."
     text += f" These are the {len(largest)} largest of {len(sizes):,} queues." if len(largest) < len(sizes) else ""
@@ -99,7 +99,7 @@ def every_chart(
     resource, sizes = share_chart.sizes_of_queues(runs)
     if resource and sizes:
         largest = [name for name, _ in sizes.most_common(share_chart.MOST_QUEUES)]
-        series = share_chart.Shares.of(runs, largest, resource, start, end)
+        series = share_chart.ChartSeries.of(runs, largest, resource, start, end)
         every["queues"] = share_chart.queue_shares, series, dict(enumerate(labels))
     return every
 

@@ -36,7 +36,7 @@ class Share(NamedTuple):
     excess: Floats
 
 
-class Shares(NamedTuple):
+class ChartSeries(NamedTuple):
     """The series of the chart. ``of_runs`` has each run's ``Share`` by queue, in the intervals between ``edges``."""
 
     resource: str
@@ -45,7 +45,7 @@ class Shares(NamedTuple):
     of_runs: Sequence[Mapping[str, Share]]
 
     @classmethod
-    def of(cls, runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> Shares:
+    def of(cls, runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> ChartSeries:
         edges, names = np.linspace(start, end, POINTS + 1), list(map(on_one_line, queues))
         return cls(resource, names, edges, [_shares_of(run, names, resource, edges) for run in runs])
 
@@ -101,7 +101,7 @@ def _ends_of_samples(run: Run) -> dict[float, float]:
     return result
 
 
-def queue_shares(shares: Shares, titles: Mapping[int, str]) -> Figure:
+def queue_shares(shares: ChartSeries, titles: Mapping[int, str]) -> Figure:
     """Draw a row for each queue, and a column for each run in ``titles``, which has them by their index.
 
     A queue has the same scale under all runs, also under those that another figure shows.

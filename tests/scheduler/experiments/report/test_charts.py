@@ -11,7 +11,7 @@ from gangsched import compare, replay_trace
 from gangsched.experiments.comparison import Comparison
 from gangsched.experiments.report import charts
 from gangsched.experiments.report.cause_chart import causes_over_time
-from gangsched.experiments.report.share_chart import POINTS, Shares, queue_shares
+from gangsched.experiments.report.share_chart import POINTS, ChartSeries, queue_shares
 from tests.scheduler.experiments.given_results import GPU, job, run, split, texts
 
 MINUTE, HOUR, DAY = 60, 3600, 86_400
@@ -181,7 +181,7 @@ def share(time, queue, allocated, deserved, resource=GPU):
 
 def test_each_queue_has_a_panel_in_each_run_with_what_it_held_what_it_deserved_and_the_excess():
     shares = share(0, "a", 8, 4), share(0, "a", 99, 99, "pods"), share(240, "a", 2, 3), share(240, "b", 6, 5)
-    series = Shares.of([run("r", shares=shares, end=480), run("unmeasured")], ["a", "b"], GPU, 0, 600)
+    series = ChartSeries.of([run("r", shares=shares, end=480), run("unmeasured")], ["a", "b"], GPU, 0, 600)
     figure = queue_shares(series, {0: "first", 1: "second"})
     assert places_of(figure) == ([(0, 0), (0, 1), (1, 0), (1, 1)], (2, 2))
     assert [(axes.get_title("left"), len(axes.patches)) for axes in figure.axes] == [
@@ -205,13 +205,13 @@ def test_each_queue_has_a_panel_in_each_run_with_what_it_held_what_it_deserved_a
 def test_a_queue_holds_nothing_while_the_cluster_is_empty():
     jobs = [dict(submit=0, duration=10, gpus=8, queue="a"), dict(submit=100, duration=20, gpus=4, queue="b")]
     runs = compare(jobs, "1x8gpu", policy="fifo", quiet=True).runs
-    (shares,) = Shares.of(runs, ["a", "b"], GPU, 0, POINTS).of_runs  # so an interval is one second
+    (shares,) = ChartSeries.of(runs, ["a", "b"], GPU, 0, POINTS).of_runs  # so an interval is one second
     assert [(share.held.sum(), share.deserved.sum()) for share in shares.values()] == [(80, 80), (80, 80)]
 
 
 def test_a_shortfall_does_not_cancel_an_excess_in_the_same_interval():
     own = run("r", shares=[share(0, "a", 8, 4), share(1, "a", 0, 4)], end=2)
-    first = [means[0] for means in Shares.of([own], ["a"], GPU, 0, 2 * POINTS).of_runs[0]["a"]]
+    first = [means[0] for means in ChartSeries.of([own], ["a"], GPU, 0, 2 * POINTS).of_runs[0]["a"]]
     assert first == pytest.approx([4, 4, 2])
 
 
