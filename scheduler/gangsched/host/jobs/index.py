@@ -206,7 +206,7 @@ class Grouping:
             self.note(new)
 
     def note(self, label: str) -> None:
-        """Have ``take_changed`` report the label."""
+        """Mark this label as changed, so that the next ``take_changed`` returns it."""
         if self._changed is not None:
             self._changed[label] = None
 

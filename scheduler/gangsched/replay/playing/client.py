@@ -27,7 +27,7 @@ from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, Q
 
 
 class Client(Observer):
-    """The trace's side of one replay. Its methods raise InputError.
+    """Sends a trace's events to the simulated API server. Its methods raise InputError.
 
     ``known`` has what the trace can name. A pod that has succeeded stays there until it is deleted, as in a cluster.
     So does a node that is down.
