@@ -3,6 +3,7 @@
     python -m benchmarks.performance_page [--write]
 
 It prints each table. --write also puts them into the page, between their markers.
+The gains of the accelerators go into benchmarks/README.md instead, since only contributors need them.
 """
 
 from __future__ import annotations
@@ -42,6 +43,7 @@ from gangsched.gc_tuning import calm_collector
 
 ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/reference/performance.md"
+README = ROOT / "benchmarks/README.md"
 ROUNDS = 3
 Rows = Iterator[Sequence[str]]
 """A table, its heading first."""
@@ -248,9 +250,19 @@ def rewritten(page: str, parts: Mapping[str, str]) -> str:
         before, start, rest = page.partition(f"<!-- {name} -->")
         old, end, after = rest.partition("<!-- end -->")
         if not end or "<!--" in old:
-            sys.exit(f"{PAGE.name} needs the markers <!-- {name} --> and <!-- end --> around that part")
+            sys.exit(f"the page needs the markers <!-- {name} --> and <!-- end --> around that part")
         page = f"{before}{start}\n\n{text}\n\n{end}{after}"
     return page
+
+
+def pages_with(parts: Mapping[str, str]) -> dict[Path, str]:
+    """The new text of each page, with the parts that belong in it."""
+    for_users = dict(parts)
+    for_contributors = {gains.__name__: for_users.pop(gains.__name__)}
+    return {
+        path: rewritten(path.read_text(encoding="utf-8"), own)
+        for path, own in ((PAGE, for_users), (README, for_contributors))
+    }
 
 
 def main() -> None:
@@ -265,7 +277,8 @@ def main() -> None:
     parts["host"] = host()
     print(parts["host"])
     if asked.write:
-        PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), parts), encoding="utf-8")
+        for path, text in pages_with(parts).items():
+            path.write_text(text, encoding="utf-8")
 
 
 if __name__ == "__main__":

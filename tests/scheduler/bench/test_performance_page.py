@@ -3,14 +3,14 @@
 import pytest
 
 from benchmarks import fair_sorts
-from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, rewritten
+from benchmarks.performance_page import CASES, TABLES, command, markdown, pages_with, rewritten
 from gangsched.bench.cases import find
 
 
 def test_the_page_has_a_place_for_every_table():
     parts = {name: f"new {name}" for name in ("host", fair_sorts.MARKER, *(table.__name__ for table in TABLES))}
 
-    page = rewritten(PAGE.read_text(encoding="utf-8"), parts)
+    page = "".join(pages_with(parts).values())
 
     assert all(f"\n\n{text}\n\n<!-- end -->" in page for text in parts.values())
     assert [case.name for case in find(list(CASES))] == list(CASES)
