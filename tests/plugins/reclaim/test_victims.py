@@ -108,6 +108,17 @@ def test_the_victim_that_loses_the_least_work_goes_first():
     assert evicted(engine.run()) == ["p2"]
 
 
+@pytest.mark.parametrize(("arrival", "victim"), [(110, "large"), (36000, "small")])
+@pytest.mark.parametrize("tried_after", [0, 10**6])
+def test_lost_work_counts_up_to_the_jobs_arrival_whenever_the_job_is_tried(arrival, victim, tried_after):
+    jobs = {"small": (2, 0), "large": (4, 100), "rest": (6, 0)}
+    pods = [single(name, "a", gpus, "n0").started(start * SECOND).obj() for name, (gpus, start) in jobs.items()]
+    engine, _ = reclaim([node("n0", 12), *QUEUES, *pods], policy="drf")
+    engine.advance((arrival + tried_after) * SECOND)
+    engine.apply(with_pods(gang("new", "b", 2, 2), creation_timestamp=arrival * SECOND))
+    assert evicted(engine.run()) == [victim]
+
+
 @pytest.mark.parametrize(
     "spared",
     [

@@ -17,6 +17,7 @@ from gangsched.engine.kube import placement_algorithm
 from gangsched_framework.framework import Framework
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from gangsched_framework.preemption.trial import Trial
+from tests.plugins.queue_sort.elastic import composite, gang, node, play, queue
 
 
 def run(build: Callable[[Sizes], Workload], sizes: Sizes, *, patient: bool = False) -> SchedulingTrial:
@@ -72,6 +73,22 @@ def test_only_the_rack_that_was_taken_is_planned_again(count: Callable[[Any, str
     racks, gangs = 50, 60
     run(workloads.gangs_in_racks, Sizes(200, gangs, 0, 4))
     assert racks <= len(planned) <= racks + gangs
+
+
+def test_at_its_queues_limit_a_tree_searches_the_racks_for_only_one_of_its_equal_replicas(count) -> None:
+    simulated = count(BoardSearch, "_simulate")
+
+    def simulations(replicas: int) -> int:
+        nodes = [node(f"n{n}", 8, f"r{n}") for n in range(8)]
+        children = [each for n in range(replicas) for each in gang(f"tree-r{n}", "a", 2, 2, in_rack=True)]
+        objects = [*nodes, queue("a", capability=3), *composite("tree", "a", 1), *children]
+        simulated.clear()
+        fast, plain = (play(objects, policy="proportion", accelerators=is_on)[0] for is_on in (True, False))
+        assert fast.bindings == plain.bindings
+        assert len(fast.bindings) == 2
+        return len(simulated)
+
+    assert 0 < simulations(3) == simulations(9)
 
 
 def test_gangs_that_follow_each_other_into_a_rack_are_planned_ahead(count: Callable[[Any, str], list[int]]) -> None:
