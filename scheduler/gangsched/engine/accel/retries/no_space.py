@@ -69,21 +69,19 @@ class NoSpace:
         return not self._world.nodes and (shape is None or all(need.count <= 1 for need in shape.needs))
 
     def __call__(self, shape: JobShape) -> bool:
-        if self._world.held is not None:  # an open cycle's assumed pods may yet be reverted
-            return False
         space = self._spaces.get(shape.scheduler_name)
-        if space is None:
+        if space is None or not self.is_only_rejected(shape):
             return False
         space.refresh()
-        return not space.fits_now(shape) and self.is_only_rejected(shape)
+        return not space.fits_now(shape)
 
     def lacks_space_for(self, step: NextStep, shape: JobShape) -> bool:
         """Return whether a job of this shape is sure to be rejected, because its next step has no space."""
         space = self._spaces.get(shape.scheduler_name)
-        if space is None or self._world.held is not None:
+        if space is None or not self.is_only_rejected(shape):
             return False
         space.refresh()
-        return not space.now.may_take(step) and self.is_only_rejected(shape)
+        return not space.now.may_take(step)
 
     def is_split(self, anchor: Anchor, shape: JobShape) -> bool:
         """Return whether the anchor's running pods may lie in two domains or in none, which is an Error in a cycle."""
@@ -94,7 +92,10 @@ class NoSpace:
         return not space.now.is_in_one_domain(anchor)
 
     def is_only_rejected(self, shape: JobShape) -> bool:
-        """Return whether an attempt that binds nothing is sure to preempt nothing, and to end without an Error."""
+        """Return whether an attempt that binds nothing is sure to preempt nothing, and to end without an Error.
+
+        Nothing is sure while a cycle is open, because its assumed pods may yet be reverted.
+        """
         if self._world.held is not None or self._may_end_in_error(shape):
             return False
         checks = self._powerless[shape.scheduler_name]
