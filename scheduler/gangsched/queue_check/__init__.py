@@ -1,6 +1,6 @@
 """Checks a change of Kueue's or Volcano's queues by itself, whether or not the queues have jobs.
 
-``compare``, ``sweep`` and ``whatif`` all call ``check_queues``. docs/reference/whatif.md lists its rules.
+``compare``, ``sweep`` and ``whatif`` all call ``check_queues``. docs/reference/whatif.md describes it.
 """
 
 from gangsched.queue_check.check import QueueRefused, check_queues, failing_on_refusal
