@@ -1,6 +1,8 @@
 """Reproduce the GPU allocation of Random, BestFit and FGD on Alibaba's openb trace (docs/reference/policies.md).
 
 python examples/fgd/reproduce.py openb_node_list_gpu_node.csv openb_pod_list_default.csv
+
+Python and Go draw different random numbers, so single seeds differ from the authors'.
 """
 
 import argparse
