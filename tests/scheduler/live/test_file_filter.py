@@ -391,3 +391,57 @@ def test_why_gives_the_same_answers_on_a_dump_as_on_kubectls_list(path):
 def test_a_name_or_an_image_is_dropped_if_it_is_a_url(field, value, is_kept):
     run = {"apiVersion": "example.com/v1", "kind": "Run", "metadata": {"name": "r"}, "spec": {field: value}}
     assert (field in FileFilter().filtered(run)["spec"]) == is_kept
+
+
+# --- environment variables in users' kinds ----------------------------------------------------------------------------
+
+
+def own_kind(**parts):
+    return obj("example.com/v1", "Render", "mine", **parts)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "env",
+        "envs",
+        "env_vars",
+        "environmentVariables",
+        "envOverrides",
+        "extra-env",
+        "ENV_VARS",
+        "extraENVs",
+        "AWSEnv",
+        "env2",
+        "envvars",
+        "environment",
+        "envFrom",
+        "runtimeEnvYAML",
+        "envParameters",
+    ],
+)
+def test_a_field_with_a_word_for_the_environment_is_dropped_at_any_depth(name):
+    for value in ([{"name": "CUSTOMER", "value": SECRET}], {"CUSTOMER": SECRET}, SECRET):
+        assert redacted(own_kind(spec={"roles": [{name: value, "size": 2}]}))["spec"] == {"roles": [{"size": 2}]}
+        beside_pods = {**template()["spec"], name: value}
+        manifest = own_kind(spec={"parameters": {name: value}, "worker": beside_pods}, status={name: value})
+        assert SECRET not in json.dumps(written(manifest))
+
+
+def test_what_only_resembles_an_environment_stays():
+    spec = {
+        "envoy": "on",
+        "inventory": "large",
+        "numEnvs": 8,
+        "labels": {"env": "prod"},
+        "nodeSelector": {"environment": "prod"},
+        "envSelector": {"matchLabels": {"env": "prod"}},
+        "placement": {"example.com/env": "prod"},
+    }
+    assert written(own_kind(spec=spec))["spec"] == spec
+
+
+def test_a_role_that_is_named_like_an_environment_keeps_its_pods():
+    role = {"replicas": 2, "envs": {"CUSTOMER": SECRET}, "template": template()}
+    kept = written(own_kind(spec={"envRunners": role}))["spec"]["envRunners"]
+    assert (list(kept), len(kept["template"]["spec"]["containers"])) == (["replicas", "template"], 1)

@@ -118,9 +118,12 @@ def _annotations(value: object) -> Any:
 
 _CONTAINER = ("name", "image", "ports", "resources", "restartPolicy")
 COMMANDS = {
-    *("env", "envFrom", "envVars", "command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
-    *("entrypoint", "runtimeEnvYAML", "serveConfigV2", "rayStartParams", "storageUri"),
+    *("command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
+    *("entrypoint", "serveConfigV2", "rayStartParams", "storageUri"),
 }
+_WORD = re.compile("[A-Z]+s?(?![a-z])|[A-Z]?[a-z]+")
+"""A word of a field's name, in camelCase, snake_case, kebab-case or capitals."""
+_ENVIRONMENT = frozenset({"env", "envs", "environment", "envvars"})
 _SPARK_SIZE = re.compile(
     r"\.(cores|memory\w*|instances|\w+Executors|enabled|amount|vendor|size)$|\.(selector|scheduler)\."
 )
@@ -136,6 +139,30 @@ def is_pod_spec(value: Manifest) -> bool:
     )
 
 
+def has_pods(value: Any) -> bool:
+    """Return whether the value contains a pod spec at any depth.
+
+    A cluster dump keeps a field with such a value even if the field's name suggests a secret. For example, a custom
+    resource may hold the pod template of its token server in a field named ``token-server``.
+    """
+    if isinstance(value, dict):
+        return is_pod_spec(value) or any(map(has_pods, value.values()))
+    return isinstance(value, list) and any(map(has_pods, value))
+
+
+def holds_environment(name: str, value: Any) -> bool:
+    """Return whether a field of a user's kind may hold environment variables, as a word of its name says.
+
+    What decides a job's size or place stays: a count such as ``numEnvs``, a role such as ``envRunners`` with its pod
+    template, labels and selectors, and a label or resource with a prefix, such as ``example.com/env``.
+    """
+    words = [word.lower() for word in _WORD.findall(name)]
+    if _ENVIRONMENT.isdisjoint(words) or words[-1] in ("labels", "selector"):
+        return False
+    is_prefixed_key = "/" in name and isinstance(value, str)
+    return not (isinstance(value, int | float) or is_prefixed_key or has_pods(value))
+
+
 def _redact_users_spec(value: object) -> None:
     """Search the whole spec, since each operator keeps templates and commands elsewhere."""
     if isinstance(value, list):
@@ -146,7 +173,7 @@ def _redact_users_spec(value: object) -> None:
     elif isinstance(value, dict):
         _redact_metadata(value)
         for name, each in list(value.items()):
-            if name in COMMANDS:
+            if name in COMMANDS or holds_environment(name, each):
                 del value[name]
             elif name == "sparkConf" and isinstance(each, dict):
                 value[name] = {key: text for key, text in each.items() if _SPARK_SIZE.search(key)}

@@ -11,7 +11,15 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from gangsched.live.client.api import Manifest
-from gangsched.live.client.redact import COMMANDS, is_built_in, is_pod_spec, type_name, wanted_fields
+from gangsched.live.client.redact import (
+    COMMANDS,
+    has_pods,
+    holds_environment,
+    is_built_in,
+    is_pod_spec,
+    type_name,
+    wanted_fields,
+)
 from gangsched.live.recording.annotations import is_key_read, is_value_read
 from gangsched.live.recording.secrets import (
     has_credentials,
@@ -37,9 +45,7 @@ _ONLY_NAMES_AND_NUMBERS = frozenset(
 _LABELS = re.compile("(labels|selector)$|^(matchExpressions|tolerations|taints)$", re.IGNORECASE)
 _NAMES = re.compile("^(name|namespace|uid|image)$|(Name|Image)$")
 _OBJECT_NAME = re.compile("[a-z0-9.-]*")
-_RUNS_OR_PRINTS = re.compile(
-    r"(^(environment|cmd|script|logs?|stdout|stderr|headers)|Envs?|EnvVars|Args|Command|Script|Probe|Headers)$"
-)
+_RUNS_OR_PRINTS = re.compile(r"(^(cmd|script|logs?|stdout|stderr|headers)|Args|Command|Script|Probe|Headers)$")
 _MEASURES = re.compile("(seconds|ttl|timeout|count|limit|budget|quota|rate|size|length|port)$", re.IGNORECASE)
 """A number under such a name is no secret, as in ``tokenBudget``."""
 _VALUE_OF_PAIR = ("value", "val", "default", "defaultValue", "stringValue")
@@ -179,7 +185,7 @@ def _may_be_secret(name: str, value: Any, holder: Manifest) -> bool:
         return False
     if isinstance(value, int | float):
         return _is_labelled_as_secret(name, value, holder) and not _MEASURES.search(name)
-    if name in COMMANDS or _RUNS_OR_PRINTS.search(name) or name == "managedFields":
+    if holds_environment(name, value) or name in COMMANDS or _RUNS_OR_PRINTS.search(name) or name == "managedFields":
         return True
     if name in _CONTENT and holder.get("kind") in ("Secret", "ConfigMap"):
         return True
@@ -198,7 +204,7 @@ def _is_always_kept(name: str, value: Any) -> bool:
     Such a field is null, a boolean, a resource quantity or a set of labels, or it contains a pod spec.
     """
     is_resource = "/" in name and is_number(value)
-    return bool(isinstance(value, bool | None) or is_resource or _LABELS.search(name) or _has_pods(value))
+    return bool(isinstance(value, bool | None) or is_resource or _LABELS.search(name) or has_pods(value))
 
 
 def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
@@ -223,14 +229,3 @@ def _has_free_text(value: Any) -> bool:
         words = " ".join(str(each) for each in value if isinstance(each, str | int))  # an option, and then its value
         return any(map(_has_free_text, value)) or has_credentials(words)
     return isinstance(value, str) and not is_setting(value)
-
-
-def _has_pods(value: Any) -> bool:
-    """Return whether the value contains a pod spec at any depth.
-
-    A cluster dump keeps a field with such a value even if the field's name suggests a secret. For example, a custom
-    resource may hold the pod template of its token server in a field named ``token-server``.
-    """
-    if isinstance(value, dict):
-        return is_pod_spec(value) or any(map(_has_pods, value.values()))
-    return isinstance(value, list) and any(map(_has_pods, value))
