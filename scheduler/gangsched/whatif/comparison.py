@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from typing import Any
 
 from attrs import evolve, frozen
@@ -13,7 +13,7 @@ from gangsched.host.losses.eviction_effects import Sentence
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
-from gangsched.why.causes.members import lost_minimum
+from gangsched.why.causes.members import lost_bare_pods, lost_minimum
 from gangsched.why.evidence.autoscaler import Autoscalers
 from gangsched.why.evidence.pools import pool_verdict
 from gangsched.why.model import Answer, Simulator
@@ -118,7 +118,7 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
         evicted = {key: victims[key] for key in keys if key in victims}
         if not evicted and name not in answers and name in new and any(map(belongs_to_node, new[name].pods)):
             continue  # such pods come and go with their nodes
-        failure, restart = _aftermath(unchanged, after_run, old.get(name) or new[name], is_victim=bool(evicted))
+        failure, restart = _aftermath(unchanged, after_run, old.get(name) or new[name], evicted)
         is_gone = name not in new or bool(keys and not new[name].pods)
         was_victim = not unchanged.evicted.keys().isdisjoint(keys)
         if evicted or failure or restart:
@@ -160,16 +160,16 @@ def _kind(more_pods: int, *, waits: bool, is_gone: bool, was_victim: bool) -> st
     return ""
 
 
-def _aftermath(unchanged: Simulator, after_run: Cluster, job: Job, *, is_victim: bool) -> tuple[str, str]:
+def _aftermath(unchanged: Simulator, after_run: Cluster, job: Job, victims: Collection[str]) -> tuple[str, str]:
     """Why the job's workload fails after an eviction, and why it restarts. Each may be ''.
 
     A job that is no victim gets only what does not happen without the change.
     """
-    changed = after_run.engine
+    changed, is_victim = after_run.engine, bool(victims)
     before, after = unchanged.api_server.eviction_effects, changed.api_server.eviction_effects
     failure = _sentence(changed, job, after.failed, unless=() if is_victim else before.failed)
     if is_victim and not failure:
-        failure = lost_minimum(after_run, job)
+        failure = lost_minimum(after_run, job) or lost_bare_pods(after_run, job, victims)
     # A workload may restart one of its groups, and leave the others alone.
     has_stopped = any(pod.node_name and getattr(changed.core.pod(pod.key), "uid", "") != pod.uid for pod in job.pods)
     restart = _sentence(changed, job, after.restarted, unless=() if is_victim else before.restarted)

@@ -10,6 +10,8 @@ from tests.kueue_manifests import GPU, flavor, job, node, priority_class, queue,
 from tests.pool_manifests import pool
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.objects import VOLCANO, gang
+from tests.scheduler.replay.traces import group
+from tests.scheduler.why import manifests as plain
 
 ALL = "--fail-on", "evicted,failed,stranded"
 
@@ -49,6 +51,37 @@ def test_only_the_checks_that_are_named_fail(file):
 def test_a_drain_can_end_a_job_and_strand_its_next_run(file):
     args = "-f", file(node(), node("m", 0), *running(backoffLimit=0)), "--drain", "n"
     assert found(*args) == {check: ["job/default/a"] for check in ("evicted", "failed", "stranded")}
+
+
+def bare(name="notebook", gpus=2, meta=None, **spec):
+    return plain.pod(name, gpus, 0, meta, **spec)
+
+
+@pytest.mark.parametrize("change", [("--drain", "n"), ("--delete", "node/n")])
+def test_a_drain_ends_a_bare_pod_for_good(file, change):
+    args = "-f", file(node(), node("m"), bare(nodeName="n"), bare("other", nodeName="m")), *change
+    assert found(*args) == {check: ["pod/default/notebook"] for check in ("evicted", "failed")}
+    assert gangsched_json("whatif", *args)["evicted"][0]["summary"] == "no controller replaces notebook"
+
+
+def test_a_preemption_ends_a_bare_pod_for_good(file):
+    args = "-f", file(node("n", 2), bare(nodeName="n")), "--add", file(bare("urgent", priority=9))
+    assert found(*args)["failed"] == ["pod/default/notebook"]
+
+
+@pytest.mark.parametrize(("minimum", "fails"), [(None, True), (1, False), (2, True), (3, True)])
+def test_a_group_fails_with_a_bare_pod_unless_it_is_a_gang_that_keeps_its_minimum(file, minimum, fails):
+    pods = [bare(f"on-{name}", nodeName=name, schedulingGroup={"podGroupName": "g"}) for name in "nm"]
+    assert ("failed" in found("-f", file(node(), node("m"), group("g", minimum), *pods), "--drain", "n")) == fails
+
+
+@pytest.mark.parametrize(
+    "meta",
+    [plain.owned_by("example.com/v1", "Notebook", "mine"), {"deletionTimestamp": "2026-03-01T10:00:00Z"}],
+    ids=["it has a controller", "it is being deleted"],
+)
+def test_a_drain_does_not_fail_a_pod_that_returns_or_ends_anyway(file, meta):
+    assert "failed" not in found("-f", file(node(), node("m"), bare(meta=meta, nodeName="n")), "--drain", "n")
 
 
 def test_a_deleted_job_is_not_stranded(file):
@@ -233,7 +266,9 @@ def test_a_new_no_execute_taint_evicts(file, key, tolerations, failing):
 def test_a_toleration_that_no_template_has_is_the_api_servers_or_is_not_judged(file):
     tolerations = [tolerating(key, tolerationSeconds=300) for key in ("repair", NOT_READY)]
     dump = file(node(), node("m"), pod("p", None, None, "n", tolerations=tolerations))
-    assert found("-f", dump, "--add", file(tainted(NOT_READY))) == {"evicted": ["pod/default/p"]}
+    assert found("-f", dump, "--add", file(tainted(NOT_READY))) == {
+        key: ["pod/default/p"] for key in ("evicted", "failed")
+    }
     answer = gangsched_json("whatif", "-f", dump, "--add", file(tainted("repair")))
     assert any("tolerationSeconds of pod/default/p" in text for text in answer["not_judged"])
 

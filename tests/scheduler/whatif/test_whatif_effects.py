@@ -98,9 +98,9 @@ def test_the_table_counts_the_evicted_pods_that_the_json_lists(tmp_path, nodes, 
 
 def test_a_bare_pod_does_not_restart(tmp_path):
     assert lines(tmp_path, [node("a"), node("b"), running_on("p")], "--delete", "node/a") == [
-        finding(evicted=1),
+        f"{finding(evicted=1)} Of the evicted, 1 fails.",
         HEADER,
-        "pod/default/p evicted 1 → 0/1 by deletion of a",
+        "pod/default/p fails 1 → 0/1 by deletion of a; no controller replaces p",
     ]
 
 
@@ -147,7 +147,7 @@ def test_a_victim_is_spared_by_a_new_node_and_evicted_by_a_new_pod(tmp_path):
     assert lines(tmp_path, [*cluster, urgent], "--add-nodes", "1")[2:] == ["pod/default/old not evicted 0 → 1/1"]
     assert lines(tmp_path, cluster, "--add", [urgent])[2:] == [
         "pod/default/urgent starts 0 → 1/1",
-        "pod/default/old evicted 1 → 0/1 by pod/default/urgent",
+        "pod/default/old fails 1 → 0/1 by pod/default/urgent; no controller replaces old",
     ]
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
-from gangsched.host.jobs.owners import owner_keys
+from gangsched.host.jobs.owners import belongs_to_node, owner_keys
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.evidence.labelled_gangs import pod_group_of_kueue
@@ -88,20 +89,40 @@ def lost_minimum(cluster: Cluster, job: Job) -> str:
     lost, jobs = cluster.lost_members, cluster.jobs
     if not lost or (root := _enforced_root(cluster, job)) is None or not root.gang:
         return ""
-    record = cluster.engine.api_server.job_records.member(root.key)
-    if record is not None and record.has_minimum:  # with the pods that have succeeded
-        return ""
-
-    def left(leaf: Group) -> int:
-        return len(jobs.members.get(leaf.key, ())) + len(cluster.view.succeeded(leaf.key))
 
     def before(leaf: Group) -> int:
-        return left(leaf) + len(lost.get(leaf.key, ()))
+        return _pods_left(cluster, leaf) + len(lost.get(leaf.key, ()))
 
-    if has_minimum(root, jobs.forest.child_groups, left) or not has_minimum(root, jobs.forest.child_groups, before):
+    if _keeps_minimum(cluster, root) or not has_minimum(root, jobs.forest.child_groups, before):
         return ""
     names = sorted(name for leaf in jobs.forest.leaves_below(root.key) for name in lost.get(leaf, ()))
     return f"it stays below its minimum, because no controller replaces {listed(names)}"
+
+
+def lost_bare_pods(cluster: Cluster, job: Job, victims: Iterable[str]) -> str:
+    """Say that no controller replaces some of the job's ``victims``, which are the keys of pods, or return ''.
+
+    A gang that keeps its minimum goes on without them, so it gives ''.
+    """
+    removals, root = cluster.engine.api_server.eviction_effects.removals, _enforced_root(cluster, job)
+    if root is not None and root.gang and _keeps_minimum(cluster, root):
+        return ""
+    # A static pod comes back by itself, and a pod that was being deleted would have ended anyway.
+    spared = {pod.key for pod in job.pods if belongs_to_node(pod) or pod.deleting}
+    lost = (key for key in victims if f"Pod/{key}" in removals and key not in cluster.pods and key not in spared)
+    names = sorted(key.partition("/")[2] for key in lost)
+    return f"no controller replaces {listed(names)}" if names else ""
+
+
+def _pods_left(cluster: Cluster, leaf: Group) -> int:
+    return len(cluster.jobs.members.get(leaf.key, ())) + len(cluster.view.succeeded(leaf.key))
+
+
+def _keeps_minimum(cluster: Cluster, root: Group) -> bool:
+    record = cluster.engine.api_server.job_records.member(root.key)
+    if record is not None and record.has_minimum:  # with the pods that have succeeded
+        return True
+    return has_minimum(root, cluster.jobs.forest.child_groups, partial(_pods_left, cluster))
 
 
 def short_children(cluster: Cluster, job: Job, pods: Sequence[Pod]) -> list[str]:
