@@ -9,6 +9,19 @@ from attrs import evolve
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm, PodSpec, Requirement
 
+_HASHED_LABELS = (
+    "jobset.sigs.k8s.io/job-key",
+    "leaderworkerset.sigs.k8s.io/group-key",
+    "leaderworkerset.sigs.k8s.io/subgroup-key",
+)
+
+
+def is_exclusive(term: PodAffinityTerm) -> bool:
+    """Whether the term comes from an exclusive topology. Its selector then holds a hash that tells a user nothing."""
+    selector = term.label_selector or LabelSelector()
+    labels = [*(label for label, _ in selector.match_labels), *(each.key for each in selector.match_expressions)]
+    return any(label in _HASHED_LABELS for label in labels)
+
 
 def exclusive(
     pods: Sequence[Pod],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gangsched.why.causes.hints import rule_hints
+from gangsched.why.causes.hints import exclusive_hints, rule_hints
 from gangsched.why.causes.hypernodes import topology_limit
 from gangsched.why.causes.requests import request_hints
 from gangsched.why.causes.shortage import Shortage
@@ -30,6 +30,7 @@ def rules(shortage: Shortage) -> Iterator[str]:
     yield shortage.exclusions_text()
     yield flavor_text(shortage.cluster, shortage.pod, shortage.exclusions)
     yield shortage.filtered_text()
+    yield from exclusive_hints(shortage.cluster, shortage.attempt.pod or shortage.pod, shortage.filtered)
     yield shortage.attempt.veto and f"{shortage.attempt.veto}."
     yield shortage.domain_text
     yield topology_limit(shortage.cluster, shortage.goal)

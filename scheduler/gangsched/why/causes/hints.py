@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
 
+from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.workloads.exclusive import is_exclusive
 from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import name_of_key
 from gangsched.why.state.nodes import terms_text
 from gangsched.why.state.reasons import OTHERS_ANTI_AFFINITY, RULES
 from gangsched.why.wording import listed
@@ -26,21 +29,42 @@ def rule_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator
         return
     bound = [each for each in cluster.view.pods.values() if each.node_name]
     for term in pod.spec.pod_affinity.required if "pod affinity" in rules else ():
-        if not any(_selects(pod, term, each) for each in (*bound, *cluster.jobs.of_pod(pod).pods)):
+        if not any(selects(pod, term, each) for each in (*bound, *cluster.jobs.of_pod(pod).pods)):
             where = "" if term.namespaces or term.namespace_selector else f" in namespace {pod.namespace}"
             yield f"No running pod{where} matches its pod affinity."
             break
     if OTHERS_ANTI_AFFINITY in reasons:
-        keys = [b.key for b in bound if any(_selects(b, term, pod) for term in b.spec.pod_anti_affinity.required)]
+        keys = [b.key for b in bound if any(selects(b, term, pod) for term in b.spec.pod_anti_affinity.required)]
         yield f"The anti-affinity that excludes it is that of {listed(keys)}." if keys else ""
     if "volume" in rules:
         yield from _of_claims(cluster, pod)
 
 
-def _selects(owner: Pod, term: PodAffinityTerm, pod: Pod) -> bool:
+def selects(owner: Pod, term: PodAffinityTerm, pod: Pod) -> bool:
     """Whether ``owner``'s affinity term selects ``pod``. A namespaceSelector is taken to match every namespace."""
     near = term.namespace_selector is not None or pod.namespace in (term.namespaces or (owner.namespace,))
     return near and term.label_selector is not None and term.label_selector.matches(pod.labels)
+
+
+def exclusive_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator[str]:
+    """Name who holds the domains of an exclusive topology, if full nodes hide that rule from ``reasons``."""
+    if "pod anti-affinity" not in map(RULES.get, reasons):
+        for term in filter(is_exclusive, pod.spec.pod_anti_affinity.required):
+            if holders := domain_holders(cluster, pod, term):
+                yield f"It has an exclusive topology, and {listed(holders)}."
+
+
+def domain_holders(cluster: Cluster, pod: Pod, term: PodAffinityTerm) -> list[str]:
+    """Return a clause for each workload that holds domains from which the anti-affinity ``term`` keeps ``pod``."""
+    nodes, label = cluster.nodes, term.topology_key
+    allowed = nodes.allowed(pod)
+    usable = {value for value, rows in nodes.domains(label).items() if allowed[rows].any()}
+    held: dict[str, set[str]] = {}
+    for other in cluster.view.pods.values():
+        node = cluster.view.nodes.get(other.node_name)
+        if node is not None and node.labels.get(label) in usable and selects(pod, term, other):
+            held.setdefault(str(name_of_key(holder_of(other))), set()).add(node.labels[label])
+    return [f"{job} holds {label} {listed(sorted(values))}" for job, values in sorted(held.items())]
 
 
 def _absent_labels(cluster: Cluster, pod: Pod) -> Iterator[str]:

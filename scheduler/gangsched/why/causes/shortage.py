@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from itertools import compress
 
+from gangsched.manifests.workloads.exclusive import is_exclusive
+from gangsched.why.causes.hints import domain_holders
 from gangsched.why.causes.hypernodes import with_sub_groups
 from gangsched.why.causes.requests import handled_elsewhere
 from gangsched.why.evidence.new_nodes import unlisted_devices
@@ -118,7 +120,7 @@ class Shortage:
                 return self._awaits_devices(pod) or ("pod-too-large", self._too_large(pod))
         if self.attempt.refusal and self.attempt.pod is not None:
             pod, refusal = self.attempt.pod, self.attempt.refusal
-            claims = _rule_behind(refusal, pod)
+            claims = _rule_behind(self.cluster, refusal, pod)
             return self.of_refusal, f"pod {pod.name}: {refusal}{claims}."
         if (refused := self.attempt.pod) is not None and "pod affinity" in map(RULES.get, self.filtered):
             for label in (term.topology_key for term in refused.spec.pod_affinity.required):
@@ -341,16 +343,16 @@ class Shortage:
         texts = []
         for reason, count in reasons:
             subject = f"{count:,}" if reason.startswith("node(s)") else f"on {counted(count, 'node')}:"
-            texts.append(f"{subject} {reason}{_rule_behind(reason, pod)}")
+            texts.append(f"{subject} {reason}{_rule_behind(self.cluster, reason, pod)}")
         return f"For {pod.name}, {listed(texts)}." if texts else ""
 
 
-def _rule_behind(reason: str, pod: Pod) -> str:
+def _rule_behind(cluster: Cluster, reason: str, pod: Pod) -> str:
     """Name, in parentheses, the part of the pod's spec behind a Filter reason. Upstream's message omits it."""
     spec = pod.spec
     spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
     rules = {
-        "pod anti-affinity": map(pod_term_text, spec.pod_anti_affinity.required),
+        "pod anti-affinity": (_anti_affinity_text(cluster, pod, term) for term in spec.pod_anti_affinity.required),
         "pod affinity": map(pod_term_text, spec.pod_affinity.required),
         "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
         "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
@@ -361,7 +363,14 @@ def _rule_behind(reason: str, pod: Pod) -> str:
     return f" ({named})" if named else ""
 
 
+def _anti_affinity_text(cluster: Cluster, pod: Pod, term: PodAffinityTerm) -> str:
+    holders = domain_holders(cluster, pod, term) if is_exclusive(term) else ()
+    return f"exclusive topology: {listed(holders)}" if holders else pod_term_text(term)
+
+
 def pod_term_text(term: PodAffinityTerm) -> str:
+    if is_exclusive(term):
+        return f"exclusive topology per {term.topology_key}"
     selector = term.label_selector or LabelSelector()
     parts = [f"{key}={value}" for key, value in selector.match_labels]
     parts += [f"{each.key} {each.operator} {','.join(each.values)}".strip() for each in selector.match_expressions]

@@ -12,6 +12,7 @@ from attrs import evolve
 
 from gangsched.documents.errors import printable
 from gangsched.manifests.kueue.topology import REQUIRED
+from gangsched.why.causes.hints import selects
 from gangsched.why.documents import amounts_of
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.model import Change, Remedy
@@ -33,6 +34,7 @@ MAX_NEW_NODES = 10_000
 _MAX_OTHER_DOMAINS = 6
 _Labels = Callable[[int], Mapping[str, str]]
 """Index of a new node -> the labels in which it differs from the node that it copies."""
+_Placement = tuple[Callable[[int], str], _Labels]
 
 
 def uncordoned(node: Node) -> Node:
@@ -112,13 +114,21 @@ def _add_copies(
     if larger:
         written = {name: value * UNIT // per_unit(name) for name, value in have.items()}
         model = evolve(model, allocatable=resources_from_amounts(written), written_allocatable=written)
-    guess = sum(
-        len(pods) / min((have[r] - taken[r]) // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes
-    )
+
+    def nodes_for(pods: Sequence[Pod]) -> int:
+        """The fewest new nodes that have room for the pods."""
+        return ceil(
+            sum(
+                len(alike) / min((have[r] - taken[r]) // n for r, n in requests_of(alike[0].spec).items())
+                for alike in shapes_of(pods)
+            )
+        )
+
+    guess = nodes_for(finding.left or finding.needed)
     kind = "add-larger-nodes" if larger else "add-nodes"
-    for where, labels_of in _placements(cluster, finding, model):
+    for where, labels_of in _placements(cluster, finding, model, nodes_for):
         make = partial(_added, cluster, kind, model, like, daemons, where, labels_of, levels)
-        yield prover.smallest(make, ceil(guess), most, per_node=1)
+        yield prover.smallest(make, guess, most, per_node=1)
 
 
 def _models_of_other_domains(
@@ -157,7 +167,9 @@ def _likeness(node: Node, model: Node, amounts: Mapping[str, int], larger: Mappi
     return like
 
 
-def _placements(cluster: Cluster, finding: Finding, model: Node) -> Iterator[tuple[Callable[[int], str], _Labels]]:
+def _placements(
+    cluster: Cluster, finding: Finding, model: Node, nodes_for: Callable[[Sequence[Pod]], int]
+) -> Iterator[_Placement]:
     """The ways to place new nodes in domains, each as a function for its text and a function for its labels.
 
     More nodes in one zone do not help pods that must be in different zones.
@@ -165,19 +177,33 @@ def _placements(cluster: Cluster, finding: Finding, model: Node) -> Iterator[tup
     yield lambda _: "", lambda _: {}
     if (pod := finding.attempt.pod) is None:
         return
-    apart = [term.topology_key for term in pod.spec.pod_anti_affinity.required]
-    if apart := [label for label in dict.fromkeys(apart) if label != HOSTNAME and label in model.labels]:
-
-        def unused(at: int) -> dict[str, str]:
-            return {label: _unused_value(cluster.nodes.domains(label), at) for label in apart}
-
-        yield lambda number: f" in a new {listed(apart)} domain{' each' if number > 1 else ''}", unused
+    terms = [term for term in pod.spec.pod_anti_affinity.required if term.topology_key in model.labels]
+    if terms := [term for term in terms if term.topology_key != HOSTNAME]:
+        apart = list(dict.fromkeys(term.topology_key for term in terms))
+        is_avoided = {each.key: any(selects(pod, term, each) for term in terms) for each in (pod, *finding.needed)}
+        together = [] if is_avoided[pod.key] else [each for each in finding.needed if not is_avoided[each.key]]
+        if not any(is_avoided.values()):  # it only avoids other jobs, as under an exclusive topology
+            yield _in_new_domains(cluster, apart, MAX_NEW_NODES)
+        # Each replica with an exclusive topology needs a domain. Pods that avoid each other need one each.
+        for size in dict.fromkeys((nodes_for(together) or 1, 1)):
+            yield _in_new_domains(cluster, apart, size)
     spread = (each for each in pod.spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
     label = next((each.topology_key for each in spread if each.topology_key != HOSTNAME), "")
     if len(domains := cluster.nodes.domains(label)) > 1:
         room = cluster.nodes.slots(pod) * cluster.nodes.allowed(pod)
         fullest = sorted(domains, key=lambda name: room[domains[name]].sum())
         yield lambda number: f" spread over {listed(fullest[:number])}", lambda at: {label: fullest[at % len(fullest)]}
+
+
+def _in_new_domains(cluster: Cluster, labels: Sequence[str], size: int) -> _Placement:
+    """Fill new domains of these labels one after the other, each with ``size`` nodes."""
+
+    def where(number: int) -> str:
+        if number <= size or size == 1:
+            return f" in a new {listed(labels)} domain{' each' if number > size else ''}"
+        return f" in {ceil(number / size):,} new {listed(labels)} domains of up to {size:,} nodes"
+
+    return where, lambda at: {label: _unused_value(cluster.nodes.domains(label), at // size) for label in labels}
 
 
 def _unused_value(taken: Container[str], at: int) -> str:

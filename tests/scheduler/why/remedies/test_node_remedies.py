@@ -4,7 +4,7 @@ import pytest
 
 from tests import pool_manifests
 from tests.scheduler.engine.volcano import racks
-from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, node, obj, owned_by, pod, spread, template
+from tests.scheduler.why.manifests import GPU, VOLCANO, dumped, job, loaded, node, obj, owned_by, pod, spread, template
 from tests.scheduler.why.offers import add, offer, patches, remedy, texts
 from tests.scheduler.why.situations import HOST, apart, running_on, waiting
 
@@ -185,3 +185,25 @@ def test_the_nodes_that_a_full_pool_of_an_autoscaler_lacks_raise_its_maximum(rea
     assert offer("raise-pool-maximum", model, running_on("old"), dumped(group), *pods, event) == [
         f"raise the maximum of {pool} by {more}, so that the autoscaler can add 3 nodes like a {SIZE}"
     ]
+
+
+def exclusive_set(name, replicas=1):
+    meta = {"annotations": {"alpha.jobset.sigs.k8s.io/exclusive-topology": "block"}}
+    spec = {"parallelism": 3, "completions": 3, "template": template()}
+    jobs = [{"name": "w", "replicas": replicas, "template": {"spec": spec}}]
+    return obj("jobset.x-k8s.io/v1alpha2", "JobSet", name, meta, spec={"replicatedJobs": jobs})
+
+
+@pytest.mark.parametrize("nodes", [3, 9], ids=["full", "with room"])
+@pytest.mark.parametrize(
+    ("replicas", "where"), [(1, "in a new block domain"), (2, "in 2 new block domains of up to 3 nodes")]
+)
+def test_an_exclusive_topology_gets_a_new_domain_for_each_replica_and_names_the_holder(nodes, replicas, where):
+    engine = loaded(*(node(f"n{at}", labels={"block": "one"}) for at in range(nodes)), exclusive_set("holder"))
+    engine.run()
+    engine.apply(exclusive_set("j", replicas))
+    answer = engine.why("jobset/j")
+    (added,) = (each for each in answer.remedies if each.kind == "add-nodes")
+    assert (added.count, added.text.endswith(where)) == (3 * replicas, True)
+    said = " ".join((answer.summary, *answer.details))
+    assert (said.count("jobset/default/holder holds block one"), "job-key" in said) == (1, False)
