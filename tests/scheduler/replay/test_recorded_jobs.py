@@ -92,6 +92,34 @@ def test_kueues_own_group_of_pods_waits_for_the_count_that_it_states(tmp_path):
     assert columns(found.pods, "job bound") == [("workload/mine", 200)] * 2
 
 
+def behind(first):
+    """The events of a job of two pods that waits behind the ``first`` pods, and of a newer job of one pod."""
+    large = [line for n in range(2) for line in ran(10, owned(f"large-{n}", owner="large", uid="2"), wait=200)]
+    return [*first, *large, *ran(20, owned("small", owner="small", uid="3"), wait=400)]
+
+
+@pytest.mark.parametrize("is_plain", [False, True])
+@pytest.mark.parametrize(
+    ("wait", "seconds", "large", "small"),
+    [(0, 100.5, 100.5, 200.5), (0, 101, 101, 201), (0, 102, 200, 100), (3, 97.5, 100, 200)],
+    ids=["half a second apart", "a second apart", "two seconds apart", "started apart"],
+)
+def test_pods_that_ended_within_a_second_return_their_quota_together(tmp_path, is_plain, wait, seconds, large, small):
+    def member(name):
+        manifest = owned(name, "", labels=IN_LAB | {"kueue.x-k8s.io/pod-group-name": "mine"})
+        plain = marked(manifest, uid=name, annotations={"kueue.x-k8s.io/pod-group-total-count": "2"})
+        return plain if is_plain else owned(name)
+
+    found = starts(under_kueue(tmp_path, behind([*ran(0, member("a-0")), *ran(0, member("a-1"), seconds, wait)]), 2))
+    assert (found["large-0"], found["small"]) == (large, small)
+
+
+def test_a_pod_that_ended_long_before_the_last_ones_returns_its_quota_at_once(tmp_path):
+    first = [line for n, seconds in enumerate((50, 300, 300.5)) for line in ran(0, owned(f"a-{n}"), seconds)]
+    found = starts(under_kueue(tmp_path, behind(first), quota=3))
+    assert (found["small"], found["large-0"]) == (50, 300.5)
+
+
 def test_the_pods_of_a_daemon_set_are_no_job(tmp_path):
     events = [add(time, owned(f"d-{time}", "DaemonSet")) for time in (0, 30)]
     assert columns(under_kueue(tmp_path, events).jobs, "job placed") == [("pod/d-0", 0), ("pod/d-30", 30)]

@@ -49,9 +49,9 @@ class Line:
     def add(self, workload: Workload) -> None:
         """Add a Workload. Its rank must not change until it is removed.
 
-        An evicted Workload is judged at once, even if others of its shape are parked.
+        An evicted Workload is judged at once, so it unparks the others of its shape.
         """
-        shape = workload.shape(), workload.is_requeued
+        shape = workload.shape()
         alike = self._by_shape.get(shape) or self._by_shape.setdefault(shape, _Alike(shape))
         self._alike_of[workload] = alike
         insort(alike.workloads, workload, key=_rank)

@@ -14,7 +14,7 @@ from gangsched.host.kueue.workload import PodSet, Workload, placement_of
 from gangsched.manifests.kueue.topology import request_in
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.marks import KUEUE_PRIORITY_CLASS, KUEUE_QUEUE
-from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE
+from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE, LAST_PODS
 from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.kind import Role, WorkloadKind
 from gangsched.manifests.workloads.leader_worker_set import role_in_group
@@ -167,6 +167,12 @@ def pods_per_job(kinds: WorkloadKinds, workload: Workload, pods: Iterable[Pod]) 
 def replaces_deleted_pods(kinds: WorkloadKinds, workload: Workload) -> bool:
     """Whether the Workload is that of a known job which returns quota as pods end, but not as they are deleted."""
     return workload.key == workload.owner and kinds.of_key(workload.key).kueue_quota in ("per pod", "per job")
+
+
+def awaits_last_pods(workload: Workload, pods: Iterable[Pod]) -> bool:
+    """Whether a recorded job keeps its quota, because its remaining ``pods`` ended within a second of the others."""
+    last = min((_count(pod.annotations.get(LAST_PODS, "")) for pod in pods), default=0)
+    return workload.count < last and not workload.unready
 
 
 def count_with_quota(kinds: WorkloadKinds, workload: Workload, pod_set: PodSet, pods: Iterable[Pod]) -> int:

@@ -48,6 +48,8 @@ RAN_ON = f"{PREFIX}ran-on"
 JOB = f"{PREFIX}job"
 JOB_SIZE = f"{PREFIX}job-size"
 """A replay under Kueue gives these to a history's pods: the key of their Workload, and the pods that it starts with."""
+LAST_PODS = f"{PREFIX}last-pods"
+"""And to those that ended within the last second of their job: their number. They return their quota together."""
 
 WHOLE_JOB = f"{PREFIX}whole-job"
 STARTS_JOB = f"{PREFIX}starts-job"

@@ -14,18 +14,21 @@ from attrs import evolve
 from gangsched.host.jobs.owners import belongs_to_node, owner_keys
 from gangsched.host.kueue.pod_sets import kind_of, workload_key_of
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
-from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE
+from gangsched.manifests.reading.own_annotations import JOB, JOB_SIZE, LAST_PODS
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.history.owners import CONTROLLER_DELAY, is_service, kueues_job_of, submission_of
+from gangsched.traces.history.timeline import Recorded
+from gangsched_framework.durations import FOREVER, SECOND, duration_of
 from gangsched_framework.objects import EntityKey, Group, Pod
 
 
 def with_jobs_named(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Iterator[TraceEvent]:
-    """Annotate each pod with the key of its Workload, and a job's first pods with their number."""
+    """Annotate each pod with the key of its Workload, and a job's first and last pods with their numbers."""
     jobs = _jobs(events, kinds)
     first = first_pods(events, jobs)
     sizes = Counter(jobs[position] for position in first)
+    last = _last_pods(events, jobs, kinds)
     marks: dict[Identity, dict[str, str]] = {}
     for position, event in enumerate(events):
         if isinstance(pod := event.obj, Pod):
@@ -33,6 +36,8 @@ def with_jobs_named(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> Itera
                 job = jobs.get(position, "")
                 size = {JOB_SIZE: str(sizes[job])} if position in first else {}
                 marks[event.identity] = {JOB: job, **size} if job else {}
+                if position in last:
+                    marks[event.identity][LAST_PODS] = str(last[position])
             if own := marks.get(event.identity):
                 event = evolve(event, obj=evolve(pod, annotations={**pod.annotations, **own}))
         yield event
@@ -66,6 +71,27 @@ def _jobs(events: Sequence[TraceEvent], kinds: WorkloadKinds) -> dict[int, str]:
             number = known.setdefault(submission, len(known) + 1)
         jobs[position] = f"{key}#{number}" if number > 1 else key
     return jobs
+
+
+def _last_pods(events: Sequence[TraceEvent], jobs: Mapping[int, str], kinds: WorkloadKinds) -> dict[int, int]:
+    """For each pod that ended within the last second of its job, by position: how many of the job's pods did.
+
+    Kueue tries its parked Workloads a second after quota is released, so it sees these ends as one. Pods that have one
+    duration are left out, because they end in one instant of the replay anyway.
+    """
+    runs: defaultdict[str, list[tuple[int, int, int]]] = defaultdict(list)
+    for position, event in enumerate(events):
+        if event.verb == "add" and isinstance(pod := event.obj, Pod):
+            duration = duration_of(pod)
+            end = FOREVER if duration == FOREVER else event.time + (Recorded.of(pod).wait or 0) + duration
+            runs[jobs.get(position) or workload_key_of(kinds, pod, "")].append((end, duration, position))
+    counts: dict[int, int] = {}
+    for of_job in runs.values():
+        job_end = max(of_job)[0]
+        durations = {position: duration for end, duration, position in of_job if job_end - end <= SECOND}
+        if len(set(durations.values())) > 1:
+            counts |= dict.fromkeys(durations, len(durations))
+    return counts
 
 
 def parents_in(events: Sequence[TraceEvent]) -> dict[EntityKey, EntityKey | None]:

@@ -230,7 +230,7 @@ def test_fair_sharing_stays_with_one_of_two_queues_with_equal_shares():
     assert after(engine).keys() == {"a-first", "a-second", "b-big", "c-big", "c-small"}
 
 
-def test_an_evicted_job_is_not_parked_with_its_like():
+def test_an_evicted_job_unparks_its_like_and_is_parked_with_them():
     line = Line()
     parked, arrived = Workload("Job/a/parked", "a", 1, 1), Workload("Job/a/arrived", "a", 2, 2)
     for workload in (parked, Workload("Job/a/evicted-before", "a", 3, 3, is_requeued=True)):
@@ -240,4 +240,6 @@ def test_an_evicted_job_is_not_parked_with_its_like():
     assert line.head() is None
     line.add(evicted := Workload("Job/a/evicted", "a", 0, 0, is_requeued=True))
     assert line.head() is evicted
-    assert line.is_parked(parked)
+    assert not line.is_parked(parked)
+    line.park(evicted)
+    assert line.head() is None

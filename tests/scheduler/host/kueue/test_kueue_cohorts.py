@@ -56,3 +56,23 @@ def test_a_job_tries_the_next_flavor_unless_it_may_stop_to_preempt(fungibility, 
     after(engine, job("old", "x", priority=1))
     after(engine, job("new", "x", priority=9))
     assert flavor_of("new", engine) == chosen
+
+
+def test_an_evicted_job_is_parked_in_one_cycle_with_the_others_of_its_shape():
+    """So red4 is its queue's head a cycle before the older blue4, as was observed on Kueue 0.19.2."""
+    red = queue("red", 8, cohortName="c", preemption={"withinClusterQueue": "LowerPriority"})
+    engine = cluster(*CLASSES, red, queue("blue", 0, cohortName="c"), queue("green", 4, cohortName="c"))
+    for name, to, pods, gpus, priority in (
+        ("lender", "green", 1, 4, 1),
+        ("victim", "red", 2, 4, 1),
+        ("urgent", "red", 2, 4, 9),
+        ("twin", "red", 2, 4, 1),
+        ("blue8", "blue", 2, 4, 1),
+        ("blue6", "blue", 3, 2, 1),
+        ("blue4", "blue", 1, 4, 1),
+        ("red4", "red", 1, 4, 1),
+    ):
+        after(engine, job(name, to, pods, gpus, priority=priority))
+        engine.run_until(engine.now + 5 * 10**9)
+    engine.delete("job/default/lender")
+    assert after(engine) == {"urgent": 2, "red4": 1}

@@ -23,9 +23,10 @@ def warned(engine, job, text):
 
 
 @pytest.mark.parametrize("value", ["false", "true"])
-def test_a_job_that_is_not_unconstrained(value):
+def test_a_job_that_is_not_unconstrained_meets_the_same_rule_in_both_releases(value):
     engine = cluster(k.asking(k.job("j", "x"), unconstrained_topology=value))
-    assert warned(engine, "j", "Kueue 0.20 refuses it") == [value == "false"] * 2
+    assert warned(engine, "j", "Kueue 0.20") == [False] * 2
+    assert bool(engine.bindings) == (value == "true")
 
 
 @pytest.mark.parametrize("selector", [{}, {"disk": "ssd"}])

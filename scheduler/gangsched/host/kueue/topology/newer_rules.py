@@ -6,9 +6,7 @@ from collections.abc import Iterator
 
 from gangsched.host.kueue.queues import Queues
 from gangsched.host.kueue.workload import Workload
-from gangsched.manifests.kueue.topology import MODE_KEYS, UNCONSTRAINED
 
-_NOT_UNCONSTRAINED = f'a job with {MODE_KEYS[UNCONSTRAINED]}: "false" waits, as in Kueue 0.19; Kueue 0.20 refuses it'
 _LEADER = (
     "a leader is placed by its workers' selectors and tolerations, as in Kueue 0.19;"
     " Kueue 0.20 also obeys the leader's own, which is not modelled"
@@ -30,8 +28,6 @@ def newer_rules(workload: Workload, queues: Queues) -> Iterator[str]:
     rules_by_group: dict[str, object] = {}
     for pod_set in workload.pod_sets:
         request, spec = pod_set.topology, pod_set.spec
-        if request and not request.mode:
-            yield _NOT_UNCONSTRAINED
         if request and request.group:
             rules = spec.node_selector or {}, spec.node_affinity, set(spec.tolerations)
             if rules_by_group.setdefault(request.group, rules) != rules:
