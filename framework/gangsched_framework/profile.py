@@ -31,6 +31,15 @@ POINTS: dict[str, tuple[str, ...]] = {
 KAI = "kai-scheduler"
 STAND_IN = f"{KAI} (stand-in)"
 """The profile for the pods of Grove and Dynamo that name KAI. It has its own name, so that it serves no other pod."""
+KAI_QUEUE = "kai.scheduler/queue"
+"""The label that names a job's queue in KAI."""
+WANTED_QUEUE = "gangsched.dev/wanted-queue"
+"""On the root group of a gang for KAI, or on a pod without one: its KAI queue. It uses a Queue that has that name."""
+
+
+def real_scheduler(name: str) -> str:
+    """Return the name that the scheduler of this profile has in a cluster."""
+    return KAI if name == STAND_IN else name
 
 
 @frozen

@@ -15,7 +15,6 @@ from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.reading.lists import flattened, list_item
 from gangsched.manifests.reading.sources import STDIN
 from gangsched.manifests.reading.sources import Source as Text
-from gangsched.manifests.workloads.grove import BASE_GANG
 from gangsched.why.caveats import Caveats
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Change, Simulator
@@ -149,7 +148,8 @@ class _Copies:
         finding = diagnose(cluster, cluster.jobs.goal(cluster.jobs.of_pod(waiting)))
         pods = _pods_in(objects)
         unbound = (pod for pod in pods if pod.key not in fork.bindings)
-        roots = {cluster.jobs.of_pod(pod).root for pod in unbound if BASE_GANG not in pod.labels}  # those are optional
+        needed = (pod for pod in unbound if not cluster.kinds.with_role_of(pod).is_in_optional_gang(pod))
+        roots = {cluster.jobs.of_pod(pod).root for pod in needed}
         if len(numbers) == 1 and all(root is not None and cluster.jobs.started(root) for root in roots):
             bound = sum(pod.key in fork.bindings for pod in pods)
             starts = f"That copy would still start, with {bound:,} of its {len(pods):,} pods."

@@ -69,7 +69,7 @@ def test_the_gate_needs_only_the_minimum_and_only_of_its_own_replica():
 
 
 def test_the_gate_holds_a_replacement_and_no_running_pod():
-    engine = ran(*nodes(4, 1), with_picky_router())
+    engine = ran(*nodes(4, 1), with_picky_router(scheduler=""), operator_gangs="always")  # KAI would evict the rest
     engine.apply({**nodes(0, 1)[0], "spec": {"unschedulable": True}})
     engine.evict("pod/s-0-router-0")
     engine.run()
@@ -330,7 +330,7 @@ def test_an_answer_says_if_the_policy_treats_the_stand_in_apart(policy, is_apart
 
 @pytest.mark.parametrize(("node", "is_warned"), [("of the base gang", True), ("of a scaled gang", False)])
 def test_an_eviction_that_leaves_scaled_gangs_without_their_base_is_warned_of(node, is_warned):
-    engine = ran(*nodes(4), priority_class("high", 10), scaled_set(2))
+    engine = ran(*nodes(4), priority_class("high", 60), scaled_set(2))
     unit = "s-0-unit-0-work-0" if node == "of the base gang" else "s-0-unit-1-work-0"
     on_node = {
         "matchFields": [{"key": "metadata.name", "operator": "In", "values": [engine.bindings[f"default/{unit}"]]}]

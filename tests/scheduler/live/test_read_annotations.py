@@ -24,7 +24,7 @@ OTHER_KEYS = {
         statefulset.kubernetes.io/pod-name topology.kubernetes.io/{region,zone}
         trainer.kubeflow.org/trainjob-ancestor-step volcano.sh/{job-namespace,nodegroup-name,partition-id}
         app.kubernetes.io/part-of grove.io/{base-podgang,podclique,podgang,podcliqueset-replica-index}
-        grove.io/{podcliquescalinggroup,podcliquescalinggroup-replica-index}
+        grove.io/{podcliquescalinggroup,podcliquescalinggroup-replica-index} kai.scheduler/subgroup-name
         nvidia.com/{dynamo-component,dynamo-component-type,dynamo-graph-deployment-name}
         training.kubeflow.org/{job-name,job-role,operator-name,replica-index,replica-type}
     """,
@@ -45,6 +45,7 @@ OTHER_KEYS = {
     """,
     "beginnings of keys that only cause a warning": """
         armadaproject.io/gang volcano.sh/{cooldown-time,gpu,network-topology,revocable-zone,task-topology,vgpu}
+        kai.scheduler/skip-podgrouper
     """,
 }
 """The keys in the source that are no annotations whose value is read. ``a/{b,c}`` stands for ``a/b`` and ``a/c``."""

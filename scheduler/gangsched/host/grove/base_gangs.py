@@ -6,8 +6,8 @@ from collections.abc import Callable, Set
 
 from attrs import Factory, define
 
-from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM
 from gangsched.manifests.workloads.grove import CLIQUE, GANG
+from gangsched.manifests.workloads.grove.failure import clique_minimum
 from gangsched_framework.objects import Pod, PodGroup
 
 
@@ -36,6 +36,10 @@ class BaseGangs:
         """Also true if the gang has no pod left, as after its duration. Nothing could start it then."""
         return not self._below_minimum.get(gang)
 
+    def is_running(self, gang: str) -> bool:
+        """Whether the gang has pods, and has started."""
+        return gang in self._of_gang and self.has_started(gang)
+
     def broken_by(self, victims: Set[str]) -> set[str]:
         """Return the base gangs in which a clique lacks its minimum without the pods of these keys."""
         cliques = filter(None, map(self._of_pod.get, victims))
@@ -45,8 +49,7 @@ class BaseGangs:
         """Count a pod of a base gang. ``minimum`` is that of its clique's PodGroup, if the clique has one."""
         key, gang = (f"{pod.namespace}/{pod.labels.get(label)}" for label in (CLIQUE, GANG))
         clique = self._of_pod[pod.key] = self._cliques.setdefault(key, _Clique(key, gang))
-        written = pod.annotations[CLIQUE_MINIMUM]
-        clique.minimum = minimum or (int(written) if written.isdecimal() else 1)
+        clique.minimum = minimum or clique_minimum(pod)
         clique.pods.add(pod.key)
         if pod.node_name:
             clique.bound.add(pod.key)

@@ -15,7 +15,7 @@ from gangsched.host.default import Host
 from gangsched.host.grove.base_gangs import BaseGangs
 from gangsched.host.grove.largest_pod import refusals_of_kai
 from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE
-from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG
+from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, GATE
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, PodGroup, Queue
 from gangsched_framework.profile import KAI, STAND_IN
@@ -36,6 +36,8 @@ class Grove(Gate):
     ) -> None:
         self._host, self._core, self._admission, self._put, self._warn = host, host.core, admission, put, warn
         self._bases = BaseGangs(lambda gang: admission.wake(f"{GANG}={gang}"))
+        self._gated: dict[str, dict[str, None]] = {}
+        """For each base gang: the keys of the dumped pods that have Grove's gate until it starts."""
         self._has_new_queue = False
         self._refusals: dict[str, str] = {}
         """For each workload that has started here: why the real KAI would refuse one of its trees."""
@@ -68,11 +70,14 @@ class Grove(Gate):
             self._has_new_queue = False
             for obj in list(filter(self._queue_for, (*self._core.world.forest.groups(), *self._pods()))):
                 self._put(obj)
+        if self._gated and self._host.controllers.enabled:
+            self._lift_gates()
 
     def _caveat(self) -> str:
         return (
             f"KAI is not modelled: a copy of the profile {next(iter(self._core.frameworks))} stands in, without KAI's "
-            "queues, quotas or scores; which spare pods start is only an estimate"
+            "queues, quotas or scores; which spare pods start is only an estimate, and they may keep out a gang that "
+            "KAI would start; KAI may also evict pods below priority 100, to reclaim or to consolidate"
         )
 
     def _caveats(self) -> list[str]:
@@ -122,7 +127,18 @@ class Grove(Gate):
             group = self._core.world.forest.group(pod.group_key) if pod.group_key else None
             is_of_clique = isinstance(group, PodGroup) and group.name == pod.labels.get(CLIQUE)
             self._bases.add(pod, group.required if group and is_of_clique else None)
+        elif GATE in pod.scheduling_gates and self.manages(pod):
+            self._gated.setdefault(f"{pod.namespace}/{pod.labels[BASE_GANG]}", {})[pod.key] = None
         return pod
+
+    def _lift_gates(self) -> None:
+        """Remove Grove's gate from the dumped pods whose base gang has started."""
+        for gang in list(filter(self._bases.is_running, self._gated)):
+            for pod in filter(None, map(self._admission.pod, self._gated.pop(gang))):
+                if GATE in pod.scheduling_gates:
+                    self._put(
+                        evolve(pod, scheduling_gates=tuple(gate for gate in pod.scheduling_gates if gate != GATE))
+                    )
 
     def pod_bound(self, key: str) -> None:
         self._bases.bind(key)

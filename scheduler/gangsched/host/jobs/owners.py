@@ -7,7 +7,6 @@ from attrs import evolve
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.cron_job import is_of_cron_job
 from gangsched.manifests.workloads.daemon_set import NODE_OWNERS, DaemonSet
-from gangsched.manifests.workloads.grove import set_above
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
@@ -35,8 +34,6 @@ def owner_chain(pod: Pod) -> list[str]:
     """The keys of the workloads whose rules may decide about the pod, from the highest down to its own controller."""
     keys = owner_keys(pod)[::-1]
     if keys and pod.owner not in (None, pod.workload):
-        if clique_set := set_above(pod):  # it stands between a graph and a clique
-            keys.append(f"{clique_set[0]}/{pod.namespace}/{clique_set[1]}")
         keys += owner_keys(evolve(pod, workload=pod.owner))[::-1]
     return list(dict.fromkeys(keys))
 

@@ -271,6 +271,8 @@ class Victims:
     ) -> Outcome:
         """The outcome that the rules of the victim's workload give."""
         key, reaction = self._reactions.ask(victim, failure, node_failed=node_failed, timed_out=timed_out)
+        if timed_out and reaction == Reaction():  # the workload can do without the pod by now
+            return Outcome()
         may_fail = self.jobs_may_fail or failure is not None
         self._note_reaction(victim, key, reaction, may_fail=may_fail)
         cause = f"{key}: the {'loss' if node_failed else 'failure' if failure else 'eviction'} of {victim.name}"

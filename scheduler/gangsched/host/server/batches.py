@@ -7,6 +7,7 @@ from collections.abc import Container, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from itertools import islice
+from operator import attrgetter
 
 from attrs import Factory, define
 
@@ -18,7 +19,7 @@ from gangsched.host.server.server_objects import as_reported, displaces, uid_on_
 from gangsched.host.server.sources import collecting
 from gangsched.host.server.updates import merged
 from gangsched.manifests import Decoder
-from gangsched.manifests.dumps.facts import Facts, has_server_uid
+from gangsched.manifests.dumps.facts import OF_DUMPED, Facts, has_server_uid
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Identity, identity_of
 from gangsched.manifests.reading.own_annotations import WANTED_QUEUE
 from gangsched_framework.objects import ClusterObject, Group, Pod, Queue
@@ -108,9 +109,20 @@ def _plan_updates(core: Scheduler, batch: Batch) -> None:
                         entries[index] = new, True
                         if displaces(known, obj):
                             plan.deleted.append(known)
+                    elif _is_rebuilt(known, obj):
+                        entries[index] = obj, True
+                        plan.deleted.append(known)
                     else:
                         new = merged(known, obj)
             latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
+
+
+def _is_rebuilt(known: ClusterObject, new: ClusterObject) -> bool:
+    """Whether the reader has made this group of a dumped workload differently, as when a later dump has its class."""
+    if not (isinstance(known, Group) and isinstance(new, Group) and new.uid.endswith(OF_DUMPED)):
+        return False
+    fixed = attrgetter("parent_name", "topology_key", "priority", "priority_class_name", "preemption_policy")
+    return bool(fixed(known) != fixed(new))
 
 
 def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) -> list[str]:

@@ -13,6 +13,7 @@ from attrs import evolve
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.server.updates import merged
 from gangsched.manifests.reading.expansion import Identity
+from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM
 from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume
@@ -40,9 +41,15 @@ def is_another(known: ClusterObject, new: ClusterObject) -> bool:
 
 
 def displaces(known: ClusterObject, new: ClusterObject) -> bool:
-    """Whether the known pod must be deleted first: it is another pod, or this engine has bound it to another node."""
+    """Whether the known pod must be deleted first.
+
+    That is so if it is another pod, if this engine has bound it to another node, or if only one of the two was read
+    with the workload that gives it its group.
+    """
     if not (isinstance(known, Pod) and isinstance(new, Pod)) or new.terminal:
         return False
+    if (CLIQUE_MINIMUM in known.annotations) != (CLIQUE_MINIMUM in new.annotations):
+        return True
     return is_another(known, new) or bool(known.node_name and new.node_name not in ("", known.node_name))
 
 
@@ -51,6 +58,8 @@ def as_reported(core: Scheduler, known: ClusterObject, new: ClusterObject) -> Cl
     if is_another(known, new) or displaces(known, new):
         return new
     if isinstance(known, Pod) and isinstance(new, Pod):
+        if new.terminal and CLIQUE_MINIMUM in known.annotations:  # the reader gives a pod that has ended no group
+            new = evolve(new, group_name=known.group_name)
         return _reported_pod(known, new, core.now)
     if isinstance(known, ResourceClaim) and isinstance(new, ResourceClaim):
         # The server does not know of a device that this engine has given to a pod.
@@ -66,6 +75,9 @@ def as_reported(core: Scheduler, known: ClusterObject, new: ClusterObject) -> Cl
 
 
 def _reported_pod(known: Pod, new: Pod, now: int) -> Pod:
+    if CLIQUE_MINIMUM in known.annotations:  # this engine may have lifted a gate that the server still shows
+        gates = tuple(gate for gate in new.scheduling_gates if gate in known.scheduling_gates)
+        new = evolve(new, scheduling_gates=gates)
     pod = merged(known, evolve(new, node_name=known.node_name or new.node_name))
     assert isinstance(pod, Pod)
     # Only a list that holds the owners in between shows the top one. No server knows the owner of a pod that we made.

@@ -22,6 +22,7 @@ from gangsched.manifests.reading.expansion import Expansions
 from gangsched.manifests.reading.json_documents import Piece
 from gangsched.manifests.reading.sources import Source as Text
 from gangsched.manifests.reading.sources import open_sources
+from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.client_models import is_client_model
@@ -71,7 +72,7 @@ def read_sources(
         raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
     if form == "dict":
         sources = list(map(_manifest_in, sources))
-    if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
+    if form == "dict" and len(sources) == 1 and _is_read_alone(decoder, sources[0]):
         manifest = plain_document(sources[0])
         if is_from_server(manifest):
             present = Present(decoder.context, now, is_applied=decoder.is_applying)
@@ -90,6 +91,14 @@ def read_sources(
     dicts = [] if paths else [_Dicts("", "", False, list(map(plain_document, sources)))]
     queues = core.world.queues
     return read_files(paths, first=dicts, decoder=decoder, now=now, known_nodes=nodes, known_queues=queues).objects
+
+
+def _is_read_alone(decoder: Decoder, manifest: Mapping[str, Any]) -> bool:
+    """Whether the manifest needs no other object. A cluster's pod may get its group from its workload."""
+    if manifest.get("kind") not in _READ_ALONE:
+        return False
+    owners = items_at(manifest, "metadata", "ownerReferences") if is_from_server(manifest) else ()
+    return all(text_at(each, "kind") not in decoder.context.kinds.regrouping for each in owners)
 
 
 def _manifest_in(source: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -122,7 +122,7 @@ _KUEUES_WORKLOADS = Resource("Workload", "workloads", *_KUEUE)
 WITH_RULES = tuple(
     evolve(_resource_of(kind), if_unread="their failure rules will not act in a replay")
     for kind in BUILT_IN
-    if has_rule(kind)
+    if has_rule(kind) and kind.is_recorded
 )
 """The workloads that may restart or fail when they lose a pod."""
 RECORDED = (*WATCHED[:-1], *WITH_RULES, _KUEUES_WORKLOADS, WATCHED[-1])

@@ -374,6 +374,10 @@ class Context:
             raise found(describe(priority), f"{known.value}, the value of class {name}, or nothing", "priority")
         return known
 
+    def known_class(self, name: str) -> PriorityClass | None:
+        """Return the class of this name if the input holds it, or if a pod shows its value."""
+        return self.priority_classes.get(name) or self._implied_classes.get(name)
+
     def withdraw(self, subject: str) -> None:
         """Drop a warning whose cause the rest of the input has removed."""
         self._warned.pop(subject, None)

@@ -326,12 +326,18 @@ class Decoder:
             warn_of_duration_label(context)
         pod = self._pods.read(manifest, meta, now, current)
         if not pod.node_name:
-            warn_of_marks(context, "Pod", meta.labels, meta.annotations)
+            warn_of_marks(context, "Pod", self._unread_marks(meta))
             if self.expansions is not None and asks(pod) and is_queued_in_kueue(context, meta.namespace, meta.labels):
                 check_requests(context, {(): [pod]}, is_whole=False)
         elif (capped := summable(context, pod, manifest)) is not None:
             pod = self._pods.read(capped, meta, now, current)
         return pod
+
+    def _unread_marks(self, pod: Metadata) -> Iterator[str]:
+        """Yield the keys of a pod's labels and annotations, except those that its workload's groups replace."""
+        workload = self._context.kinds.regrouping.get(pod.owner[0]) if pod.owner and self.is_applying else None
+        read = workload.read_labels if workload else ()
+        return (key for keys in (pod.labels, pod.annotations) for key in keys if key not in read)
 
     def _object(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> list[ClusterObject]:
         if self.expansions is not None and self.expansions.names_only:

@@ -18,7 +18,7 @@ from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.reading.uncreated import lacks_pods, reports_pods, uncreated
-from gangsched.manifests.workloads.grove import set_above
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.keys import key_of, key_of_manifest, keys_of, workload_key
 from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -136,20 +136,41 @@ class Links:
 
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
         """Fill in the derived values of ``objects``, in place."""
-        self._link_cliques(objects)
+        to_regroup = self._link_to_regrouping_workloads(objects)
         if not (self._owners or self._budgets or self._expected or self._dumped or self._has_coscheduling):
             return objects
         self._fill_in_from_related(objects)
+        self._regroup(objects, to_regroup)
         untraced = self._untraced_pods(objects) if self._dumped or self._expected else {}
         objects += self._uncreated(objects, untraced) if self._dumped else ()
         self._name_workloads_without_pods(untraced)
         return objects
 
-    def _link_cliques(self, objects: Iterable[ClusterObject]) -> None:
-        """Lead from the owner of a dumped pod of Grove to its set, also if the dump lacks the owners in between."""
-        for obj in objects if self._context.has_cluster_pods else ():
-            if isinstance(obj, Pod) and obj.owner and (above := set_above(obj)):
-                self._owners[obj.namespace, *obj.owner] = above
+    def _link_to_regrouping_workloads(self, objects: Iterable[ClusterObject]) -> dict[str, dict[str, int]]:
+        """Lead from each dumped pod to its workload with ``regroups_dump``, even without the owners in between.
+
+        Returns, by the key of each such workload, the index in ``objects`` of each of its pods that has not ended.
+        """
+        places: dict[str, dict[str, int]] = {}
+        for index, obj in enumerate(objects if self._context.has_cluster_pods else ()):
+            if isinstance(obj, Pod) and obj.owner and (kind := BUILT_IN.regrouping.get(obj.owner[0])):
+                if name := kind.parent_name(obj, obj.owner[1]):
+                    self._owners[obj.namespace, *obj.owner] = kind.kind, name
+                    if not obj.terminal:
+                        places.setdefault(key_of(kind.name, obj.namespace, name), {})[obj.key] = index
+        return places
+
+    def _regroup(self, objects: list[ClusterObject], places: Mapping[str, Mapping[str, int]]) -> None:
+        """Add the groups of these workloads to ``objects``, and make the pods at ``places`` their members."""
+        dumped = {key_of_manifest(each): each for each in self._dumped} if places else {}
+        for key, index_of in places.items():
+            manifest = dumped.get(key) or Facts(self._context.facts).manifest(key)
+            pods = [pod for index in index_of.values() if isinstance(pod := objects[index], Pod)]
+            for obj in self._context.kinds.of_key(key).regrouped(self._context, key, manifest, pods):
+                if isinstance(obj, Pod):
+                    objects[index_of[obj.key]] = obj
+                else:
+                    objects.append(obj)
 
     def _fill_in_from_related(self, objects: list[ClusterObject]) -> None:
         """Set each object's top-level workload, each coscheduling group's priority and each PDB's status, in place."""

@@ -40,6 +40,7 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     still_decides = name in _STILL_DECIDING or api.startswith(f"{KUBE_GROUP_API}/")
     if context.from_server and context.has_cluster_pods and not still_decides:
         return
+    _warn_of_scaling(context, name, api)
     is_known = bool(context.kinds.of_key(name).api)  # in another version or API group
     if is_known or name in _CREATE_PODS or (name != "Workload" and _holds_pod_template(manifest)):
         context.skip_workload(manifest, f"{name} of {api} {why}")
@@ -47,6 +48,15 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
         lacks_plugin = name == "ElasticQuota" and name not in context.kinds.custom
         because = ": no profile of the configuration enables the plugin CapacityScheduling" if lacks_plugin else ""
         context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, so its objects are skipped{because}")
+
+
+def _warn_of_scaling(context: Context, kind: str, api: str) -> None:
+    """Warn that an object through which a cluster scales a workload has no effect."""
+    advice = next((each.scaling_advice for each in context.kinds if kind in each.scaled_through), "")
+    if kind == "Scale" and api.startswith("autoscaling/"):
+        advice = "the replicas in the manifest of the workload itself"
+    if advice and not context.from_server:
+        context.warn_once(f"kind {api} {kind}", f"scaling through a {kind} is not followed; update {advice} instead")
 
 
 def _holds_pod_template(manifest: Raw) -> bool:

@@ -41,6 +41,15 @@ def expand_apart(
     return _expanded(scratch, manifest)
 
 
+def expand_dumped(context: Context, manifest: Raw) -> tuple[list[ClusterObject], list[str]]:
+    """Expand a cluster's workload without changing ``context``. Return its objects, and what is not modelled of it."""
+    scratch = context.scratch(strict=False)
+    scratch.begin(from_server=True)
+    objects = _expanded(scratch, manifest)
+    caveats = Facts(scratch.facts).caveats().get(context.kinds.of_manifest(manifest).name, {})
+    return objects, caveats.get(key_of_manifest(manifest), [])
+
+
 def _expanded(context: Context, manifest: Raw) -> list[ClusterObject]:
     kind = kind_of(context, manifest)
     assert kind is not None

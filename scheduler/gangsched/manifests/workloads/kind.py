@@ -122,6 +122,12 @@ class WorkloadKind(KindPlugin):
     """Whether Volcano's podgroup controller makes a gang from its annotation."""
     child_kind: str = ""
     """The kind of the workloads that own its pods, if their marks lead back to it. See ``parent_name``."""
+    regroups_dump: bool = False
+    """Whether dumps lack its groups and its ``child_kind``, so that the reader passes its pods to ``regrouped``."""
+    scaled_through: tuple[str, ...] = ()
+    """The kinds of the other objects through which a cluster scales it. They are not read."""
+    scaling_advice: str = ""
+    """What the user can update instead of an object of ``scaled_through``."""
 
     # `Workload`, `Context` and `Metadata` depend on the kinds, so only a subclass can name those types.
 
@@ -139,6 +145,24 @@ class WorkloadKind(KindPlugin):
     def parent_name(self, obj: Pod | Group, child: str) -> str:
         """The name of the workload that has created ``child``, which owns ``obj``. '' if it is not of this kind."""
         return ""
+
+    def regrouped(self, context: Any, key: str, manifest: Raw | None, pods: Sequence[Pod]) -> list[ClusterObject]:
+        """Return the groups of the dumped workload ``key``, and those of its ``pods`` that change, as members of them.
+
+        ``manifest`` is None if the input lacks the workload.
+        """
+        return []
+
+    def waits_for_other_pods(self, pod: Pod, *, is_held: bool) -> bool:
+        """Whether the controller keeps this pending pod from the scheduler until other pods of the workload are bound.
+
+        ``is_held`` says whether admission holds the pod.
+        """
+        return False
+
+    def is_in_optional_gang(self, pod: Pod) -> bool:
+        """Whether the workload works without the gang of this pod."""
+        return False
 
     def creates_in_order(self, manifest: Raw | None) -> bool:
         """Whether the controller creates a pod only when those before it are ready."""
@@ -317,6 +341,9 @@ class WorkloadKind(KindPlugin):
         return ""
 
     # --- failures -----------------------------------------------------------------------------------------------------
+
+    is_recorded: bool = True
+    """Whether a recording holds the workload, so that a replay can follow its rule for lost pods."""
 
     def on_lost_pod(self, loss: LostPod, /) -> Reaction:
         """Return what the controller does when a pod is evicted or its node fails. By default it replaces that pod."""

@@ -37,6 +37,8 @@ class WorkloadKinds:
         self.selector_owners = {each.kind: each.api for each in self if each.has_selector}
         """The ``apiVersion`` of each kind whose selector the scheduler reads."""
         self.of_users = [each for each in self if each.is_users]
+        self.regrouping = {each.child_kind: each for each in self if each.regroups_dump}
+        """The kinds that give their dumped pods groups, by the kind of those pods' owner."""
         self._by_role_label = {each.role_label: each for each in self if each.role_label and not each.is_users}
 
     def __iter__(self) -> Iterator[WorkloadKind]:

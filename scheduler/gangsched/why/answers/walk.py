@@ -29,6 +29,7 @@ from gangsched.why.state.times import PATIENCE, age, of_engine, parsed, written
 from gangsched.why.wording import listed
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Group, Pod
+from gangsched_framework.profile import real_scheduler
 from gangsched_framework.values import UNSET
 
 Urgency = Literal["wait", "in time", "due", "fault"]
@@ -363,7 +364,8 @@ class Walk:
                 yield self._step(key, "waits for the rest of its gang", "whoever creates those pods", since, "wait")
             else:
                 urgency = "wait" if pod.condition("PodScheduled") else self._if_unexplained
-                yield self._step(key, "has no node", f"its scheduler ({pod.scheduler_name})", since, urgency)
+                scheduler = real_scheduler(pod.scheduler_name)
+                yield self._step(key, "has no node", f"its scheduler ({scheduler})", since, urgency)
 
     def _running(self) -> Iterator[OpenStep]:
         for group in self._groups:

@@ -152,7 +152,9 @@ def gated(cluster: Cluster, goal: Goal) -> Finding | None:
         gates = listed(sorted({gate for pod in pods for gate in pod.scheduling_gates}))
         which = f"{len(pods):,} of its {len(goal.job.pods):,} pods" if len(goal.job.pods) > 1 else "it"
         summary = f"scheduling gates hold {which}: {gates}."
-        return Finding("gated", summary, left=pods)
+        is_for_others = all(map(cluster.jobs.waits_for_other_pods, pods))
+        details = ["Its controller lifts the gate when the pods that its workload needs first are bound."]
+        return Finding("gated", summary, details if is_for_others else [], left=pods)
     if state is None or not held:
         return None
     category = cluster.view.refusal_category(goal.job.pods[0].scheduler_name, state.gated_by)

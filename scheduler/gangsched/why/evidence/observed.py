@@ -23,6 +23,7 @@ from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.wording import amount, counted, listed, number, per_unit
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import DEFAULT_QUEUE, Group, Pod
+from gangsched_framework.profile import real_scheduler
 from gangsched_framework.quantity import UNIT, parse_quantity
 from gangsched_framework.resources import CPU
 
@@ -120,7 +121,8 @@ def blame_controller(given: Cluster, goal: Goal) -> Finding:
 
 def disagreement(given: Cluster, goal: Goal, victims: Sequence[str]) -> Finding:
     """The finding for a job that the model starts, but that waits in the real cluster."""
-    scheduler = OWN_SCHEDULER if given.facts.was_routed(goal.pending[0]) else goal.pending[0].scheduler_name
+    pod = goal.pending[0]
+    scheduler = OWN_SCHEDULER if given.facts.was_routed(pod) else real_scheduler(pod.scheduler_name)
     evicting = f", by evicting {listed(victims)}" if victims else ""
     summary = f"it waits in the cluster, but the model would start it now{evicting}."
     reasons = [f"its scheduler ({scheduler}) is not running or has not tried it yet", "a rule is not modelled"]

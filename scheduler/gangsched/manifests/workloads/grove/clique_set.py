@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from gangsched.documents.errors import describe, found, invalid, not_one_of, printable
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.fields import Raw, unique
 from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.grove import KAI_QUEUE, VOLCANO_QUEUE
@@ -29,6 +30,8 @@ _TEMPLATE = ("spec", "template")
 _CLIQUES, _GROUPS = "cliques", "podCliqueScalingGroups"
 _LONGEST_NAMES = 45
 """A pod's name has 63 characters at most, and Grove needs the rest for indexes and a random suffix."""
+_EXPLICIT = "CliqueStartupTypeExplicit"
+_STARTUP_TYPES = ("CliqueStartupTypeAnyOrder", "CliqueStartupTypeInOrder", _EXPLICIT)
 _UNMODELLED = (("resourceSharing",), ("scaleConfig",), ("spec", "autoScalingConfig"))
 """The fields of the template, a clique or a scaling group that only cause a warning."""
 
@@ -37,6 +40,7 @@ def expand_clique_set(workload: Workload) -> list[ClusterObject]:
     clique_set = read_clique_set(workload.manifest)
     if workload.context.strict and not workload.context.reads_copies:
         _check_name_lengths(workload.name, clique_set)
+        _check_start_order(workload)
     _warn_of_fields(workload, clique_set)
     if (old := workload.earlier.workload) is not None and old.manifest is not None:
         _warn_of_update(workload, before := read_clique_set(old.manifest), clique_set)
@@ -145,6 +149,33 @@ def _check_name_lengths(name: str, clique_set: CliqueSet) -> None:
             names = ", ".join(map(printable, filter(None, (name, group, clique.name))))
             problem = f"the names {names} have {length} characters together, but Grove allows {_LONGEST_NAMES}"
             raise invalid(f"{problem}; shorten one of them", *clique.places[()], "name")
+
+
+def _check_start_order(workload: Workload) -> None:
+    """Refuse the roles and the start order that Grove refuses. A trace only gets a warning, so that old ones open."""
+    try:
+        _require_valid_start_order(dig(workload.manifest, *_TEMPLATE))
+    except InputError as error:
+        error = error.under(*_TEMPLATE)
+        if not Facts(workload.context.facts).is_history:
+            raise error from None
+        workload.context.warn_once("invalid start order", f"{path_text(error.path)}: {error.message}")
+
+
+def _require_valid_start_order(template: Raw) -> None:
+    startup, names = template.get("cliqueStartupType"), [each["name"] for each in template[_CLIQUES]]
+    if startup not in (None, *_STARTUP_TYPES):
+        raise not_one_of(startup, _STARTUP_TYPES, "cliqueStartupType")
+    roles: set[str] = set()
+    for index, clique in enumerate(template[_CLIQUES]):
+        if (role := text_at(clique, "spec", "roleName")) and role in roles:
+            raise found(
+                describe(role), "a name that no other clique has as its role", _CLIQUES, index, "spec", "roleName"
+            )
+        roles.add(role)
+        for at, name in enumerate(dig(clique, "spec", "startsAfter") or () if startup == _EXPLICIT else ()):
+            if name not in names:
+                raise not_one_of(name, names, _CLIQUES, index, "spec", "startsAfter", at)
 
 
 def _holders(manifest: Raw) -> Iterator[tuple[Raw, Path]]:

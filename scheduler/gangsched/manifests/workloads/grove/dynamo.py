@@ -32,7 +32,7 @@ from gangsched_framework.profile import KAI
 
 _ENABLE_GROVE, _KAI_QUEUE, _VOLCANO_QUEUE = OF_GRAPH
 _DEFAULT_KAI_QUEUE = "dynamo"
-_MAIN = "main"
+_MAIN, _NODE_COUNT = "main", ("multinode", "nodeCount")
 _LABEL_VALUE = re.compile(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", re.ASCII)
 _UNMODELLED = ("experimental", "gpuMemoryService", "failover", "checkpoint", "autoscaling")
 _ADD_VOLUMES = ("pvcs", "volumeMounts", "compilationCache")
@@ -53,6 +53,8 @@ def expand_graph(workload: Workload) -> list[ClusterObject]:
         text = "gangsched has assumed that Dynamo uses Grove and KAI; override with --operator-gangs never"
         context.warn_once("Grove and KAI", text)
     scheduler = clique_set.scheduler or (KAI if has_grove else DEFAULT_SCHEDULER)
+    if has_grove and scheduler == KAI:
+        _warn_of_components_at_zero(workload)
     return expand_set(workload, clique_set._replace(scheduler=scheduler), has_grove=has_grove)
 
 
@@ -97,7 +99,9 @@ def read_graph(manifest: Raw) -> CliqueSet:
             free.append(clique)
             continue
         roles = tuple(
-            clique._replace(name=f"{clique.name}-{role}", pods=pods, minimum=pods, constraint=None)
+            clique._replace(
+                name=f"{clique.name}-{role}", pods=pods, minimum=pods, constraint=None, size_field=_NODE_COUNT
+            )
             for role, pods in (("ldr", 1), ("wkr", nodes - 1))
         )
         groups.append(ScalingGroup(clique.name, replicas, minimum, clique.constraint, roles, path))
@@ -193,6 +197,16 @@ def _mounts_unlisted_volume(spec: Raw | None) -> bool:
     """Whether a container mounts a volume that the pod lacks. The operator then adds the claim of that name."""
     mounted = {each.get("name") for holder in items_at(spec, "containers") for each in items_at(holder, "volumeMounts")}
     return not mounted <= {each.get("name") for each in items_at(spec, "volumes")}
+
+
+def _warn_of_components_at_zero(workload: Workload) -> None:
+    for _, component, path in _components(workload.manifest):
+        if component.get("replicas") == 0:
+            workload.context.warn_per_object(
+                f"no replicas {path}",
+                f"{path_text((*path, 'replicas'))}: a component with 0 replicas is left out here; in a cluster it may "
+                "keep its minimum, so that KAI evicts the rest of the graph after 60 s and does not start it again",
+            )
 
 
 def _warn_of_fields(workload: Workload, clique_set: CliqueSet) -> None:

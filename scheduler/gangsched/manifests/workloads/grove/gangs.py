@@ -15,8 +15,9 @@ from gangsched.documents.errors import invalid, printable
 from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE
 from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang
-from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, PART_OF
+from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, GROUP_INDEX, PART_OF, SCALING_GROUP, SET_INDEX
 from gangsched.manifests.workloads.grove.model import Clique, CliqueSet, Constraint
+from gangsched.manifests.workloads.grove.priority import class_under_kai, with_class
 from gangsched.manifests.workloads.grove.topology import topology_keys
 from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE
 from gangsched.manifests.workloads.trees import Tree, as_tree
@@ -37,7 +38,9 @@ def expand_set(workload: Workload, clique_set: CliqueSet, *, has_grove: bool = T
     _check_size(workload, clique_set)
     choice = workload.context.operator_gangs if has_grove else "never"
     has_gangs = choice == "always" or (choice == "auto" and clique_set.scheduler in (KAI, VOLCANO))
-    builder = _Builder(workload, clique_set, topology_keys(workload, clique_set), has_gate=has_grove)
+    is_tree_for_kai = has_gangs and clique_set.scheduler == KAI and workload.context.groups
+    keys = topology_keys(workload, clique_set)
+    builder = _Builder(workload, clique_set, keys, has_gate=has_grove, ignores_classes=is_tree_for_kai)
     for clique in clique_set.cliques:
         builder.pods(clique, [])  # a template is checked even if the set has no replica
     gangs = [
@@ -53,19 +56,25 @@ def expand_set(workload: Workload, clique_set: CliqueSet, *, has_grove: bool = T
         return [obj for gang in gangs for obj in _for_volcano(workload, clique_set, gang)]
     _warn_of_tree(workload, clique_set, gangs)
     objects, queue = [], _queue_marks(workload, clique_set)
+    of_kai = class_under_kai(workload.context, clique_set.priority_class) if is_tree_for_kai else None
     for gang in gangs:
-        root, *rest = as_tree(workload, gang, clique_set.priority_class, clique_set.priority_path)
+        tree = as_tree(workload, gang, "" if of_kai else clique_set.priority_class, clique_set.priority_path)
+        root, *rest = with_class(tree, of_kai) if of_kai else tree
         objects += [evolve(root, annotations={**root.annotations, **queue}) if isinstance(root, Group) else root, *rest]
     return objects
 
 
 def _check_size(workload: Workload, clique_set: CliqueSet) -> None:
     """Refuse a set with too many pods before any is made, and name the count that adds most."""
-    sizes = {clique.counts_path: clique.pods for clique in clique_set.free}
-    sizes |= {g.counts_path: g.replicas * sum(clique.pods for clique in g.cliques) for g in clique_set.groups}
+    sizes = {(*clique.counts_path, *clique.size_field): clique.pods for clique in clique_set.free}
+    for group in clique_set.groups:
+        largest = max(group.cliques, key=lambda clique: clique.pods)
+        is_by_clique = largest.pods > group.replicas
+        path = (*largest.counts_path, *largest.size_field) if is_by_clique else (*group.counts_path, "replicas")
+        sizes[path] = group.replicas * sum(clique.pods for clique in group.cliques)
     total = clique_set.replicas * sum(sizes.values())
-    sizes["spec",] = clique_set.replicas
-    workload.reserve(total, *max(sizes, key=sizes.__getitem__), "replicas")
+    sizes["spec", "replicas"] = clique_set.replicas
+    workload.reserve(total, *max(sizes, key=sizes.__getitem__))
 
 
 @frozen
@@ -76,19 +85,21 @@ class _Builder:
     clique_set: CliqueSet
     keys: Mapping[str, str]
     has_gate: bool
+    ignores_classes: bool
+    """Whether the gang's priority replaces that of its pods, so that the input need not hold their classes."""
 
     def gangs(self, replica: int) -> list[Tree]:
         """Return the base gang of one replica of the set, followed by its scaled gangs."""
         base, of_set = f"{self.workload.name}-{replica}", self._key(self.clique_set.constraint)
-        in_base = {PART_OF: self.workload.name, "grove.io/podcliqueset-replica-index": str(replica), GANG: base}
+        in_base = {PART_OF: self.workload.name, SET_INDEX: str(replica), GANG: base}
         children, scaled = self._cliques(base, self.clique_set.free, in_base), []
         for group in self.clique_set.groups:
             of_group = self._key(group.constraint)
             for index in range(group.replicas):
                 name = f"{base}-{group.name}-{index}"
                 labels = in_base | {
-                    "grove.io/podcliquescalinggroup": f"{base}-{group.name}",
-                    "grove.io/podcliquescalinggroup-replica-index": str(index),
+                    SCALING_GROUP: f"{base}-{group.name}",
+                    GROUP_INDEX: str(index),
                 }
                 if index >= group.minimum:
                     labels |= {GANG: name, BASE_GANG: base} if self.has_gate else {GANG: name}
@@ -117,6 +128,8 @@ class _Builder:
     def pods(self, clique: Clique, members: Sequence[Member]) -> list[Pod]:
         """Make pods from the clique's template. An error names the field that the user wrote."""
         template, path = with_spec(clique.template, schedulerName=self.clique_set.scheduler), clique.places[()]
+        if self.ignores_classes:
+            template = with_spec(template, priorityClassName=None)
         try:
             return self.workload.pods(template, path, members, self.workload.owner)
         except InputError as error:
@@ -146,9 +159,11 @@ def _queue_marks(workload: Workload, clique_set: CliqueSet) -> dict[str, str]:
     """Return the annotations that name a gang's queue. The usual one may stand on the workload or on a clique."""
     of_cliques = (text_at(each.template, "metadata", "annotations", QUEUE_NAME) for each in clique_set.cliques)
     of_volcano = clique_set.volcano_queue if clique_set.scheduler == VOLCANO else ""
-    if queue := of_volcano or workload.meta.annotations.get(QUEUE_NAME) or next(filter(None, of_cliques), ""):
-        return {QUEUE_NAME: queue}
-    return {WANTED_QUEUE: clique_set.kai_queue} if clique_set.scheduler == KAI and clique_set.kai_queue else {}
+    marks = {
+        QUEUE_NAME: of_volcano or workload.meta.annotations.get(QUEUE_NAME) or next(filter(None, of_cliques), ""),
+        WANTED_QUEUE: clique_set.kai_queue if clique_set.scheduler == KAI else "",
+    }
+    return {name: queue for name, queue in marks.items() if queue}
 
 
 def _for_volcano(workload: Workload, clique_set: CliqueSet, gang: Tree) -> list[ClusterObject]:

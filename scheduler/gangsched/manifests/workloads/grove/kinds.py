@@ -2,20 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig, items_at
 from gangsched.manifests.workloads.counts import values_of
 from gangsched.manifests.workloads.editing import Manifest
-from gangsched.manifests.workloads.grove import API, CLIQUE, KAI_QUEUE, OF_GRAPH, SET, VOLCANO_QUEUE
+from gangsched.manifests.workloads.grove import (
+    API,
+    BASE_GANG,
+    CLIQUE,
+    GATE,
+    KAI_QUEUE,
+    OF_GRAPH,
+    PART_OF,
+    SET,
+    VOLCANO_QUEUE,
+)
 from gangsched.manifests.workloads.grove.binding import BINDING
+from gangsched.manifests.workloads.grove.failure import reaction_of_kai
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.lost_pods import LostPod, Reaction
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject, Group
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import ClusterObject, Group, Pod
 
 if TYPE_CHECKING:
+    from gangsched.manifests.reading.context import Context
     from gangsched.manifests.workloads.grove.model import CliqueSet
 
 _IMMUTABLE = {"minAvailable", "schedulerName", "topologyConstraint", "clusterTopologyName", "packDomain"}
@@ -26,14 +40,32 @@ class _OnGrove(WorkloadKind):
     role_label = CLIQUE
     new_template = "rolls out"
     referenced_kinds = (BINDING,)
-    read_labels = (KAI_QUEUE,)
+    read_labels = (KAI_QUEUE, "kai.scheduler/subgroup-name", "kai.scheduler/skip-podgrouper", "pod-group-name")
     skips_other_versions = True
     yields_to_plugins = may_be_unlisted = True  # released plugins and stored snapshots do not know these kinds
     completes_dump = False
+    is_recorded = False  # a recording's pods get no trees, so no rule could act on them
 
     def clique_set(self, manifest: Raw) -> CliqueSet:
         """Return the set that a checked manifest stands for. Raises InputError."""
         raise NotImplementedError
+
+    def waits_for_other_pods(self, pod: Pod, *, is_held: bool) -> bool:
+        return GATE in pod.scheduling_gates or (is_held and BASE_GANG in pod.labels)
+
+    def is_in_optional_gang(self, pod: Pod) -> bool:
+        return BASE_GANG in pod.labels
+
+    def on_lost_pod(self, loss: LostPod, /) -> Reaction:
+        return reaction_of_kai(loss, has_domains=self._has_domains(loss.manifest))
+
+    def _has_domains(self, manifest: Raw) -> bool:
+        try:
+            clique_set = self.clique_set(manifest)
+        except InputError:  # a cluster may accept a graph that is refused here
+            return True
+        constraints = (clique_set.constraint, *(group.constraint for group in clique_set.groups))
+        return any(each.required for each in constraints if each)
 
     def is_edited_in_place(self, fields: set[str]) -> bool:
         return fields.isdisjoint(_IMMUTABLE)
@@ -48,6 +80,17 @@ class PodCliqueSet(_OnGrove):
     api, kind = API, SET
     short_names = ("pcs",)
     read_annotations = (VOLCANO_QUEUE, KAI_QUEUE)
+    child_kind, regroups_dump = "PodClique", True
+    scaled_through = ("PodCliqueScalingGroup", "PodClique")
+    scaling_advice = f"the replicas of that scaling group or clique in its {SET}"
+
+    def parent_name(self, obj: Pod | Group, child: str) -> str:
+        return obj.labels.get(PART_OF, "")
+
+    def regrouped(self, context: Context, key: str, manifest: Raw | None, pods: Sequence[Pod]) -> list[ClusterObject]:
+        from gangsched.manifests.workloads.grove.dumped import regrouped
+
+        return regrouped(context, key.split("/", 2)[2], manifest, pods)
 
     def clique_set(self, manifest: Raw) -> CliqueSet:
         from gangsched.manifests.workloads.grove.clique_set import read_clique_set
@@ -69,6 +112,8 @@ class DynamoGraphDeployment(_OnGrove):
     short_names = ("dgd",)
     read_annotations = OF_GRAPH
     takes_unknown_fields = True
+    scaled_through = ("DynamoGraphDeploymentScalingAdapter",)
+    scaling_advice = "the replicas of that component in its DynamoGraphDeployment"
 
     def clique_set(self, manifest: Raw) -> CliqueSet:
         from gangsched.manifests.workloads.grove.dynamo import read_graph

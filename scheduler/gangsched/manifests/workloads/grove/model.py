@@ -31,6 +31,8 @@ class Clique(NamedTuple):
     places: Mapping[Path, Path]
     counts_path: Path
     """The object that holds its ``replicas`` and ``minAvailable``."""
+    size_field: Path = ("replicas",)
+    """The field of that object which gives its number of ``pods``."""
 
 
 class ScalingGroup(NamedTuple):
