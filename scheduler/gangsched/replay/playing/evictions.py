@@ -12,7 +12,7 @@ from gangsched.engine.model.decisions import Evict
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.losses.eviction_effects import holder_of
 from gangsched.host.observer import Observer
-from gangsched.replay.playing.gpu_time import GpuMeter, Loss
+from gangsched.replay.playing.gpu_time import GpuMeter, StopCost
 from gangsched.replay.playing.ledger import Ledger, PodRecord
 from gangsched_framework.gpus import WHOLE_GPU
 from gangsched_framework.objects import POD, EntityKey, Pod
@@ -40,7 +40,7 @@ class Victim:
     record: PodRecord
     priority: int
     time: int
-    loss: Loss = field(factory=Loss)
+    loss: StopCost = field(factory=StopCost)
     by: str = field(default="", kw_only=True)
     """``kind/namespace/name`` of the preemptor, or of whatever else evicted the pod, such as a drained node."""
     preemptor: PodRecord | None = field(default=None, kw_only=True)
@@ -73,7 +73,7 @@ class Evictions(Observer):
     victims: list[Victim] = field(factory=list)
     restart_cost: int = field(default=0, kw_only=True)
     meter: GpuMeter = field(init=False)
-    _losses: dict[str, Loss] = field(init=False, factory=dict)  # of each pod's latest eviction
+    _losses: dict[str, StopCost] = field(init=False, factory=dict)  # of each pod's latest eviction
     _earlier: int = field(init=False, default=0)  # how many victims there were when the last cycle ended
 
     def __attrs_post_init__(self) -> None:

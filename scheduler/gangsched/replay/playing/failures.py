@@ -10,7 +10,7 @@ from typing import Any
 from attrs import Factory, define
 
 from gangsched.host.api_server import ApiServer
-from gangsched.replay.playing.gpu_time import Loss, gpu_seconds
+from gangsched.replay.playing.gpu_time import StopCost, gpu_seconds
 from gangsched.traces.cluster.outages import Outage, drawn_outages
 from gangsched_framework.objects import Node
 
@@ -60,7 +60,7 @@ class Failures:
         self._in_vain_at_timeout = 0
         self.unknown_nodes: dict[str, None] = {}
         self.jobs_stopped = 0
-        self.loss = Loss()
+        self.loss = StopCost()
         self.listed = tuple(listed)
         for outage in self.listed:
             self._plan(outage, is_drawn=False)

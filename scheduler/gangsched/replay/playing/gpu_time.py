@@ -56,7 +56,7 @@ def gpu_seconds(amount: int) -> float:
 
 
 @define(eq=False)
-class Loss:
+class StopCost:
     """The cost of one eviction, or of all node failures: the lost progress plus the restart cost."""
 
     amount: int = 0
@@ -115,9 +115,9 @@ class _Account:
     stretches: list[_Stretch] = field(factory=list)
     runs: Sequence[PodRecord] = ()
     """The pods that last made progress on GPUs. They share what the work loses."""
-    threat: Loss | None = None
+    threat: StopCost | None = None
     """The eviction or failure that is about to interrupt the work."""
-    cause: Loss = field(factory=Loss)
+    cause: StopCost = field(factory=StopCost)
     """The eviction or failure that last interrupted the work."""
 
 
@@ -141,13 +141,13 @@ class GpuMeter:
         """The engine's clock. It is not stored, because a replay's result is pickled and a clock alone cannot be."""
         return self._engine.api_server.progress
 
-    def blame(self, pod: str, loss: Loss) -> None:
+    def blame(self, pod: str, loss: StopCost) -> None:
         """Charge the cost to ``loss`` if the pod's work is interrupted when the pod leaves."""
         self._clock.settle()
         loss.decided = self._ledger.now
         self.blame_too(pod, loss)
 
-    def blame_too(self, pod: str, loss: Loss) -> None:
+    def blame_too(self, pod: str, loss: StopCost) -> None:
         """Like ``blame``, for a pod that stops because of an earlier decision."""
         self._clock.settle()
         work = self._clock.work_of(pod)
@@ -182,7 +182,7 @@ class GpuMeter:
             account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful, time))
         began = work.began if work.broken_at is None else None
         if account.began is not None and began != account.began:
-            account.cause, account.threat = account.threat or Loss(decided=now), None
+            account.cause, account.threat = account.threat or StopCost(decided=now), None
             account.cause.in_grace = (now - account.cause.decided) * account.milli_gpus if account.progresses else 0
         account.began = began
         if progress_lost:
