@@ -44,6 +44,7 @@ def named_policies(
     The notes of these runs go through ``common``, so that a callback need not be sent to another process.
     The headers of ``traces`` may enable the plugin that a common argument is for.
     """
+    has_policies = policies is not None
     if policies is None:
         policies = common.policy or "kube"
     own = policies if isinstance(policies, Mapping) else {str(text): parse_policy(text) for text in listed(policies)}
@@ -59,7 +60,7 @@ def named_policies(
         own_arguments = argument_texts(changes.pop("plugin_args", ()))
         named[str(name)] = evolve(evolve(common, **changes), plugin_args=own_arguments, on_note=None, quiet=False)
     named = with_each_argument(named, common, traces)
-    if common.policy and all(each.policy != common.policy for each in named.values()):
+    if has_policies and common.policy and all(each.policy != common.policy for each in named.values()):
         common.note(
             as_warning(
                 f"policy {common.policy} is not replayed, because it is only the default, and each compared policy "
