@@ -6,8 +6,10 @@ to show different decisions.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable, Iterator, Sequence
+from operator import itemgetter
 from typing import NamedTuple
 
 from attrs import frozen
@@ -100,6 +102,40 @@ def _has_idle_start(folder: Folder) -> bool:
     return folder.is_of_table and min((job["created"] for job in folder.whole_jobs), default=0) > 0
 
 
+def _is_before_1_0(folder: Folder) -> bool:
+    return bool(folder.summary["definitions"].get("queued") != DEFINITIONS["queued"])
+
+
+def _counts_groups_without_pods(folder: Folder) -> bool:
+    """A native PodGroup that never got a pod was a job, which was queued until the replay ended."""
+    return _is_before_1_0(folder) and any(not part.pods for part in folder.parts)
+
+
+def _misses_waiting_children(folder: Folder) -> bool:
+    """A child that waited after its siblings had succeeded added no delay."""
+    if not (_is_before_1_0(folder) and "delay_seconds" in folder.summary and folder.has_trees):
+        return False
+    root = OwnColumns.among(folder.parts[0].row).root
+    ended = sorted((part.row for part in folder.parts if part.row["finished"] is not None), key=itemgetter("finished"))
+    first_ends = {row[root]: row["finished"] for row in reversed(ended) if is_tree(row[root])}
+    return any((part.row["placed"] or 0) > first_ends.get(part.row[root], math.inf) for part in folder.parts)
+
+
+def _sums_sizes(folder: Folder) -> bool:
+    """A job's GPUs were those of all pods that it ever had, and a gang's pods left out the deleted ones."""
+    if not _is_before_1_0(folder) or folder.is_of_table:
+        return False
+    for row, pods, _ in folder.parts:
+        first = [pod for pod in pods if pod["created"] == pods[0]["created"]]
+        ends = [end for pod in pods if (end := pod["finished"] or pod["deleted"]) is not None]
+        has_replaced_pods = bool(ends) and any(pod["created"] >= min(ends) for pod in pods)
+        if row["pods"] < len(first) or (
+            has_replaced_pods and (row["gpus"] or 0) > sum(pod["gpus"] or 0 for pod in first)
+        ):
+            return True
+    return False
+
+
 class _Change(NamedTuple):
     """Up to the release ``until``, ``figure`` had another definition. That matters only to a folder it ``affects``."""
 
@@ -110,6 +146,9 @@ class _Change(NamedTuple):
 
 _QUEUED, _LOST = "the time queued", "the lost GPU time"
 _CHANGES = (
+    _Change((0, 9), _QUEUED, _counts_groups_without_pods),
+    _Change((0, 9), "the delay", _misses_waiting_children),
+    _Change((0, 9), "the sizes of jobs", _sums_sizes),
     _Change((0, 7), _LOST, _charges_services_or_spares_trees),
     # Succeeded pods and roles did not count towards a minimum, and a job whose pods were all replaced lost nothing.
     _Change((0, 6), _QUEUED, lambda folder: folder.has_uneven_gangs),

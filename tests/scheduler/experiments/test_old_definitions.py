@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 import re
 from pathlib import Path
@@ -10,7 +11,7 @@ import pytest
 
 from gangsched import compare, replay_trace
 from gangsched.experiments.run import read_run
-from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 
 RELEASED = Path(__file__).resolve().parents[2] / "released"
 
@@ -79,3 +80,38 @@ def test_only_a_folder_that_a_change_affects_gets_the_warning(tmp_path, events, 
     edit(folder / "summary.json", lambda summary: summary["definitions"].update(gpu_seconds="Another one."))
     result = compare(runs=[folder], quiet=True)
     assert named(result.not_judged) == named([result.text(999)]) == (figures and (release, figures))
+
+
+def tree_in_turn():
+    objects = [make_composite_pod_group("t").min_group_count(1).obj()]
+    for name in "ab":
+        objects += [make_pod_group(name).parent("t").min_count(1).obj(), pod(name, "10s", gpu=3).in_group(name).obj()]
+    between = pod("between", "10s", gpu=3).priority(9).obj()
+    return [{"t": 0, "add": objects}, {"t": 10, "add": between}]
+
+
+REPLACED = [{"t": 5, "delete": "pod/g-1"}, {"t": 6, "add": pod("new", "10s", gpu=1).in_group("g").obj()}]
+
+
+@pytest.mark.parametrize(
+    ("events", "old_size", "figures"),
+    [
+        ([{"t": 0, "add": make_pod_group("leftover").min_count(1).obj()}], None, "the time queued"),
+        (tree_in_turn(), None, "the delay"),
+        ([*gang("10s", "10s"), *REPLACED], 3, "the sizes of jobs"),
+        (gang("10s", "500s"), None, None),
+        (evicted("100s"), None, None),
+    ],
+)
+def test_the_counts_that_1_0_has_corrected(tmp_path, events, old_size, figures):
+    folder = tmp_path / "run"
+    node = {"t": 0, "add": make_node("n").capacity(gpu=3, pods=110).obj()}
+    replay_trace([{"gangsched_trace": 1}, node, *events], out=folder, quiet=True)
+    assert named(read_run(folder).warnings) is None
+    edit(folder / "run.json", lambda run: run.update(gangsched="0.9.0"))
+    edit(folder / "summary.json", lambda summary: summary["definitions"].update(queued="Another one."))
+    if old_size:
+        header, row = csv.reader((folder / "groups.csv").read_text().splitlines())
+        row[header.index("gpus")] = str(old_size)
+        (folder / "groups.csv").write_text(f"{','.join(header)}\n{','.join(row)}\n")
+    assert named(read_run(folder).warnings) == (figures and ("0.9.0", figures))

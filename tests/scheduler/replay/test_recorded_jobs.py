@@ -276,7 +276,7 @@ def test_the_pods_that_a_job_replaces_later_do_not_count_as_its_first(tmp_path):
     events = [*ran(0, owned("a-0"), 10), *ran(0, owned("a-1"), 100), *ran(10, owned("a-2"), 10)]
     replay = under_kueue(tmp_path, events)
     assert columns(replay.pods, "pod bound") == [("a-0", 0), ("a-1", 0), ("a-2", 10)]
-    assert columns(replay.jobs, "pods minimum") == [(3, 2)]
+    assert columns(replay.jobs, "pods minimum") == [(2, 2)]  # the third pod takes the place of the first
 
 
 @pytest.mark.parametrize(("options", "arrival"), [({}, 25), ({"evicted": "lost"}, 5)])

@@ -355,8 +355,10 @@ class JobRecords(Observer):
             if not changed.is_deleted:
                 job.queue, job.priority = self._jobs.scheduler_queue_of(pod), self._jobs.priority_of(pod)
         elif pod is not None or job.last_removal < 0 or job.root.children:
-            # The forest has the priority that the group's pods may have raised.
-            if (head := self._forest.group(job.root.key) or job.root.group or changed.group) is not None:
+            # The forest has the priority that the group's pods may have raised. But once the root is deleted, the
+            # forest's group of that name belongs to the next job.
+            in_forest = None if job.root.is_deleted else self._forest.group(job.root.key)
+            if (head := in_forest or job.root.group or changed.group) is not None:
                 job.queue, job.priority = queue_of(head), head.effective_priority
 
     def _drop_if_gone(self, member: Member | None) -> None:

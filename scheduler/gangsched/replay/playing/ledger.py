@@ -88,7 +88,7 @@ class GangRecord:
     ``pods`` counts its pods, except those that were deleted before their end. A pod lost to an eviction still counts.
     ``running`` and ``succeeded`` count the pods in those states.
 
-    ``gpus`` is the request of all its pods together, and ``duration`` is that of the longest pod.
+    ``duration`` is that of the longest pod.
     """
 
     group: PodGroup
@@ -100,7 +100,6 @@ class GangRecord:
     finished: int | None = None
     gone: int | None = None
     why: str = ""
-    gpus: float = 0
     duration: int | None = None
     first_pod: Pod | None = None
     member: Member | None = field(init=False, default=None)
@@ -108,8 +107,8 @@ class GangRecord:
     in_sessions: tuple[str, int] | None = field(init=False, default=None)
     """Its own queue and priority, if it is part of a tree that Volcano's sessions schedule gang by gang."""
     gate_queue: GateQueue | None = field(init=False, default=None)
-    submitted: int = field(init=False, default=0)
-    """The pods that it has ever had, without their restarts."""
+    runs: list[PodRecord] = field(init=False, factory=list, repr=False)
+    """Every run of every pod that it has had."""
     run_time: int | None = field(init=False, default=None)
     """How long its work takes on the nodes that it got, if nodes differ in speed."""
     minimum: int = field(init=False)
@@ -121,7 +120,6 @@ class GangRecord:
     lost: int = field(init=False, default=0)
     """The pods that were evicted and not replaced."""
     failed: int | None = field(init=False, default=None)
-    milli_cpu: int = field(init=False, default=0)
     recorded: Recorded = field(init=False)
     columns: Mapping[str, str] = field(init=False)
 
@@ -146,10 +144,7 @@ class GangRecord:
         if record.finished is None:  # such as a Job's next completion
             self.finished = None
         self.first_pod = self.first_pod or record.pod
-        if not record.restarts:
-            self.submitted += 1
-            self.gpus = round(self.gpus + record.gpus, 3)
-            self.milli_cpu += record.pod.incoming.requested.milli_cpu
+        self.runs.append(record)
         if record.duration is not None:
             self.duration = max(self.duration or 0, record.duration)
 

@@ -8,6 +8,7 @@ from attrs import evolve
 
 from gangsched.manifests.reading.own_annotations import SHOWN_QUEUE, STARTS_JOB, WHOLE_JOB
 from gangsched.replay.playing.ledger import Ledger, PodRecord
+from gangsched.replay.results.job_size import size_of
 from gangsched.replay.results.records import JobRecord
 from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods
 from gangsched.replay.results.unplaced import Reasons
@@ -54,15 +55,16 @@ def job_of_pods(key: str, runs: Sequence[PodRecord], like: JobRecord, reasons: R
     deleted = _left(last_runs) if finished is None else None
     recorded = _recorded(first, pods, like.created)
     times = [PodTimes(each.bound, each.finished, each.gone) for each in runs]
+    size = size_of(runs)
     return evolve(
         like,
         kind="gang",
         key=key,
         name=key.rpartition("/")[2].partition("#")[0],
-        pods=len(pods),
+        pods=size.pods,
         minimum=len(first),
-        gpus=round(sum(each.gpus for each in pods), 3),
-        milli_cpu=sum(each.pod.incoming.requested.milli_cpu for each in pods),
+        gpus=size.gpus,
+        milli_cpu=size.milli_cpu,
         duration=max((each.duration for each in pods if each.duration is not None), default=None),
         recorded_wait=recorded.wait,
         recorded_queued=recorded.queued,

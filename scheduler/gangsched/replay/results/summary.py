@@ -49,7 +49,8 @@ DEFINITIONS = {
     "tree of groups counts once, here and in completion.",
     "queued": "The time queued, over all jobs. It is all time between a job's arrival and its end in which it lacks "
     "its minimum number of pods, including time after an eviction or a failure. For a job that never starts, it "
-    "lasts until the job's deletion or the replay's end. A tree is queued only while its root lacks its minimum.",
+    "lasts until the job's deletion or the replay's end. A tree is queued only while its root lacks its minimum. "
+    "A native PodGroup or tree that never gets a pod is not a job.",
     "delay": DELAY_DEFINITION,
     "causes": DEFINITION,
     "completion": "For a finished gang, the time from the group's arrival to the end of its last "

@@ -66,7 +66,6 @@ NOT_TRIED = {
     "a gate": ([pod("p", **GATED)], "other"),
     "one gate in a gang": ([*gang(2, 1), pod("p", "1", "g", **GATED)], "other"),
     "too few pods": (gang(2, 1), "other"),
-    "no pod": (gang(2), "other"),
     "too few pods that are too large": (gang(2, 9), "capacity"),
     "an unknown scheduler": ([pod("p", schedulerName="mine")], "other"),
     "a missing parent": (gang(1, 1, parent="absent"), "other"),
